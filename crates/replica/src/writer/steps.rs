@@ -158,6 +158,14 @@ impl Core {
             transaction.origin = statement.origin_with(&added).into_owned();
         }
         transaction.origin.add_metadata(&result.metadata);
+        let (node, relationship) =
+            (transaction.draft.next_node_id(), transaction.draft.next_relationship_id());
+        open.head.reserve(node.max(start.node), relationship.max(start.relationship));
+        if matches!(job.kind, JobKind::Write { .. }) {
+            transaction.effects = effects;
+            return self.commit_pooled(job, transaction, result, todo);
+        }
+        // The transaction stays open, so its new tokens are committed now. Otherwise another one could take their ids.
         let tokens: Vec<_> =
             effects.extract_if(.., |effect| matches!(effect, Effect::CreateToken { .. })).collect();
         if !tokens.is_empty()
@@ -165,13 +173,6 @@ impl Core {
         {
             self.end(transaction.id);
             return refuse(job, Refusal::Outdated(format!("its new names could not be given: {error}")));
-        }
-        let (node, relationship) =
-            (transaction.draft.next_node_id(), transaction.draft.next_relationship_id());
-        open.head.reserve(node.max(start.node), relationship.max(start.relationship));
-        if matches!(job.kind, JobKind::Write { .. }) {
-            transaction.effects = effects;
-            return self.commit_pooled(job, transaction, result, todo);
         }
         transaction.reads.extend(&result.reads);
         transaction.effects.extend(effects.iter().cloned());

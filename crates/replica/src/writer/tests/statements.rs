@@ -438,3 +438,44 @@ async fn new_names_do_not_make_their_own_transaction_stale() {
     );
     bench.check_replica();
 }
+
+/// Whether a write moves to the pool depends on the speed of the machine, and its number must not.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_write_on_the_pool_is_one_transaction_with_its_new_names() {
+    for other_writes in [0, 1] {
+        let bench = Arc::new(Bench::new(1).await);
+        let before = bench.replica.published().view.transaction_number();
+        let on_pool = Arc::new(std::sync::Barrier::new(2));
+        let meet = || {
+            let on_pool = Arc::clone(&on_pool);
+            tokio::task::spawn_blocking(move || on_pool.wait())
+        };
+        let statement = timed_statement(Box::new({
+            let on_pool = Arc::clone(&on_pool);
+            move |draft, budget| {
+                if budget.is_some() {
+                    return Err(failed(ErrorKind::BudgetSpent, "too long"));
+                }
+                on_pool.wait();
+                on_pool.wait();
+                let name =
+                    Effect::CreateToken { kind: TokenKind::PropertyKey, id: 1, name: Arc::from("new") };
+                done(draft, ReadSet::default(), vec![name, create(draft.next_node_id(), 1)])
+            }
+        }));
+        let long = tokio::spawn({
+            let bench = Arc::clone(&bench);
+            async move { bench.writer.run(JobKind::Write { statement }).await }
+        });
+        meet().await.expect("the statement has begun on the pool");
+        for _ in 0..other_writes {
+            answer(bench.write(increment(0)).await);
+        }
+        meet().await.expect("the statement goes on");
+        answer(long.await.expect("ends"));
+        let view = bench.replica.published().view.clone();
+        assert!(view.property_key("new").is_some() && view.node_count() == 2);
+        assert_eq!(view.transaction_number(), before + other_writes + 1);
+        bench.check_replica();
+    }
+}
