@@ -103,7 +103,7 @@ impl Operand {
         if let Self::Array(array) = self { Ok(array) } else { Err(mistyped("an array")) }
     }
 
-    pub(crate) fn integers(&self) -> Result<&[i64], ExecError> {
+    pub fn integers(&self) -> Result<&[i64], ExecError> {
         if let Array::Integers(items) = self.array()? {
             Ok(items)
         } else {

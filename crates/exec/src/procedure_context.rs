@@ -4,7 +4,7 @@ use std::any::Any;
 use std::sync::Arc;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{Action, Graph, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Action, Effect, Graph, Map, NodeId, RelationshipId, Value};
 
 use crate::expression::transfer::export_map;
 use crate::expression::{Context, functions};
@@ -84,6 +84,13 @@ impl ProcedureContext for CallContext<'_, '_> {
     fn graph_for(&self, read: Read) -> &Graph {
         self.reads.borrow_mut().push(read);
         self.context.graph()
+    }
+
+    fn first_created_node(&self) -> Option<NodeId> {
+        self.context.statement.effects.iter().find_map(|effect| match effect {
+            Effect::CreateNode { id, .. } => Some(*id),
+            _ => None,
+        })
     }
 
     fn step(&mut self) -> Result<(), ExecError> {

@@ -96,6 +96,8 @@ pub enum AlgorithmRequest {
     IsOnLeader,
     MayTerminate(String),
     IsYielded(String),
+    /// The argument is an array of node ids in ascending order.
+    HasNewNodes(Operand),
     Compute {
         name: String,
         operands: Vec<(String, Operand)>,
@@ -147,6 +149,7 @@ impl AlgorithmRequest {
             "is on leader" => Self::IsOnLeader,
             "may terminate" => Self::MayTerminate(name),
             "is yielded" => Self::IsYielded(name),
+            "has new nodes" => Self::HasNewNodes(operand_of(data)?),
             "compute" => {
                 let (named, memory_bytes, threads, gauge): (
                     Bound<'_, PyAny>,
@@ -179,6 +182,11 @@ impl AlgorithmRequest {
             Self::IsOnLeader => AlgorithmReply::Value(is_on_leader(context)?.into()),
             Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(context, &user)?.into()),
             Self::IsYielded(column) => AlgorithmReply::Value(context.is_yielded(&column).into()),
+            Self::HasNewNodes(ids) => {
+                let last_and_first = ids.integers()?.last().zip(context.first_created_node());
+                let has_new = last_and_first.is_some_and(|(last, first)| *last >= first.0.cast_signed());
+                AlgorithmReply::Value(has_new.into())
+            }
             Self::Emit { name, operands } => return rows::open(&name, operands).map(Performed::Rows),
             Self::Batch(operands) => {
                 let rows: Vec<Value> = TableRows::new(&operands)?

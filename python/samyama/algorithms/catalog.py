@@ -102,7 +102,18 @@ class Caller:
             )
 
     def add(self, name: str, projection: Projection) -> None:
+        """Keeps a projection, also if the statement fails or runs again afterwards.
+
+        The ids of the nodes that such a run has created go to other nodes, so the projection must not have them.
+        """
         self.check_new(name)
+        if projection.are_stored and self.engine.context.request(
+            "has new nodes", "", projection.ids
+        ):
+            raise ProcedureError(
+                f"`{name}` would have nodes that this statement has created. Create them in one statement,"
+                " and project them in the next"
+            )
         entry = Entry(name, projection, self.user, self._privileges)
         if self._catalog.entries.setdefault((self._user_id, name), entry) is not entry:
             raise ProcedureError(f"A graph with name '{name}' already exists.")

@@ -102,6 +102,14 @@ def write_a_result(run: Run) -> None:
 
 
 @operation()
+def project_a_new_node(run: Run) -> None:
+    """The projection would outlive a failure of the statement, and another node would get the id."""
+    database = run.pick(run.model.writable())
+    query = "CREATE (n:Item) WITH n, randomUUID() AS name RETURN gds.graph.project(name, n)"
+    run.expect_failure("ProcedureCallFailed", run.statement(query, db=database.name))
+
+
+@operation()
 def rank_without_a_projection(run: Run) -> None:
     """A source passes its score only to itself, so that score is the sum of a geometric series."""
     database = run.pick(run.model.started())

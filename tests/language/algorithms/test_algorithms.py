@@ -206,6 +206,29 @@ def test_estimates_take_more_relationships_than_32_bits_can_count(ask: Ask) -> N
         assert ask(f"CALL gds.{call} YIELD relationshipCount", {"size": size}) == [[2**33]]
 
 
+@pytest.mark.parametrize(
+    "projecting",
+    [
+        "CALL gds.graph.project('g', 'Draft', '*') YIELD nodeCount RETURN nodeCount",
+        "MATCH (n:Draft) RETURN gds.graph.project('g', n).nodeCount",
+        "CALL gds.graph.project.cypher('g', 'MATCH (n:Draft) RETURN id(n) AS id',"
+        " 'MATCH (n)-->(m) RETURN id(n) AS source, id(m) AS target') YIELD nodeCount RETURN nodeCount",
+    ],
+)
+def test_a_projection_has_no_id_that_another_node_can_get(projecting: str) -> None:
+    """The projection outlives a statement that fails, and the next nodes get the ids that this statement has used."""
+    with samyama.open() as db:
+        with pytest.raises(SamyamaError, match="nodes that this statement has created"):
+            db.execute(f"CREATE (:Draft) WITH 1 AS one {projecting}").consume()
+        with db.session() as session, session.begin_transaction() as transaction:
+            transaction.run("CREATE (:Draft)").consume()
+            assert transaction.run(f"CREATE (:Other) WITH 1 AS one {projecting}").value() == [1]
+            transaction.rollback()
+        db.execute("CREATE (:Account {score: 100})").consume()
+        db.execute("CALL gds.degree.write('g', {writeProperty: 'score'})").consume()
+        assert db.execute("MATCH (n) RETURN n.score").value() == [100]
+
+
 def test_a_write_skips_deleted_nodes() -> None:
     with samyama.open() as db:
         load_planted(asking(db), 3, [[0, 1], [1, 2]])

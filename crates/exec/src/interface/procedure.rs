@@ -127,6 +127,9 @@ pub trait ProcedureContext {
     /// Returns the graph for reading only what `read` names, which causes fewer conflicts than [`Self::graph`].
     fn graph_for(&self, read: Read) -> &Graph;
 
+    /// Returns the lowest id of the nodes that this run of the statement has created. All older nodes have lower ids.
+    fn first_created_node(&self) -> Option<NodeId>;
+
     /// Counts a step of a loop, and calls [`Self::check`] from time to time.
     fn step(&mut self) -> Result<(), ExecError>;
 

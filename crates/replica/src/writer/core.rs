@@ -42,6 +42,9 @@ pub struct Core {
     next_generation: u64,
     /// The id of the next open transaction.
     pub(super) next_transaction: u64,
+    /// The ids below these were given out in earlier epochs. They are not given again even if their transaction was lost,
+    /// because a projection may still have them.
+    given_ids: (NodeId, RelationshipId),
 }
 
 impl Core {
@@ -55,6 +58,7 @@ impl Core {
             blocker: None,
             next_generation: 1,
             next_transaction: 1,
+            given_ids: (NodeId(0), RelationshipId(0)),
         }
     }
 
@@ -63,6 +67,7 @@ impl Core {
         assert!(self.open.is_none(), "the writer opens once at a time");
         let mut head = Head::new(epoch, &published.view, Arc::clone(&self.replica));
         head.reserve(NodeId(bounds.entity_id_min), RelationshipId(bounds.entity_id_min));
+        head.reserve(self.given_ids.0, self.given_ids.1);
         self.open = Some(OpenEpoch::new(head, self.next_generation, bounds.retained_bytes_max));
         self.next_generation += 1;
     }
@@ -72,6 +77,7 @@ impl Core {
     pub fn close(&mut self) {
         let Some(mut open) = self.open.take() else { return };
         self.replica.clear_prepared();
+        self.given_ids = open.head.reserved();
         let parked: Vec<Job> = std::mem::take(&mut self.woken)
             .into_iter()
             .flatten()

@@ -196,6 +196,11 @@ impl Head {
         self.commit(mark, effects, keyed, origin)
     }
 
+    /// Returns the lowest ids that are neither in use nor reserved.
+    pub fn reserved(&self) -> (NodeId, RelationshipId) {
+        self.reserved
+    }
+
     /// Reserves all ids below these, because an open transaction uses some of them. The head skips them from
     /// now on.
     pub fn reserve(&mut self, node: NodeId, relationship: RelationshipId) {

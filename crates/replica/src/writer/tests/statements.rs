@@ -479,3 +479,16 @@ async fn a_write_on_the_pool_is_one_transaction_with_its_new_names() {
         bench.check_replica();
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn a_writer_that_opens_again_does_not_give_an_id_twice() {
+    let bench = Bench::new(0).await;
+    let lost = bench.step(None, create_node(1)).await.expect("alone");
+    // The refusal makes the writer close and open again, under the same leader. The write then runs again.
+    bench.next(&[Fortune::Refuse]);
+    answer(bench.write(create_node(2)).await);
+    assert!(matches!(bench.commit(lost).await, Err(Refusal::LostBase)));
+    let view = bench.replica.published().view.clone();
+    assert!(view.node_count() == 1 && !view.node_exists(NodeId(0)), "the lost transaction had the id 0");
+    bench.check_replica();
+}
