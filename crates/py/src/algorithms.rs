@@ -13,7 +13,7 @@ use samyama_algorithms::{Array, Computation, Operand, Operands, TaskProgress};
 use samyama_base::allocator::untracked;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
 use samyama_exec::{ExecError, Read};
-use samyama_graph::Value;
+use samyama_graph::{NodeId, Value};
 use samyama_session::procedures::may_terminate;
 use samyama_session::resources::SessionState;
 use samyama_session::run::relay::{is_on_leader, leader_state};
@@ -109,7 +109,11 @@ pub enum AlgorithmRequest {
         name: String,
         operands: Operands,
     },
-    Batch(Operands),
+    /// The first `id_columns` of the `columns` have node ids.
+    Batch {
+        operands: Operands,
+        id_columns: usize,
+    },
 }
 
 pub enum AlgorithmReply {
@@ -166,7 +170,10 @@ impl AlgorithmRequest {
                 }
             }
             "emit" => Self::Emit { name, operands: operands_of(data)? },
-            "batch" => Self::Batch(operands_of(data)?),
+            "batch" => Self::Batch {
+                operands: operands_of(data)?,
+                id_columns: data.get_item("id_columns")?.extract()?,
+            },
             _ => return Ok(None),
         }))
     }
@@ -188,13 +195,16 @@ impl AlgorithmRequest {
                 AlgorithmReply::Value(has_new.into())
             }
             Self::Emit { name, operands } => return rows::open(&name, operands).map(Performed::Rows),
-            Self::Batch(operands) => {
-                let rows: Vec<Value> = TableRows::new(&operands)?
-                    .take(WRITE_BATCH_VALUES)
+            Self::Batch { operands, id_columns } => {
+                let taken = TableRows::new(&operands)?.take(WRITE_BATCH_VALUES);
+                let count = AlgorithmReply::Value(Value::Integer(taken.len() as i64));
+                let graph = context.graph();
+                let exists = |id: &Value| matches!(id, Value::Integer(id) if graph.node_exists(NodeId(id.cast_unsigned())));
+                let rows: Vec<Value> = taken
                     .into_iter()
+                    .filter(|row| row.iter().take(id_columns).all(exists))
                     .map(Value::from)
                     .collect();
-                let count = AlgorithmReply::Value(Value::Integer(rows.len() as i64));
                 AlgorithmReply::List(vec![
                     AlgorithmReply::Opaque(Opaque::new(&rows.into(), &Arc::default())),
                     count,

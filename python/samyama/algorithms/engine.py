@@ -57,14 +57,17 @@ class Engine:
         operands = {"forest": forest, "is_traversal": is_traversal, "are_stored": are_stored}
         self.context.request("emit", "paths", operands)
 
-    def commit(self, query: str, *columns: Array) -> int:
+    def commit(self, query: str, ids: tuple[Array, ...], *values: Array) -> int:
         """Runs a query for batches of rows, each as a transaction of its own, and returns the sum of its results.
 
-        The query gets ``$rows``, and returns one count.
+        The query gets ``$rows``, each with node ids and then values, and returns one count. A row is left out unless
+        the calling statement sees all its nodes. A projection can have the id of a node that was never committed, and
+        a later leader gives that id to another node. The id of a committed node is never given again.
         """
+        table = {"columns": (*ids, *values), "id_columns": len(ids)}
         first = written = 0
-        while first < columns[0].count:
-            rows, count = self.context.request("batch", "", {"columns": columns, "first": first})
+        while first < ids[0].count:
+            rows, count = self.context.request("batch", "", table | {"first": first})
             outcome = self.context.commit(query, rows=rows)
             if outcome.error is not None:
                 raise ProcedureError(f"{outcome.error} ({written} were written before.)")

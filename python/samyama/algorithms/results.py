@@ -34,7 +34,7 @@ def write_node_property(engine: Engine, ids: Array, key: str, values: Array) -> 
     query = f"""
         UNWIND $rows AS row WITH row WHERE row[1] = row[1]
         MATCH (n) WHERE id(n) = row[0] SET n.{quoted_name(key)} = row[1] RETURN count(*)"""
-    return engine.commit(query, ids, values)
+    return engine.commit(query, (ids,), values)
 
 
 def write_relationships(
@@ -45,7 +45,7 @@ def write_relationships(
     query = f"""
         UNWIND $rows AS row MATCH (a) WHERE id(a) = row[0] MATCH (b) WHERE id(b) = row[1]
         CREATE (a)-[:{quoted_name(type_name)} {{{entries}}}]->(b) RETURN count(*)"""
-    return engine.commit(query, sources, targets, *properties.values())
+    return engine.commit(query, (sources, targets), *properties.values())
 
 
 def add_relationships(

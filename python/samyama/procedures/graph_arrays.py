@@ -87,7 +87,8 @@ class GraphArrays:
         """Sets a property of each node in the database. Nodes that have been deleted are left out.
 
         The procedure needs ``mode="WRITE"``. With ``commits=True`` each batch is a transaction of its own, so that
-        other writes go on. Otherwise all is a part of the caller's transaction.
+        other writes go on. Nodes that were committed after the calling statement began are then left out too.
+        Otherwise all is a part of the caller's transaction.
 
         Args:
             key: The name of the property.

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import threading
 from collections import defaultdict
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import networkx as nx
@@ -35,6 +37,10 @@ KEYS: dict[str, dict[str, Any]] = {
     "shortestPath.astar": {"targetNode": 1, "latitudeProperty": "k", "longitudeProperty": "k"},
 }
 PROJECT = "CALL gds.graph.project('g', {N: {properties: 'k'}}, {R: {orientation: 'UNDIRECTED'}})"
+
+
+class Written(samyama.Row):
+    written: int
 
 
 def asking(db: samyama.Database) -> Ask:
@@ -227,6 +233,44 @@ def test_a_projection_has_no_id_that_another_node_can_get(projecting: str) -> No
         db.execute("CREATE (:Account {score: 100})").consume()
         db.execute("CALL gds.degree.write('g', {writeProperty: 'score'})").consume()
         assert db.execute("MATCH (n) RETURN n.score").value() == [100]
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "gds.degree.write(test.later('g'), {writeProperty: 'd'}) YIELD nodePropertiesWritten",
+        "gds.allShortestPaths.dijkstra.write(test.later('g'), {sourceNode: 0, writeRelationshipType: 'P'})"
+        " YIELD relationshipsWritten",
+        "test.write(test.later('g'))",
+    ],
+)
+def test_a_write_skips_nodes_that_were_not_committed_when_it_began(call: str) -> None:
+    """Such a node can be another one than the projected node, if a new leader has given out its id again."""
+    has_begun, is_committed = threading.Event(), threading.Event()
+
+    @samyama.function("test.later")
+    def later(name: str) -> str:
+        has_begun.set()
+        assert is_committed.wait(60)
+        return name
+
+    @samyama.procedure("test.write", mode="WRITE", commits=True)
+    def write(context: samyama.ProcedureContext, name: str) -> Iterator[Written]:
+        yield Written(context.projection(name).write("d", [1, 1, 1]))
+
+    with samyama.open() as db, db.session() as session, ThreadPoolExecutor() as threads:
+        db.register(later)
+        db.register(write)
+        db.execute("CREATE (:Old)-[:R]->(:Old {last: true})").consume()
+        transaction = session.begin_transaction()
+        transaction.run("MATCH (n {last: true}) CREATE (n)-[:R]->(:New)").consume()
+        transaction.run("CALL gds.graph.project('g', '*', '*')").consume()
+        running = threads.submit(lambda: db.execute(f"CALL {call}").value())
+        assert has_begun.wait(60), running.result()
+        transaction.commit()
+        is_committed.set()
+        assert running.result() == [2]
+        assert db.execute("MATCH (n:New) RETURN n.d, COUNT { (n)--() }").values() == [[None, 1]]
 
 
 def test_a_write_skips_deleted_nodes() -> None:
