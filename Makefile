@@ -162,6 +162,9 @@ fuzz: build ## long: an hour of texts for the Cypher front end; MINUTES, SEED
 large-arguments: build ## long: calls that need far more memory or time than their limits allow (Linux); ONLY='words json'
 	@$(BIN)/python -m tests.language.hostile.large_arguments $(ONLY)
 
+resource-attacks: build ## long: composed attacks on memory, stack and time against three nodes of 512 MB (Linux); MINUTES, SEED
+	@$(BIN)/python -m tests.cluster.resource_attacks --minutes $(MINUTES) --seed $(SEED)
+
 fuzz-parsers: setup ## long: every Rust parser of foreign bytes under libFuzzer, on a small stack; MINUTES for each, ONLY='json csv' (needs a C++ compiler)
 	@$(BIN)/python tools/fuzz_parsers.py --minutes $(MINUTES) $(ONLY)
 

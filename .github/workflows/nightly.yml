@@ -28,6 +28,7 @@ jobs:
           - log
           - metamorphic SECONDS=3600
           - rebuild
+          - resource-attacks
           - sim
           - tck
           - test-rocksdb

@@ -332,6 +332,17 @@ groups:
         the statement ended with `Neo.DatabaseError.General.UnknownError`, the graph
         is unchanged, and the node goes on.
       runbook: docs/operations/alerts/panics.md
+  - alert: SamyamaLogLinesDropped
+    expr: increase(samyama_log_lines_dropped_total[10m]) > 0
+    for: 0s
+    labels:
+      severity: warning
+    annotations:
+      summary: '{{ $labels.instance }} dropped {{ $value }} lines of its {{ $labels.log
+        }} log.'
+      description: The destination of a log is stalled or fails. The node keeps serving,
+        and drops what does not fit into a queue of 4 MiB.
+      runbook: docs/operations/alerts/log_lines_dropped.md
   - alert: SamyamaRestartLoop
     expr: changes(samyama_process_start_time_seconds[15m]) > 2
     for: 0s

@@ -2,6 +2,7 @@
 //! the embedded API call it.
 
 mod failure;
+mod output_memory;
 
 use std::convert::Infallible;
 use std::fmt;
@@ -11,6 +12,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 pub use failure::Failure;
+pub use output_memory::{OutOfMemory, OutputMemory};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Map, Value};
 
@@ -148,6 +150,11 @@ pub trait Backend: Send + Sync + 'static {
     type Session: Session;
 
     fn connect(&self, info: ConnectionInfo) -> Self::Session;
+
+    /// Returns the memory in which the connection encodes records.
+    fn output_memory(&self) -> OutputMemory {
+        OutputMemory::default()
+    }
 
     /// Returns None if that memory has no limit.
     fn receive_memory(&self) -> Option<Arc<dyn ReceiveMemory>> {

@@ -14,6 +14,7 @@ use arrow_array::{
     StringArray, StructArray,
 };
 use arrow_buffer::{IntervalMonthDayNano, NullBuffer, OffsetBuffer};
+use samyama_api::OutputMemory;
 use samyama_exec::expression::functions::to_text;
 use samyama_graph::{Map, Point, Value};
 
@@ -23,6 +24,10 @@ use crate::{ConversionError, decode};
 const SECOND_NS: i128 = 1_000_000_000;
 /// A batch may have one cell for each byte of its values, and this many more.
 const SPARE_CELLS: usize = 1 << 20;
+/// Data is held by an array, by the body of its message and by the stream. The last two may double while they grow.
+const COPIES: usize = 4;
+/// The memory of a cell: its copies, and the references to its value while the array is built.
+const CELL_BYTES: usize = 48;
 
 type BuiltArray = Result<ArrayRef, ConversionError>;
 
@@ -30,14 +35,15 @@ type BuiltArray = Result<ArrayRef, ConversionError>;
 #[derive(Clone, Copy)]
 struct Cells<'a>(&'a ColumnType, &'a [&'a Value]);
 
-pub struct ArrayBuilder {
+pub struct ArrayBuilder<'m> {
     /// A map has a cell for each key of all other maps in its column, so few values could need much memory and time.
-    cells_left: usize,
+    pub cells_left: usize,
+    pub memory: &'m mut OutputMemory,
 }
 
-impl ArrayBuilder {
-    pub fn new(value_bytes: usize) -> Self {
-        Self { cells_left: value_bytes + SPARE_CELLS }
+impl<'m> ArrayBuilder<'m> {
+    pub fn new(value_bytes: usize, memory: &'m mut OutputMemory) -> Self {
+        Self { cells_left: value_bytes + SPARE_CELLS, memory }
     }
 
     pub fn build(&mut self, column_type: &ColumnType, values: &[&Value]) -> BuiltArray {
@@ -46,6 +52,7 @@ impl ArrayBuilder {
                 "has maps with too many different keys; return apoc.convert.toJson() of them".into(),
             )
         })?;
+        self.memory.charge(values.iter().map(|value| cell_bytes(value)).sum())?;
         let cells = Cells(column_type, values);
         match column_type {
             ColumnType::Null => {
@@ -196,6 +203,20 @@ impl<'a> Cells<'a> {
         let parts = self.convert(convert)?;
         Ok((offsets(&parts)?, parts.concat()))
     }
+}
+
+/// Returns the memory for building and writing one cell, without the cells inside it.
+fn cell_bytes(value: &Value) -> usize {
+    CELL_BYTES
+        + match value {
+            Value::String(text) => COPIES * text.len(),
+            Value::Bytes(bytes) => COPIES * bytes.len(),
+            Value::List(items) => size_of::<&Value>() * items.len(),
+            Value::Vector(vector) => (size_of::<Value>() + size_of::<&Value>()) * vector.dimension(),
+            // These are converted to a string and a map first.
+            Value::Uuid(_) | Value::Point(_) => 8 * CELL_BYTES,
+            _ => 0,
+        }
 }
 
 fn offsets<T: Clone>(parts: &[Cow<'_, [T]>]) -> Result<OffsetBuffer<i32>, ConversionError> {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use arrow_array::{ArrayRef, RecordBatch, RecordBatchOptions};
 use arrow_ipc::writer::StreamWriter;
 use arrow_schema::{ArrowError, Field, Schema};
+use samyama_api::{OutOfMemory, OutputMemory};
 use samyama_exec::expression::value_bytes;
 use samyama_graph::Value;
 
@@ -39,6 +40,12 @@ impl From<ArrowError> for ConversionError {
     }
 }
 
+impl From<OutOfMemory> for ConversionError {
+    fn from(_: OutOfMemory) -> Self {
+        Self("does not fit into memory".into())
+    }
+}
+
 struct Column {
     name: Arc<str>,
     column_type: ColumnType,
@@ -58,7 +65,7 @@ impl Column {
 struct ArrayBatch {
     arrays: Vec<(ColumnType, ArrayRef)>,
     rows: usize,
-    builder: ArrayBuilder,
+    cells_left: usize,
 }
 
 /// Writes one stream. It must not be used after an error.
@@ -90,19 +97,19 @@ impl ArrowEncoder {
         Ok(Self { columns, ..Self::default() })
     }
 
-    /// Adds a row, which has one value for each column.
-    pub fn push(&mut self, row: &[Value]) {
+    /// Adds a row, which has one value for each column. If that completes a batch, `memory` is charged for it.
+    pub fn push(&mut self, row: &[Value], memory: &mut OutputMemory) {
         self.values.extend_from_slice(row);
         self.rows += 1;
         self.bytes += row.iter().map(value_bytes).sum::<usize>();
         if self.bytes >= BATCH_BYTES {
-            self.close_batch();
+            self.close_batch(memory);
         }
     }
 
     /// Builds the arrays at once, while the values are in the processor's cache.
-    fn close_batch(&mut self) {
-        let (width, mut builder) = (self.columns.len(), ArrayBuilder::new(self.bytes));
+    fn close_batch(&mut self, memory: &mut OutputMemory) {
+        let (width, mut builder) = (self.columns.len(), ArrayBuilder::new(self.bytes, memory));
         let arrays = self.columns.iter_mut().enumerate().map(|(position, column)| {
             let values: Vec<_> = self.values.iter().skip(position).step_by(width).collect();
             let mut to_widen = values.iter().take_while(|_| !column.is_fixed);
@@ -111,7 +118,11 @@ impl ArrowEncoder {
             Ok((column.column_type.clone(), array.map_err(|why| column.error(why))?))
         });
         let arrays = arrays.collect::<Result<_, _>>();
-        self.full.push(arrays.map(|arrays| ArrayBatch { arrays, rows: self.rows, builder }));
+        self.full.push(arrays.map(|arrays| ArrayBatch {
+            arrays,
+            rows: self.rows,
+            cells_left: builder.cells_left,
+        }));
         self.values.clear();
         (self.rows, self.bytes) = (0, 0);
     }
@@ -125,9 +136,9 @@ impl ArrowEncoder {
     ///
     /// # Errors
     /// A value has no type in Arrow, or not that of its column.
-    pub fn encode(&mut self, is_last: bool) -> Result<Vec<u8>, ConversionError> {
+    pub fn encode(&mut self, is_last: bool, memory: &mut OutputMemory) -> Result<Vec<u8>, ConversionError> {
         if is_last && self.rows > 0 {
-            self.close_batch();
+            self.close_batch(memory);
         }
         let batches = self.full.drain(..).collect::<Result<Vec<_>, _>>()?;
         self.columns.iter_mut().for_each(|column| column.is_fixed = true);
@@ -137,7 +148,8 @@ impl ArrowEncoder {
             Some(writer) => writer,
             none => none.insert(StreamWriter::try_new(Vec::new(), &schema)?),
         };
-        for ArrayBatch { arrays, rows, mut builder } in batches {
+        for ArrayBatch { arrays, rows, cells_left } in batches {
+            let mut builder = ArrayBuilder { cells_left, memory };
             let arrays = self.columns.iter().zip(&arrays).map(|(column, (narrow, array))| {
                 builder.widen(array, narrow, &column.column_type).map_err(|why| column.error(why))
             });

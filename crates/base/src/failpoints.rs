@@ -28,6 +28,8 @@ places! {
     Write = "write",
     /// A write that takes too long for the writer.
     WriteOnPool = "write_on_pool",
+    /// Any write. It overflows the stack instead of panicking.
+    StackOverflow = "stack_overflow",
     /// The writer, when writes have run and are not proposed yet.
     Writer = "writer",
     /// The writer, just after it has handed an entry to the log.
@@ -78,8 +80,15 @@ pub fn pass(place: Place) {
 fn strike(place: Place) {
     let bit = 1 << place as u32;
     if ARMED.fetch_and(!bit, Ordering::Relaxed) & bit != 0 {
+        if place == Place::StackOverflow {
+            recurse(u64::MAX);
+        }
         panic!("planted by a test: {place:?}");
     }
+}
+
+fn recurse(depth: u64) -> u64 {
+    if depth == 0 { 0 } else { std::hint::black_box(recurse(std::hint::black_box(depth - 1))) }
 }
 
 /// Returns whether this process was started with failpoints allowed.

@@ -3,7 +3,9 @@
 pub mod allocator;
 pub mod clock;
 pub mod failpoints;
+pub mod fatal_signals;
 pub mod histogram;
+pub mod log_queue;
 pub mod log_throttle;
 pub mod os_usage;
 pub mod panics;

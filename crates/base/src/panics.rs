@@ -132,12 +132,13 @@ fn write_down(text: &str) {
     if tracing::dispatcher::has_been_set() {
         tracing::error!("{text}");
     } else {
-        eprintln!("samyama: {text}");
+        crate::log_queue::write_stderr(format!("samyama: {text}\n").as_bytes());
     }
 }
 
 /// Makes this thread belong to a node. A panic of the thread that is not contained then ends the node.
 pub fn belong_to(end_node: Option<EndNode>) {
+    crate::fatal_signals::prepare_thread();
     NODE.with(|node| *node.borrow_mut() = end_node);
 }
 

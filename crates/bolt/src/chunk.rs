@@ -127,6 +127,11 @@ pub fn begin_message(out: &mut Vec<u8>) -> usize {
     start
 }
 
+/// Returns at most how many bytes [`end_message`] adds to a message of this length.
+pub fn framing_bytes(length: usize) -> usize {
+    2 * (length / CHUNK_BYTES_MAX + 1)
+}
+
 /// Ends the message that began at `start`: writes the chunk headers and the end mark.
 pub fn end_message(out: &mut Vec<u8>, start: usize) {
     let length = out.len() - start - 2;

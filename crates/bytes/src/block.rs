@@ -9,7 +9,7 @@ use crate::FormatError;
 /// Writes a value as one block.
 pub fn write_block(value: &impl BorshSerialize, mut out: &mut dyn Write) -> io::Result<()> {
     let content = borsh::to_vec(value)?;
-    let length = u32::try_from(content.len()).map_err(io::Error::other)?;
+    let length = u32::try_from(content.len()).map_err(|_| FormatError("a block exceeds 4 GiB".into()))?;
     (length, crc32c::crc32c(&content)).serialize(&mut out)?;
     out.write_all(&content)
 }

@@ -45,3 +45,4 @@ pub use operators::schema::{analyzer_named, names as schema_names};
 pub use parameters::Parameters;
 pub use plan::{Batched, NameKind, NamePiece, Notification, OnError, Plan, PlanKind, PlanMode};
 pub use reads::{Lookup, Read, ReadSet, Side};
+pub use row_size::entity_bytes;

@@ -1,20 +1,19 @@
 //! Provides enough stack for deeply nested plans.
 //!
-//! A plan is decoded, validated, compiled, run and dropped by recursive functions, and an expression such as
-//! `(1 + (1 + (1 + ...)))` nests as deeply as the user wrote it. The normal stack of a thread is enough for
-//! usual plans. For a deeper plan, `with_room` allocates a larger stack for the time of the work.
+//! Plans are decoded, compiled, run and dropped recursively, and a procedure can run one plan from deep inside another. So
+//! every entry into a plan checks the stack that actually remains, and switches to a new one if that is too small.
 
-/// Up to this many levels fit on the normal stack of any thread. Without optimisation, as in `make demo`, frames are ten times as large.
-const LEVELS_SHALLOW: usize = if cfg!(debug_assertions) { 24 } else { 256 };
-/// Stack bytes to reserve for one level. Decoding needs the most per level; this value
-/// leaves a margin above it.
+/// Stack to reserve for one level, with a margin. Decoding needs the most. Unoptimized frames are ten times as large.
 const LEVEL_BYTES: usize = if cfg!(debug_assertions) { 96 << 10 } else { 8 << 10 };
+/// The part of it that a running operator typically touches.
+pub(crate) const LEVEL_RESIDENT_BYTES: usize = LEVEL_BYTES / 4;
+/// Stack to reserve below the deepest level, for recursion over values, regular expressions and documents.
+const LEAF_BYTES: usize = if cfg!(debug_assertions) { 4 << 20 } else { 1 << 20 };
 
 /// Runs `work`, which recurses at most `levels` levels deep, with enough stack.
+#[inline]
 pub(crate) fn with_room<T>(levels: usize, work: impl FnOnce() -> T) -> T {
-    if levels <= LEVELS_SHALLOW {
-        return work();
-    }
-    let bytes = levels * LEVEL_BYTES;
-    stacker::maybe_grow(bytes, bytes, work)
+    let bytes = levels * LEVEL_BYTES + LEAF_BYTES;
+    // The surplus is only address space. It saves nested calls from allocating another stack for each row.
+    stacker::maybe_grow(bytes, 2 * bytes, work)
 }

@@ -16,7 +16,7 @@ pub fn value_bytes(value: &Value) -> usize {
         Value::List(items) => 40 + items.iter().map(value_bytes).sum::<usize>(),
         Value::Map(map) => 40 + map_bytes(map),
         Value::Path(path) => 48 + path.steps.len() * size_of::<samyama_graph::PathStep>(),
-        Value::VirtualRelationship(one) => 120 + map_bytes(&one.properties),
+        Value::VirtualRelationship(one) => 120 + one.type_name.len() + map_bytes(&one.properties),
         Value::Copied(copied) => copied_bytes(copied),
         Value::DateTime(_) | Value::Duration(_) | Value::Point(_) => 56,
         _ => 0,
@@ -29,11 +29,17 @@ pub fn map_bytes(map: &Map) -> usize {
     map.iter().map(|(key, value)| key.len() + 32 + value_bytes(value)).sum()
 }
 
-/// Estimates the memory of a copy. The names of labels and types are shared by all rows.
+/// Estimates the memory of a copy.
 fn copied_bytes(copied: &Copied) -> usize {
     match copied {
         Copied::Path(parts) => 40 + parts.iter().map(|part| copied_bytes(part)).sum::<usize>(),
-        one => 160 + one.properties().map_or(0, |map| map_bytes(map)),
+        Copied::Node(node) => {
+            160 + node.labels.iter().map(|label| 16 + label.len()).sum::<usize>()
+                + map_bytes(&node.properties)
+        }
+        Copied::Relationship(relationship) => {
+            160 + relationship.type_name.len() + map_bytes(&relationship.properties)
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::limits::ENTITY_BYTES_MAX;
 use crate::{
     ConstraintDefinition, IndexDefinition, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value,
 };
@@ -104,6 +105,11 @@ pub enum ApplyError {
     Forbidden(String),
     #[error("the limit {limit} of {value} is reached")]
     LimitReached { limit: &'static str, value: u64 },
+    #[error(
+        "The properties of one node or relationship would take {bytes} bytes, and the limit is {ENTITY_BYTES_MAX}. Split the \
+         data across several nodes."
+    )]
+    EntityTooLarge { bytes: u64 },
     /// The effect does not belong to this graph. The cause is a bug or damage, never a mistake of the user.
     #[error("effect does not fit the graph: {0}")]
     Inconsistent(String),

@@ -37,6 +37,7 @@ pub use fingerprint::Digest;
 pub use graph::draft::{Draft, View};
 pub use graph::fulltext_reader::{FieldReader, PostingList, TermCursor};
 pub use graph::readers::{LabelReader, PropertyReader};
+pub use graph::size::check_entity_size;
 pub use graph::{Graph, vector};
 pub use ids::{Direction, IndexId, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId};
 pub use schema::Violation;

@@ -9,3 +9,6 @@ pub const TYPES_MAX: u32 = 1 << 16;
 pub const KEYS_MAX: u32 = 1 << 20;
 /// How deep lists and maps may be nested in a value that is stored or transmitted.
 pub const VALUE_DEPTH_MAX: usize = 64;
+/// The total size of the properties of one node or relationship, as [`crate::Graph::size_bytes`] counts them. Every format
+/// stores an entity as one record, which has to fit into a snapshot section, a line of a logical backup and a result row.
+pub const ENTITY_BYTES_MAX: u64 = 64 << 20;

@@ -167,6 +167,6 @@ impl EncodedRows<'_> {
                 Err(why) => return Err(format!("{}: {why}", column.name)),
             }
         }
-        Ok(())
+        samyama_graph::check_entity_size(properties).map_err(|error| error.to_string())
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use pyo3::exceptions::{PyTypeError, PyValueError};
 use pyo3::prelude::*;
-use samyama_api::RecordSink;
+use samyama_api::{OutputMemory, RecordSink};
 use samyama_graph::Value;
 use samyama_graph::entity_records::Entities;
 
@@ -19,7 +19,7 @@ pub struct ArrowEncoder(Mutex<samyama_arrow::ArrowEncoder>);
 
 impl ArrowEncoder {
     pub fn push(&self, row: &[Value]) {
-        self.0.lock().push(row);
+        self.0.lock().push(row, &mut OutputMemory::default());
     }
 }
 
@@ -45,7 +45,7 @@ impl ArrowEncoder {
     }
 
     fn encode(&self, py: Python<'_>, is_last: bool) -> PyResult<Vec<u8>> {
-        detached(py, || self.0.lock().encode(is_last))?
+        detached(py, || self.0.lock().encode(is_last, &mut OutputMemory::default()))?
             .map_err(|error| PyTypeError::new_err(error.to_string()))
     }
 }

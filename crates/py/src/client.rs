@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use pyo3::exceptions::{PyConnectionError, PyOSError, PyRuntimeError, PyTimeoutError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
-use samyama_api::{Auth, Failure};
+use samyama_api::{Auth, Failure, OutputMemory};
 use samyama_bolt::Version;
 use samyama_bolt::client::{Client as BoltClient, ClientError, Introduction, RecordReader, Response};
 use samyama_graph::{Map, Value};
@@ -145,7 +145,11 @@ impl Connection {
             let answer = match self.client.response().await? {
                 Response::Record(record) => {
                     if let Some(take) = &mut take {
-                        take(self.records.read(record).map_err(ClientError::from)?);
+                        take(
+                            self.records
+                                .read(record, &mut OutputMemory::default())
+                                .map_err(ClientError::from)?,
+                        );
                     }
                     continue;
                 }

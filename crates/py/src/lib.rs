@@ -57,6 +57,18 @@ fn is_optimized() -> bool {
     !cfg!(debug_assertions)
 }
 
+/// Queues complete lines for the standard error stream, without blocking.
+#[pyfunction]
+fn write_stderr(lines: &[u8]) {
+    samyama_base::log_queue::write_stderr(lines);
+}
+
+/// Waits briefly until the queued lines are written.
+#[pyfunction]
+fn flush_stderr(py: Python<'_>) {
+    py.detach(|| samyama_base::log_queue::STDERR.flush());
+}
+
 /// Returns where this engine can keep a log.
 #[pyfunction]
 fn log_stores() -> Vec<&'static str> {
@@ -107,4 +119,6 @@ mod _core {
     use super::session::Session;
     #[pymodule_export]
     use super::version;
+    #[pymodule_export]
+    use super::{flush_stderr, write_stderr};
 }

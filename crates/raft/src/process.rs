@@ -12,7 +12,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
@@ -367,6 +367,18 @@ impl RaftProcess {
         let replicas = Replicas::start(system, environment, inner.groups.clone(), disks, host);
         inner.members.lock().others = Some(replicas.clone());
         Some(replicas)
+    }
+
+    /// Tells the other members that this process is crashing. Blocks until they have answered or timed out.
+    pub fn announce_crash(&self) {
+        let Some((system, _)) = self.inner.members.lock().system.clone() else { return };
+        self.inner.runtime.block_on(system.inner.announce_crash());
+    }
+
+    /// Returns whether another member has announced a crash at or after `since`.
+    pub fn has_crashed_since(&self, node: MemberId, since: Instant) -> bool {
+        let members = self.inner.members.lock();
+        members.system.as_ref().is_some_and(|(system, _)| system.inner.has_crashed_since(node, since))
     }
 
     /// Returns whether this node belongs to its cluster.

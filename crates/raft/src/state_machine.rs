@@ -38,7 +38,7 @@ pub type Decode = fn(&mut dyn io::Read) -> io::Result<StagedState>;
 pub type FreesSpace = fn(&Bytes) -> bool;
 
 /// The state of one moment, kept so that another thread can write it to a snapshot later. It is cheap to
-/// create. `write` is called again if it fails.
+/// create. `write` is called again if it fails. `InvalidData` means that the state cannot be encoded, not that the disk failed.
 pub trait SnapshotSource: Send + Sync {
     fn write(&self, out: &mut dyn io::Write) -> io::Result<()>;
 }

@@ -8,7 +8,8 @@
 use std::sync::Arc;
 
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
-use samyama_exec::{Batch, Counters};
+use samyama_exec::expression::value_bytes;
+use samyama_exec::{Batch, Counters, entity_bytes};
 use samyama_graph::entity_records::{Entities, EntityRecords, NodeRecord, RelationshipRecord};
 use samyama_graph::{Graph, NodeId, RelationshipId, Value, View, decode_value, encode_value};
 
@@ -18,6 +19,9 @@ use crate::limits::{ANSWERS_BYTES_MAX, ANSWERS_ROWS_BYTES_MAX};
 
 /// Values that are nested deeper than this are not kept, because the codec could not read them back.
 const DEPTH_MAX: usize = samyama_graph::limits::VALUE_DEPTH_MAX - 2;
+
+/// Rows that take more memory than this are not even encoded. They would not fit, and the writer has no memory reserved for them.
+const ROWS_MEMORY_BYTES_MAX: usize = 128 * ANSWERS_ROWS_BYTES_MAX;
 
 /// One statement and its result.
 #[derive(Debug, Default)]
@@ -81,9 +85,10 @@ fn record_rows(result: &WriteResult, answers: &mut Vec<u8>) -> bool {
     let nothing = View::default();
     let graph: &Graph = result.entities.as_ref().unwrap_or(&nothing);
     let entities = GraphEntities { graph, uuid: "" };
-    let mut records = EntityRecords::default();
+    let (mut records, mut bytes) = (EntityRecords::default(), 0);
     for value in result.rows.iter().flat_map(|batch| &batch.values) {
-        if is_deeper_than(value, DEPTH_MAX) {
+        bytes += value_bytes(value) + entity_bytes([value], graph, ROWS_MEMORY_BYTES_MAX);
+        if bytes > ROWS_MEMORY_BYTES_MAX || is_deeper_than(value, DEPTH_MAX) {
             return false;
         }
         encode_value(value, answers);
@@ -139,6 +144,9 @@ fn is_deeper_than(value: &Value, most: usize) -> bool {
     match value {
         Value::List(items) => most == 0 || items.iter().any(|item| is_deeper_than(item, most - 1)),
         Value::Map(map) => most == 0 || map.iter().any(|(_, item)| is_deeper_than(item, most - 1)),
+        Value::VirtualRelationship(relationship) => {
+            most == 0 || is_deeper_than(&Value::Map(Arc::clone(&relationship.properties)), most - 1)
+        }
         _ => false,
     }
 }

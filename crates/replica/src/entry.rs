@@ -87,6 +87,8 @@ pub(crate) fn encoding_bytes(effects: &[Effect]) -> usize {
         match value {
             Value::String(text) => text.len(),
             Value::Bytes(bytes) => bytes.len(),
+            Value::Vector(vector) => vector.bytes().len(),
+            Value::DateTime(_) | Value::Duration(_) | Value::Point(_) | Value::Uuid(_) => 48,
             Value::List(items) => items.iter().map(|item| size_of::<u64>() + of_value(item)).sum(),
             _ => 0,
         }

@@ -10,6 +10,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rand::RngExt;
+use samyama_base::log_queue::write_stderr;
 use samyama_graph::Value;
 use samyama_session::controller::run_command;
 use samyama_session::limits::PASSWORD_CHARACTERS_MIN;
@@ -62,10 +63,10 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
     match drawn {
         None => tracing::info!("user `{NAME}` was created with the given password"),
         // It must be seen whatever the log's level is, and it is written nowhere else.
-        Some(password) => eprintln!(
+        Some(password) => write_stderr(format!(
             "Samyama has created the user `{NAME}` with the password {password}\nIt is not shown again, and has to be changed at \
-             the first logon: ALTER CURRENT USER SET PASSWORD FROM '...' TO '...'"
-        ),
+             the first logon: ALTER CURRENT USER SET PASSWORD FROM '...' TO '...'\n"
+        ).as_bytes()),
     }
 }
 

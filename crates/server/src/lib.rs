@@ -13,6 +13,7 @@ mod http;
 mod keepalive;
 mod limits;
 mod listen;
+mod logging;
 mod node;
 mod replicas;
 mod starting;

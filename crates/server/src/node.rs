@@ -8,7 +8,7 @@
 //!   the pool of the same runtime.
 //! - The `samyama-planner` threads compile queries.
 
-use std::io::{self, IsTerminal};
+use std::io;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, sync_channel};
@@ -44,8 +44,6 @@ use samyama_session::run::SessionFactory;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
-use tracing_subscriber::filter::{LevelFilter, Targets};
-use tracing_subscriber::prelude::*;
 
 use crate::encryption::Encryption;
 use crate::first_user::ensure_first_user;
@@ -57,7 +55,7 @@ use crate::replicas::load::load_databases;
 use crate::replicas::reconciler;
 use crate::starting::Starting;
 use crate::statements::{MeteredBackend, SlowLog, StatementMetrics};
-use crate::{files, listen};
+use crate::{files, listen, logging};
 
 /// A running node.
 pub struct Node {
@@ -96,7 +94,7 @@ impl Node {
         frontend: Arc<dyn Frontend>,
         procedures: Arc<ProcedureRegistry>,
     ) -> io::Result<Node> {
-        init_logging(config);
+        logging::init(config);
         panics::watch();
         let lifecycle = Arc::new(Lifecycle::default());
         let end_node = lifecycle.end_node();
@@ -226,7 +224,7 @@ impl Node {
 
     /// Waits until the node ends, for at most `timeout`. Returns None if it still runs.
     pub fn wait(&self, timeout: Duration) -> Option<Result<(), Fatal>> {
-        self.node_context.lifecycle.wait(timeout)
+        self.node_context.lifecycle.wait(timeout).inspect(|_| logging::flush(&self.node_context))
     }
 
     /// Stops the node. With `drain`, open transactions may end first, for a limited time, and the leadership
@@ -254,6 +252,7 @@ impl Node {
         });
         threads.serving.shutdown_timeout(THREAD_END_TIMEOUT);
         tracing::info!(node = self.node_context.settings.node, "the node has stopped");
+        logging::flush(&self.node_context);
         self.node_context.lifecycle.end(Ok(()));
     }
 
@@ -313,8 +312,13 @@ async fn serve(
     inbound: &Inbound,
     http_state: &HttpState,
 ) -> io::Result<Started> {
-    // A program that embeds the database keeps its own limit.
-    let files_max = if config.listen.bolt.is_empty() { u64::MAX } else { files::raise_limit() };
+    // A program that embeds the database keeps its own signal handlers and its own limit.
+    let files_max = if config.listen.bolt.is_empty() {
+        u64::MAX
+    } else {
+        logging::report_fatal_signals(&node_context)?;
+        files::raise_limit()
+    };
     let memory = Arc::clone(&http_state.starting.memory);
     tokio::spawn(keep_measuring(Arc::downgrade(&memory)));
 
@@ -539,26 +543,4 @@ impl StreamHandler for Inbound {
             None => tracing::info!(from, "a member opened a stream before this node serves"),
         }
     }
-}
-
-fn init_logging(config: &Config) {
-    let level = config.log.level.parse().unwrap_or(LevelFilter::INFO);
-    if level == LevelFilter::OFF {
-        return;
-    }
-    // `crates/raft` itself logs what is important about consensus. The lines of openraft are only shown at
-    // level debug or trace, because an orderly stop causes errors among them.
-    let openraft = if level >= LevelFilter::DEBUG { LevelFilter::ERROR } else { LevelFilter::OFF };
-    let chosen = tracing_subscriber::registry()
-        .with(Targets::new().with_default(level).with_target("openraft", openraft));
-    let lines = tracing_subscriber::fmt::layer()
-        .with_writer(io::stderr)
-        .with_target(false)
-        .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none());
-    // If the embedding program has set a subscriber already, that one stays.
-    let _already_set = if config.log.format == "json" {
-        chosen.with(lines.json()).try_init()
-    } else {
-        chosen.with(lines).try_init()
-    };
 }

@@ -16,8 +16,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use samyama_api::{
-    Auth, Backend, CommitReply, ConnectionInfo, Failure, PipelinedStatement, PullReply, ReceiveMemory,
-    RecordSink, RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
+    Auth, Backend, CommitReply, ConnectionInfo, Failure, OutputMemory, PipelinedStatement, PullReply,
+    ReceiveMemory, RecordSink, RouteRequest, RoutingTable, RunReply, Session, TransactionOptions,
 };
 use samyama_base::clock::now_ns;
 use samyama_base::histogram::Histogram;
@@ -131,6 +131,10 @@ pub struct ConnectionBackend {
 
 impl Backend for ConnectionBackend {
     type Session = MeteredSession;
+
+    fn output_memory(&self) -> OutputMemory {
+        self.connection.output_memory()
+    }
 
     fn receive_memory(&self) -> Option<Arc<dyn ReceiveMemory>> {
         Some(Arc::<ClientConnection>::clone(&self.connection))

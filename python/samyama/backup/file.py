@@ -25,8 +25,8 @@ from samyama.backup.records import check_record
 __all__ = ["BackupDamaged", "BackupFile", "Contents", "Head"]
 
 VERSION = 1
-#: Longest line that is read, uncompressed. The largest entity that the log accepts is far smaller.
-LINE_BYTES_MAX = 256 * 1024 * 1024
+#: The longest line, uncompressed. An entity has at most 64 MiB, and JSON takes up to six bytes for each of them.
+LINE_BYTES_MAX = 1 << 30
 COMPRESSION_LEVEL = 6
 
 _encoder = msgspec.json.Encoder()
@@ -147,6 +147,8 @@ def write_lines(
     contents = Contents()
 
     def put(line: bytes) -> None:
+        if len(line) > LINE_BYTES_MAX:
+            raise ValueError(f"a record exceeds {LINE_BYTES_MAX} bytes; use a cluster backup")
         digest.update(line)
         write(line)
 

@@ -115,20 +115,24 @@ def command(
     except CannotJoin as error:
         echo(f"samyama server: {error}", err=True)
         sys.exit(Exit.REFUSED)
-    if not settings.storage.fsync:
-        echo("WARNING: storage.fsync is off: a power cut loses acknowledged writes", err=True)
-    try:
-        procedures = OwnProcedures(settings)
-    except ValueError as error:
-        echo(f"samyama server: {error}", err=True)
-        sys.exit(Exit.WRONG_USE)
-    code = run(msgspec.json.encode(settings).decode(), procedures.definitions)
-    procedures.close()
+    # Importing this loads the engine, which most commands do not need.
+    from samyama.cli.queued_stderr import queued_stderr
+
+    # After a fatal signal, this adds the stacks of the Python threads to the engine's report.
+    faulthandler.enable()
+    with queued_stderr():
+        if not settings.storage.fsync:
+            echo("WARNING: storage.fsync is off: a power cut loses acknowledged writes", err=True)
+        try:
+            procedures = OwnProcedures(settings)
+        except ValueError as error:
+            echo(f"samyama server: {error}", err=True)
+            sys.exit(Exit.WRONG_USE)
+        code = run(msgspec.json.encode(settings).decode(), procedures.definitions)
+        procedures.close()
     # While Python shuts down, signals have their default effect again. A signal at that moment
     # would change the exit code, although the node has stopped in order. os._exit() skips the
     # shutdown.
-    sys.stdout.flush()
-    sys.stderr.flush()
     os._exit(code)
 
 
@@ -144,8 +148,6 @@ M_MMAP_THRESHOLD = -3
 
 def run(document: str, procedures: Definitions) -> int:
     """Run a node with this configuration and these procedures, and return the exit code."""
-    # Without this, a segmentation fault would end the process without a line in its log.
-    faulthandler.enable()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
         mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)

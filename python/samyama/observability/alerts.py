@@ -474,6 +474,18 @@ ALERTS = (
         ("Report it, and keep that statement away until it is mended: [panics](../panics.md).",),
     ),
     Alert(
+        "SamyamaLogLinesDropped",
+        "warning",
+        0,
+        "increase(samyama_log_lines_dropped_total[10m]) > 0",
+        "{{ $labels.instance }} dropped {{ $value }} lines of its {{ $labels.log }} log.",
+        "The destination of a log is stalled or fails. The node keeps serving, and drops what does not fit into a queue of 4 MiB.",
+        (
+            "The process that reads standard error, such as journald; the disk of `security.audit_file`.",
+        ),
+        ("Restart the reader, or free disk space. Logging resumes without a restart of the node.",),
+    ),
+    Alert(
         "SamyamaRestartLoop",
         "warning",
         0,

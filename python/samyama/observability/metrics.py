@@ -372,6 +372,20 @@ METRICS = (
         "Times that memory was refused, by what wanted it.",
         wanted_by="`statements` (with their results and messages), `graph` (writes that would make it grow)",
     ),
+    _gauge(
+        "Process",
+        "log_queued_bytes",
+        "bytes",
+        "Log lines that are waiting to be written.",
+        log="`server` (standard error), `audit` (`security.audit_file`)",
+    ),
+    _counter(
+        "Process",
+        "log_lines_dropped_total",
+        "lines",
+        "Log lines that were dropped because their destination was stalled or failed.",
+        log="`server`, `audit`",
+    ),
     _counter("Process", "panics_total", "panics", "Panics: each is a bug of Samyama."),
     _gauge("Process", "build_info", "1", "1; the labels say what runs.", version="of the program"),
 )

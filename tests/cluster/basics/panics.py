@@ -238,6 +238,7 @@ def measure(place: Place, case: PanicCase) -> Measured:
     if case.ends and len(place.cluster.nodes) > 1:
         wait_until("the node to end", lambda: not node.alive, 20)
         assert node.exit_code == Exit.BUG, f"{node.exit_code}: {node.log_tail()}"
+    wait_until("the panic in the log", lambda: panics(node) > before)
     assert panics(node) == before + 1, f"{case.kind}: {node.log_tail()}"
     assert "planted by a test" in node.log_text()
     if not case.ends:

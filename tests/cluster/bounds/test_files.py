@@ -8,6 +8,7 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
+from tests.cluster.security.tenants import wait_for_logs
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -56,6 +57,7 @@ def test_idle_clients_leave_the_log_its_files() -> None:
             ),
         )
         assert open_files(node) < 300, "a reserve is left"
+        wait_for_logs(node)
         assert "as many are open as the limit of open files allows" in node.log_text()
         for client in idle:
             client.close()

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 from click.testing import CliRunner, Result
 from neo4j.exceptions import DatabaseError
+from tests.cluster.security.tenants import wait_for_logs
 from tests.cluster.steady import STEADY
 
 from samyama.cli.cluster import command
@@ -180,6 +181,7 @@ def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuil
         victim.start()
         wait_until("the quarantine", lambda: quarantined() == {"differs", "damaged"}, TIMEOUT_S)
     assert victim.metrics()['samyama_database_is_quarantined{database="differs"}'] == 1
+    wait_for_logs(victim)
     assert "database=differs" in victim.log_text()
     assert any(snapshots.iterdir()), "the files are kept"
     with (

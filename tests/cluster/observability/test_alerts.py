@@ -285,6 +285,16 @@ CASES = [
     AlertCase(
         "SamyamaSlowStatements", False, series("samyama_slow_statements_total", growing(0.01))
     ),
+    AlertCase(
+        "SamyamaLogLinesDropped",
+        True,
+        series("samyama_log_lines_dropped_total", from_moment(3900, 1), log="audit"),
+    ),
+    AlertCase(
+        "SamyamaLogLinesDropped",
+        False,
+        series("samyama_log_lines_dropped_total", always(3), log="audit"),
+    ),
     AlertCase("SamyamaPanics", True, series("samyama_panics_total", from_moment(3900, 1))),
     AlertCase("SamyamaPanics", False, series("samyama_panics_total", always(3))),
     AlertCase(

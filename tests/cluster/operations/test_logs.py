@@ -7,6 +7,7 @@ import socket
 from contextlib import ExitStack
 
 import pytest
+from tests.cluster.security.tenants import wait_for_logs
 from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
@@ -15,6 +16,7 @@ pytestmark = pytest.mark.cluster
 
 
 def lines(node: Node, text: str) -> list[str]:
+    wait_for_logs(node)
     return [line for line in node.log_text().splitlines() if text in line]
 
 

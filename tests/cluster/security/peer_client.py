@@ -37,7 +37,7 @@ __all__ = [
 HIGHEST_TERM = 2**64 - 1
 MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
-PROTOCOL_WITH_PROOF = 9
+PROTOCOL_WITH_PROOF = 10
 CHALLENGE = 3
 #: Each node gets random bytes on so many connections at least.
 NOISY_CONNECTIONS_MIN = 50

@@ -5,7 +5,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from samyama.testing import Cluster, Node
+from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, Reply
 
 __all__ = [
@@ -17,6 +17,7 @@ __all__ = [
     "create_user",
     "logon",
     "secured",
+    "wait_for_logs",
 ]
 
 #: Every user has this password.
@@ -60,6 +61,18 @@ def create_user(node: Node, name: str, *roles: str) -> None:
     administer(node, create, *(f"GRANT ROLE {role} TO {name}" for role in roles))
 
 
+def wait_for_logs(node: Node) -> None:
+    """Wait until the node has written the lines that it has queued."""
+
+    def is_written() -> bool:
+        return not any(
+            value for name, value in node.metrics().items() if "log_queued_bytes" in name
+        )
+
+    wait_until("the logs", lambda: not node.alive or is_written())
+
+
 def audit(node: Node) -> list[dict[str, Any]]:
+    wait_for_logs(node)
     lines = (node.directory / "audit.jsonl").read_text("utf-8").splitlines()
     return [json.loads(line) for line in lines]

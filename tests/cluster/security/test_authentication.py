@@ -354,7 +354,7 @@ def test_a_drawn_password_is_printed_once_and_has_to_be_changed(tmp_path: Path) 
 def test_authentication_begins_with_the_first_administrator(tmp_path: Path) -> None:
     with Cluster(1, directory=tmp_path) as cluster:
         node = cluster.nodes[0]
-        assert "authentication is off" in node.log_text()
+        wait_until("the notice", lambda: "authentication is off" in node.log_text())
         with driver(node, ("ada", "her password")) as before, before.session() as session:
             create = "CREATE USER ada SET PASSWORD 'her password' CHANGE NOT REQUIRED"
             session.run(create).consume()

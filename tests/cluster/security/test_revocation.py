@@ -15,6 +15,7 @@ from tests.cluster.security.tenants import (
     connect,
     create_user,
     secured,
+    wait_for_logs,
 )
 
 from samyama.testing import Cluster, Node, wait_until
@@ -232,6 +233,8 @@ def test_the_audit_log_keeps_what_was_committed_however_it_was_written(cluster: 
             connection.begin(db="system")
             connection.run(f"/*{' ' * 20_000}*/ CREATE USER $name {CREATE}", {"name": name})
             end()
+    for node in cluster:
+        wait_for_logs(node)
     kept = "".join(path.read_text() for path in cluster.directory.glob("*/audit.jsonl.accounts"))
     assert [word in kept for word in ("backdoor", "undone", "argon2", PASSWORD)] == [
         True,
@@ -285,7 +288,7 @@ def test_no_log_or_listing_has_the_password_of_a_mistyped_command(cluster: Clust
             with pytest.raises(BoltFailure):
                 connection.run(query + slow, {"secret": "hunter22"})
         listed = connection.run("SHOW TRANSACTIONS // ALTER USER x SET PASSWORD 'hunter22'").rows
-    assert "hunter22" not in f"{listed}{[(one.log_text(), audit(one)) for one in cluster]}"
+    assert "hunter22" not in f"{listed}{[(audit(one), one.log_text()) for one in cluster]}"
     assert "CREATE… (refused" in node.log_text()
 
 

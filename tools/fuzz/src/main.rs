@@ -87,9 +87,9 @@ fn packstream(bytes: &[u8]) {
         let mut decoder = Decoder::new(bytes, limits.nesting_depth_max, &mut interner, &BundledZones);
         drop(Request::read(&mut decoder, version, from_member, &limits));
     }
-    if let Ok(row) = RecordReader::new(Arc::new(BundledZones)).read(bytes) {
+    if let Ok(row) = RecordReader::new(Arc::new(BundledZones)).read(bytes, &mut Default::default()) {
         for dialect in [Dialect::of(Version::new(4, 4), false), Dialect::of(Version::new(5, 8), true)] {
-            let _ = write_record(&mut Vec::new(), &row, dialect, &NoEntities);
+            let _ = write_record(&mut Vec::new(), &row, dialect, &NoEntities, &mut Default::default());
         }
     }
 }

@@ -9,7 +9,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_api::{Auth, Failure, TransactionOptions};
+use samyama_api::{Auth, Failure, OutputMemory, TransactionOptions};
 use samyama_graph::{Map, Value};
 use thiserror::Error;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -336,11 +336,16 @@ impl RecordReader {
     /// Returns the values of a record. Nodes, relationships and paths are copies.
     ///
     /// # Errors
-    /// If the bytes are not a list of values.
-    pub fn read(&mut self, record: &[u8]) -> Result<Vec<Value>, DecodeError> {
+    /// If the bytes are not a list of values, or `memory` cannot be charged for them.
+    pub fn read(&mut self, record: &[u8], memory: &mut OutputMemory) -> Result<Vec<Value>, DecodeError> {
+        memory.charge(record.len()).map_err(|_| DecodeError::OutOfMemory)?;
+        let mut charged = 0;
+        let mut reserve =
+            |bytes: usize| memory.charge(bytes - std::mem::replace(&mut charged, bytes)).is_ok();
         let mut decoder =
             Decoder::new(record, RESULT_NESTING_DEPTH_MAX, &mut self.interner, self.zones.as_ref())
-                .with_entities();
+                .with_entities()
+                .with_memory(&mut reserve);
         let length = decoder.list()?;
         let mut values = Vec::with_capacity(length);
         for _ in 0..length {

@@ -4,7 +4,7 @@ use super::marker;
 
 /// Appends encoded values to a buffer.
 pub struct Encoder<'a> {
-    out: &'a mut Vec<u8>,
+    pub(super) out: &'a mut Vec<u8>,
 }
 
 impl<'a> Encoder<'a> {

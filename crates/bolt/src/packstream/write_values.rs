@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use samyama_api::{OutOfMemory, OutputMemory};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{
     Copied, CopiedNode, CopiedRelationship, DateTime, Map, NodeId, Path, Point, RelationshipId, TypedVector,
@@ -22,7 +23,18 @@ pub enum EncodeError {
         "a value is nested deeper than {depth_max} levels and cannot be sent over Bolt; return less of it at once"
     )]
     TooDeep { depth_max: usize },
+    #[error("no memory is left to encode a value")]
+    OutOfMemory,
 }
+
+impl From<OutOfMemory> for EncodeError {
+    fn from(_: OutOfMemory) -> Self {
+        Self::OutOfMemory
+    }
+}
+
+/// An upper bound for the headers, numbers and element ids that are written between two checks of the capacity.
+const FIXED_BYTES_MAX: usize = 512;
 
 /// Appends the content of a RECORD message: the list of its values.
 pub fn write_record(
@@ -30,12 +42,13 @@ pub fn write_record(
     values: &[Value],
     dialect: Dialect,
     entities: &dyn Entities,
+    memory: &mut OutputMemory,
 ) -> Result<(), EncodeError> {
-    Encoder::new(out).list(values.len());
-    for value in values {
-        write_value(out, value, dialect, entities, RESULT_NESTING_DEPTH_MAX)?;
-    }
-    Ok(())
+    let depth_max = RESULT_NESTING_DEPTH_MAX;
+    let mut writer =
+        ValueWriter { encoder: Encoder::new(out), memory, dialect, entities, depth: 0, depth_max };
+    writer.encoder.list(values.len());
+    values.iter().try_for_each(|value| writer.value(value))
 }
 
 /// Appends one value. Lists and maps in it may be nested at most `depth_max` levels deep.
@@ -46,11 +59,13 @@ pub(crate) fn write_value(
     entities: &dyn Entities,
     depth_max: usize,
 ) -> Result<(), EncodeError> {
-    ValueWriter { encoder: Encoder::new(out), dialect, entities, depth: 0, depth_max }.value(value)
+    let memory = &mut OutputMemory::default();
+    ValueWriter { encoder: Encoder::new(out), memory, dialect, entities, depth: 0, depth_max }.value(value)
 }
 
 struct ValueWriter<'a> {
     encoder: Encoder<'a>,
+    memory: &'a mut OutputMemory,
     dialect: Dialect,
     entities: &'a dyn Entities,
     depth: usize,
@@ -58,14 +73,39 @@ struct ValueWriter<'a> {
 }
 
 impl ValueWriter<'_> {
+    #[inline]
+    fn reserve(&mut self, bytes: usize) -> Result<(), OutOfMemory> {
+        self.memory.grow(self.encoder.out, bytes + FIXED_BYTES_MAX)
+    }
+
+    fn string(&mut self, string: &str) -> Result<(), OutOfMemory> {
+        self.reserve(string.len()).map(|()| self.encoder.string(string))
+    }
+
+    fn bytes(&mut self, bytes: &[u8]) -> Result<(), OutOfMemory> {
+        self.reserve(bytes.len()).map(|()| self.encoder.bytes(bytes))
+    }
+
+    fn labels(&mut self, labels: &[Arc<str>]) -> Result<(), OutOfMemory> {
+        self.reserve(0)?;
+        self.encoder.list(labels.len());
+        labels.iter().try_for_each(|label| self.string(label))
+    }
+
+    fn integers(&mut self, integers: Vec<i64>) -> Result<(), EncodeError> {
+        self.encoder.list(integers.len());
+        integers.into_iter().try_for_each(|integer| self.value(&Value::Integer(integer)))
+    }
+
     fn value(&mut self, value: &Value) -> Result<(), EncodeError> {
+        self.reserve(0)?;
         match value {
             Value::Null => self.encoder.null(),
             Value::Boolean(boolean) => self.encoder.boolean(*boolean),
             Value::Integer(integer) => self.encoder.integer(*integer),
             Value::Float(float) => self.encoder.float(*float),
-            Value::String(string) => self.encoder.string(string),
-            Value::Bytes(bytes) => self.encoder.bytes(bytes),
+            Value::String(string) => self.string(string)?,
+            Value::Bytes(bytes) => self.bytes(bytes)?,
             Value::List(list) => self.list(list)?,
             Value::Map(map) => self.map(map)?,
             Value::Node(id) => self.node(*id)?,
@@ -100,7 +140,7 @@ impl ValueWriter<'_> {
                 self.encoder.integer(i64::from(duration.nanoseconds));
             }
             Value::Point(point) => self.point(point),
-            Value::Vector(vector) => self.vector(vector),
+            Value::Vector(vector) => self.reserve(vector.bytes().len()).map(|()| self.vector(vector))?,
             Value::Uuid(bytes) => self.uuid(bytes),
         }
         Ok(())
@@ -163,7 +203,7 @@ impl ValueWriter<'_> {
         self.deeper()?;
         self.encoder.dictionary(map.len());
         for (key, value) in map.iter() {
-            self.encoder.string(key);
+            self.string(key)?;
             self.value(value)?;
         }
         self.depth -= 1;
@@ -173,7 +213,7 @@ impl ValueWriter<'_> {
     fn properties(&mut self, properties: &[(Arc<str>, Value)]) -> Result<(), EncodeError> {
         self.encoder.dictionary(properties.len());
         for (key, value) in properties {
-            self.encoder.string(key);
+            self.string(key)?;
             self.value(value)?;
         }
         Ok(())
@@ -183,10 +223,7 @@ impl ValueWriter<'_> {
         let record = self.entities.node(id);
         self.encoder.structure(tag::NODE, if self.dialect.element_ids { 4 } else { 3 });
         self.encoder.integer(id.0.cast_signed());
-        self.encoder.list(record.labels.len());
-        for label in &record.labels {
-            self.encoder.string(label);
-        }
+        self.labels(&record.labels)?;
         self.properties(&record.properties)?;
         self.element_id(b'4', id.0);
         Ok(())
@@ -200,7 +237,7 @@ impl ValueWriter<'_> {
         self.encoder.integer(id.0.cast_signed());
         self.encoder.integer(record.start.0.cast_signed());
         self.encoder.integer(record.end.0.cast_signed());
-        self.encoder.string(&record.type_name);
+        self.string(&record.type_name)?;
         self.properties(&record.properties)?;
         self.element_id(b'5', id.0);
         self.element_id(b'4', record.start.0);
@@ -213,7 +250,7 @@ impl ValueWriter<'_> {
         self.encoder.integer(one.id);
         self.encoder.integer(one.start.0.cast_signed());
         self.encoder.integer(one.end.0.cast_signed());
-        self.encoder.string(&one.type_name);
+        self.string(&one.type_name)?;
         self.map(&one.properties)?;
         if self.dialect.element_ids {
             let uuid = self.entities.database_uuid();
@@ -247,11 +284,11 @@ impl ValueWriter<'_> {
         self.encoder.integer(id.0.cast_signed());
         match &record {
             Some(record) => {
-                self.encoder.string(&record.type_name);
+                self.string(&record.type_name)?;
                 self.properties(&record.properties)?;
             }
             None => {
-                self.encoder.string("");
+                self.string("")?;
                 self.encoder.dictionary(0);
             }
         }
@@ -282,11 +319,7 @@ impl ValueWriter<'_> {
         for id in relationships.ids {
             self.unbound_relationship(RelationshipId(id))?;
         }
-        self.encoder.list(indices.len());
-        for index in indices {
-            self.encoder.integer(index);
-        }
-        Ok(())
+        self.integers(indices)
     }
 
     fn copied(&mut self, copied: &Copied) -> Result<(), EncodeError> {
@@ -295,7 +328,7 @@ impl ValueWriter<'_> {
             Copied::Relationship(one) => {
                 self.encoder.structure(tag::RELATIONSHIP, if self.dialect.element_ids { 8 } else { 5 });
                 [one.id, one.start, one.end].into_iter().for_each(|id| self.encoder.integer(id));
-                self.encoder.string(&one.type_name);
+                self.string(&one.type_name)?;
                 self.map(&one.properties)?;
                 self.copied_element_id(5, &one.graph, one.id);
                 self.copied_element_id(4, &one.graph, one.start);
@@ -309,8 +342,7 @@ impl ValueWriter<'_> {
     fn copied_node(&mut self, node: &CopiedNode) -> Result<(), EncodeError> {
         self.encoder.structure(tag::NODE, if self.dialect.element_ids { 4 } else { 3 });
         self.encoder.integer(node.id);
-        self.encoder.list(node.labels.len());
-        node.labels.iter().for_each(|label| self.encoder.string(label));
+        self.labels(&node.labels)?;
         self.map(&node.properties)?;
         self.copied_element_id(4, &node.graph, node.id);
         Ok(())
@@ -351,13 +383,11 @@ impl ValueWriter<'_> {
         for CopiedRelationship { graph, id, type_name, properties, .. } in distinct_relationships {
             self.encoder.structure(tag::UNBOUND_RELATIONSHIP, if self.dialect.element_ids { 4 } else { 3 });
             self.encoder.integer(*id);
-            self.encoder.string(type_name);
+            self.string(type_name)?;
             self.map(properties)?;
             self.copied_element_id(5, graph, *id);
         }
-        self.encoder.list(indices.len());
-        indices.into_iter().for_each(|index| self.encoder.integer(index));
-        Ok(())
+        self.integers(indices)
     }
 
     /// Writes the element id of a copy. Those of the nodes of a deleted relationship are empty.

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use samyama_api::{Backend, Failure, Session};
+use samyama_api::{Backend, Failure, OutputMemory, Session};
 use samyama_graph::Map;
 use tokio::io::{AsyncRead, AsyncWrite, ReadHalf, WriteHalf, split};
 use tokio::net::TcpStream;
@@ -125,6 +125,8 @@ pub(super) struct Connection<S, B: Backend> {
     /// Answers that have not been passed to `output` yet. The answers to requests that arrived together are
     /// sent together.
     pub messages: Vec<u8>,
+    /// Pays for `messages` during a PULL.
+    pub output_memory: OutputMemory,
     pub caller: ConnectionOrigin,
     pub backend: Arc<B>,
     pub config: Arc<ServerConfig>,
@@ -173,6 +175,7 @@ where
             input,
             output: Mutex::new(Output::new(writer)),
             messages: Vec::new(),
+            output_memory: backend.output_memory(),
             caller,
             backend,
             has_logged_on: false,

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use samyama_api::{
-    Auth, Backend, ConnectionInfo, Failure, PullReply, RouteRequest, RoutingTable, RunReply, Session,
-    TransactionOptions,
+    Auth, Backend, ConnectionInfo, Failure, OutOfMemory, PullReply, RouteRequest, RoutingTable, RunReply,
+    Session, TransactionOptions,
 };
 use samyama_graph::{Map, Value};
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -40,7 +40,12 @@ macro_rules! call {
 
 impl From<EncodeError> for Failure {
     fn from(error: EncodeError) -> Self {
-        Failure::new("Neo.ClientError.Statement.ArgumentError", "22G03", error.to_string())
+        match error {
+            EncodeError::TooDeep { .. } => {
+                Failure::new("Neo.ClientError.Statement.ArgumentError", "22G03", error.to_string())
+            }
+            EncodeError::OutOfMemory => OutOfMemory.into(),
+        }
     }
 }
 
@@ -257,13 +262,15 @@ where
     async fn pull(&mut self, pull: Pull, discard: bool) -> RequestOutcome {
         self.announce();
         let mut messages = std::mem::take(&mut self.messages);
-        let mut records = RecordWriter::new(&mut messages, &self.output, self.dialect);
+        let mut records =
+            RecordWriter::new(&mut messages, &mut self.output_memory, &self.output, self.dialect);
         let reply = call!(self, |session| session.pull(pull.qid, pull.n, discard, &mut records));
         let reply = match records.failure.take() {
             Some(error) => Err(Failure::from(error)),
             None => reply,
         };
         self.messages = messages;
+        self.output_memory.release();
         let start = self.messages.len();
         match reply.and_then(|reply| self.answer_pull(&reply)) {
             Ok(()) => RequestOutcome::Success,

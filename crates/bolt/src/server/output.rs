@@ -7,12 +7,12 @@ use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use samyama_api::RecordSink;
+use samyama_api::{OutputMemory, RecordSink};
 use samyama_graph::Value;
 use samyama_graph::entity_records::Entities;
 use tokio::io::AsyncWrite;
 
-use crate::chunk::{begin_message, end_message};
+use crate::chunk::{begin_message, end_message, framing_bytes};
 use crate::limits::{BUFFER_BYTES_KEPT, FLUSH_BYTES};
 use crate::message::tag;
 use crate::packstream::{EncodeError, Encoder, write_record};
@@ -42,6 +42,10 @@ impl<W: AsyncWrite + Unpin> Output<W> {
             return;
         }
         if self.pending.is_empty() {
+            std::mem::swap(&mut self.pending, messages);
+        } else if messages.len() > BUFFER_BYTES_KEPT.max(self.pending.len()) {
+            // A large record stays in the buffer that was charged for it.
+            messages.splice(..0, self.pending.drain(..));
             std::mem::swap(&mut self.pending, messages);
         } else {
             self.pending.extend_from_slice(messages);
@@ -123,6 +127,7 @@ pub(super) async fn flush<W: AsyncWrite + Unpin>(output: &Mutex<Output<W>>) -> i
 /// many.
 pub(super) struct RecordWriter<'a, W> {
     messages: &'a mut Vec<u8>,
+    memory: &'a mut OutputMemory,
     output: &'a Mutex<Output<W>>,
     dialect: Dialect,
     /// The error of a record that could not be encoded. All later records are dropped, and the request fails.
@@ -130,37 +135,48 @@ pub(super) struct RecordWriter<'a, W> {
 }
 
 impl<'a, W> RecordWriter<'a, W> {
-    pub fn new(messages: &'a mut Vec<u8>, output: &'a Mutex<Output<W>>, dialect: Dialect) -> Self {
-        Self { messages, output, dialect, failure: None }
+    pub fn new(
+        messages: &'a mut Vec<u8>,
+        memory: &'a mut OutputMemory,
+        output: &'a Mutex<Output<W>>,
+        dialect: Dialect,
+    ) -> Self {
+        Self { messages, memory, output, dialect, failure: None }
     }
 
-    fn encode(&mut self, values: &[Value], entities: &dyn Entities) -> Result<(), EncodeError> {
+    /// Appends a RECORD message, or nothing if its values cannot be encoded.
+    fn append(&mut self, write_values: impl FnOnce(&mut Self) -> Result<(), EncodeError>) {
+        if self.failure.is_some() {
+            return;
+        }
+        let start = begin_message(self.messages);
         Encoder::new(self.messages).structure(tag::RECORD, 1);
-        write_record(self.messages, values, self.dialect, entities)
+        let written = write_values(self).and_then(|()| {
+            let framing = framing_bytes(self.messages.len());
+            Ok(self.memory.grow(self.messages, framing)?)
+        });
+        match written {
+            Ok(()) => end_message(self.messages, start),
+            Err(error) => {
+                self.messages.truncate(start);
+                self.messages.shrink_to(BUFFER_BYTES_KEPT);
+                self.failure = Some(error);
+            }
+        }
     }
 }
 
 impl<W: AsyncWrite + Unpin + Send> RecordSink for RecordWriter<'_, W> {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
-        if self.failure.is_some() {
-            return;
-        }
-        let start = begin_message(self.messages);
-        match self.encode(values, entities) {
-            Ok(()) => end_message(self.messages, start),
-            Err(error) => {
-                self.messages.truncate(start);
-                self.failure = Some(error);
-            }
-        }
+        self.append(|writer| write_record(writer.messages, values, writer.dialect, entities, writer.memory));
     }
 
     fn raw(&mut self, record: &[u8]) {
-        let start = begin_message(self.messages);
-        let mut encoder = Encoder::new(self.messages);
-        encoder.structure(tag::RECORD, 1);
-        encoder.raw(record);
-        end_message(self.messages, start);
+        self.append(|writer| {
+            writer.memory.grow(writer.messages, record.len())?;
+            writer.messages.extend_from_slice(record);
+            Ok(())
+        });
     }
 
     fn is_full(&self) -> bool {
@@ -176,6 +192,8 @@ impl<W: AsyncWrite + Unpin + Send> RecordSink for RecordWriter<'_, W> {
             return Ok(());
         }
         self.output.lock().push(self.messages);
-        flush(self.output).await
+        flush(self.output).await?;
+        self.memory.release();
+        Ok(())
     }
 }

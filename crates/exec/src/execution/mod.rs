@@ -8,7 +8,6 @@ use samyama_graph::{Effect, Map, Value};
 
 use self::runner::Runner;
 use crate::expression::{Context, transfer};
-use crate::stack::with_room;
 use crate::{
     Access, Batch, Caller, CancelFlag, ClockAndSeed, Counters, ExecError, Limits, Parameters, Plan, PlanKind,
     PlanMode, Read, ReadSet, profile,
@@ -88,7 +87,7 @@ impl<'a> Execution<'a> {
         context.statement.plan = Some(plan);
         context.statement.writes = plan.kind() != PlanKind::Read;
         context.statement.reads = is_write.then(ReadSet::default);
-        let runner = with_room(plan.levels(), || Runner::open(plan, &mut context))?;
+        let runner = plan.with_stack(|| Runner::open(plan, &mut context))?;
         if is_write && context.graph().is_restricted() {
             context.depend_on(|| Read::AllLabels);
         }
@@ -125,10 +124,7 @@ impl<'a> Execution<'a> {
         self.context.memory.resume(self.used_bytes);
         self.context.check()?;
         let batch =
-            with_room(
-                self.plan.levels(),
-                || if self.slots.is_empty() { self.run_out() } else { self.batch() },
-            );
+            self.plan.with_stack(|| if self.slots.is_empty() { self.run_out() } else { self.batch() });
         self.used_bytes = self.context.memory.used_bytes();
         batch
     }

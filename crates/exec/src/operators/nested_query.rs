@@ -6,12 +6,13 @@
 use std::mem::swap;
 use std::sync::Arc;
 
+use samyama_base::allocator::add_to_balance;
 use samyama_graph::Value;
 
 use super::{OperatorBuilder, Source};
 use crate::expression::membership::Lists;
 use crate::expression::{Context, RowSubplan, TokenCache};
-use crate::stack::with_room;
+use crate::stack::LEVEL_RESIDENT_BYTES;
 use crate::{CompiledText, ExecError, Plan};
 
 /// The names and subplans to which the compiled expressions of one plan refer by number.
@@ -22,7 +23,8 @@ pub(crate) struct Bindings {
 
 pub(crate) struct NestedQuery {
     plan: Arc<Plan>,
-    source: Source,
+    /// None only while the query is dropped.
+    source: Option<Source>,
     bindings: Bindings,
     /// The cache of `IN`.
     lists: Lists,
@@ -34,10 +36,10 @@ impl NestedQuery {
         let CompiledText { plan, parameters, .. } = query;
         plan.check_parameters(parameters)?;
         let (source, bindings) =
-            with_room(plan.levels(), || OperatorBuilder::nested(&plan.root().input, parameters))?;
+            plan.with_stack(|| OperatorBuilder::nested(&plan.root().input, parameters))?;
         Ok(Self {
             plan: Arc::clone(plan),
-            source,
+            source: Some(source),
             bindings,
             lists: Lists::default(),
             row: vec![Value::Null; plan.slots()],
@@ -59,7 +61,15 @@ impl NestedQuery {
         let outer_plan = context.statement.plan.take();
         context.statement.depth += 1;
         self.swap_bindings(context);
-        let done = with_room(self.plan.levels(), || self.source.next(&mut self.row, context));
+        // The allocator does not see stack memory, which adds up across nested queries.
+        let stack_bytes = (self.plan.levels() * LEVEL_RESIDENT_BYTES).cast_signed();
+        add_to_balance(stack_bytes);
+        let done = context.memory.check().and_then(|()| {
+            self.plan.with_stack(|| {
+                self.source.as_mut().map_or(Ok(false), |source| source.next(&mut self.row, context))
+            })
+        });
+        add_to_balance(-stack_bytes);
         self.swap_bindings(context);
         context.statement.depth -= 1;
         context.statement.plan = outer_plan;
@@ -70,5 +80,14 @@ impl NestedQuery {
         swap(&mut self.bindings.tokens, &mut context.tokens);
         swap(&mut self.bindings.subplans, &mut context.subplans);
         swap(&mut self.lists, &mut context.lists);
+    }
+}
+
+impl Drop for NestedQuery {
+    fn drop(&mut self) {
+        self.plan.with_stack(|| {
+            self.source = None;
+            self.bindings.subplans.clear();
+        });
     }
 }

@@ -425,6 +425,11 @@ impl Plan {
         &self.graphs
     }
 
+    /// Runs `work` with enough stack to recurse through this plan, for example to profile and drop its execution.
+    pub fn with_stack<T>(&self, work: impl FnOnce() -> T) -> T {
+        with_room(self.levels, work)
+    }
+
     pub(crate) fn levels(&self) -> usize {
         self.levels
     }

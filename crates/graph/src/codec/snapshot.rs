@@ -10,7 +10,7 @@ use std::io::{self, Read, Write};
 use std::sync::mpsc;
 
 use borsh::{BorshDeserialize, BorshSerialize};
-use samyama_bytes::{ReadBytes, WriteBytes, to_borsh};
+use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
 
 use super::effect::*;
 use super::id_codec::{IdGaps, LoadedIds, NodePositions};
@@ -24,6 +24,8 @@ pub(super) const VERSION: u16 = 3;
 pub(super) const SECTION_BYTES: usize = 1 << 20;
 /// The largest section that is written or read. A section exceeds `SECTION_BYTES` only by its last record.
 const SECTION_BYTES_MAX: usize = 1 << 30;
+// A property is encoded in at most twice its counted size.
+const _: () = assert!(2 * crate::limits::ENTITY_BYTES_MAX as usize + 2 * SECTION_BYTES <= SECTION_BYTES_MAX);
 
 /// A section begins with its kind, its length and its checksum.
 const SECTION_HEAD_BYTES: usize = 1 + 4 + 4;
@@ -67,9 +69,11 @@ pub fn write_snapshot(view: &View, out: &mut dyn Write) -> io::Result<()> {
     for index in graph.indexes() {
         let owner = index.owner.as_ref().and_then(|owner| graph.constraint_named(owner));
         sections.buffer.put_borsh(&(owner, Some(index)));
+        sections.flush_if_full()?;
     }
     for constraint in graph.constraints.iter().filter(|constraint| constraint.index.is_none()) {
         sections.buffer.put_borsh(&(Some(constraint), None::<IndexDefinition>));
+        sections.flush_if_full()?;
     }
 
     sections.begin(END)?;
@@ -132,11 +136,12 @@ impl Sections<'_> {
 
     fn flush(&mut self) -> io::Result<()> {
         if self.buffer.len() > SECTION_BYTES_MAX {
-            return Err(io::Error::other("one record of the graph is larger than a snapshot section may be"));
+            return Err(FormatError("a record exceeds the size limit of a snapshot section".into()).into());
         }
         self.out.write_all(&section_head(self.kind, &self.buffer))?;
         self.out.write_all(&self.buffer)?;
         self.buffer.clear();
+        self.buffer.shrink_to(2 * SECTION_BYTES);
         Ok(())
     }
 }

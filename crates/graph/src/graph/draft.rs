@@ -109,6 +109,15 @@ impl Draft {
         Ok(())
     }
 
+    /// Applies an effect that is not committed yet, and so can still be rejected for its size.
+    ///
+    /// # Errors
+    /// Those of [`Draft::apply`], and [`ApplyError::EntityTooLarge`].
+    pub fn apply_uncommitted(&mut self, effect: &Effect) -> Result<(), ApplyError> {
+        self.graph.check_entity_growth(effect)?;
+        self.apply(effect)
+    }
+
     fn apply_for_actor(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         let Some(actor) = &mut self.actor else { return self.graph.change(effect) };
         actor.check(&self.graph, effect)?;

@@ -1,11 +1,14 @@
-//! The size of a graph's data, for quotas. It depends only on the content, so it is the same on every member.
+//! The size of a graph's data, for quotas and format limits. It depends only on the content, so it is the same on every member.
 
-use crate::{Effect, Graph, NodeId, Value};
+use crate::limits::ENTITY_BYTES_MAX;
+use crate::{ApplyError, Effect, Graph, KeyId, NodeId, Value, ValueRef};
 
 /// What a node or relationship counts without its properties, and a name without its bytes.
 pub(super) const ENTITY_BYTES: u64 = 64;
 /// What a label of a node, a property or an element of a list counts, beside the bytes of a string.
 pub(super) const VALUE_BYTES: u64 = 16;
+/// What a datetime, a duration or a point counts in addition.
+const BOXED_VALUE_BYTES: u64 = 48;
 /// What a label and a relationship type count if they meet at a node. One node can have millions of such pairs.
 const PAIR_BYTES: u64 = 32;
 /// With more labels and types than this, one effect can change too many counts of pairs to be taken for a short step.
@@ -19,6 +22,24 @@ impl Graph {
         ENTITY_BYTES * (self.all_nodes.len() + self.all_relationships.len())
             + PAIR_BYTES * self.pattern_counts.pairs
             + self.content_bytes
+    }
+
+    /// Checks that an effect does not make an entity larger than [`ENTITY_BYTES_MAX`].
+    pub(super) fn check_entity_growth(&self, effect: &Effect) -> Result<(), ApplyError> {
+        let (store, id, key, value) = match effect {
+            Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
+                return check_entity_size(properties);
+            }
+            Effect::SetNodeProperty { id, key, value } => (&self.node_properties, id.0, *key, value),
+            Effect::SetRelationshipProperty { id, key, value } => {
+                (&self.relationship_properties, id.0, *key, value)
+            }
+            _ => return Ok(()),
+        };
+        match property_bytes(value).saturating_sub(property_bytes(store.get(id, key))) {
+            0 => Ok(()),
+            growth => check_entity_bytes(growth + store.values_of(id).map(property_bytes).sum::<u64>()),
+        }
     }
 
     /// Returns whether a new relationship or label can take long, because it is counted for each label or type of its nodes.
@@ -48,12 +69,27 @@ impl Graph {
     }
 }
 
-pub(super) fn property_bytes(value: &Value) -> u64 {
+/// # Errors
+/// An entity with these properties would be larger than [`ENTITY_BYTES_MAX`].
+pub fn check_entity_size(properties: &[(KeyId, Value)]) -> Result<(), ApplyError> {
+    check_entity_bytes(properties.iter().map(|(_, value)| property_bytes(value)).sum())
+}
+
+fn check_entity_bytes(bytes: u64) -> Result<(), ApplyError> {
+    if bytes > ENTITY_BYTES_MAX { Err(ApplyError::EntityTooLarge { bytes }) } else { Ok(()) }
+}
+
+/// Returns the size of a property value.
+pub(super) fn property_bytes<'a>(value: impl Into<ValueRef<'a>>) -> u64 {
     VALUE_BYTES
-        + match value {
-            Value::String(text) => text.len() as u64,
-            Value::Bytes(bytes) => bytes.len() as u64,
-            Value::List(items) => items.iter().map(property_bytes).sum(),
+        + match value.into() {
+            ValueRef::Null => return 0,
+            ValueRef::String(text) => text.len() as u64,
+            ValueRef::FloatList(list) => VALUE_BYTES * list.len() as u64,
+            ValueRef::Other(Value::Bytes(bytes)) => bytes.len() as u64,
+            ValueRef::Other(Value::Vector(vector)) => vector.bytes().len() as u64,
+            ValueRef::Other(Value::List(items)) => items.iter().map(property_bytes).sum(),
+            ValueRef::Other(Value::DateTime(_) | Value::Duration(_) | Value::Point(_)) => BOXED_VALUE_BYTES,
             _ => 0,
         }
 }

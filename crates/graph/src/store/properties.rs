@@ -50,6 +50,12 @@ impl PropertyStore {
         own.map(move |column| (column.key, column.get(slot).to_value()))
     }
 
+    /// Yields the values of an entity without copying or unpacking them.
+    pub(crate) fn values_of(&self, id: u64) -> impl Iterator<Item = ValueRef<'_>> {
+        let (page, slot) = place(id);
+        self.columns(page).iter().filter(move |column| column.has(slot)).map(move |column| column.get(slot))
+    }
+
     pub(crate) fn list(&self, id: u64) -> PropertyList {
         self.of(id).collect()
     }

@@ -39,6 +39,13 @@ impl FloatList {
         })
     }
 
+    pub(crate) fn len(&self) -> usize {
+        match self {
+            FloatList::Single(numbers) => numbers.len(),
+            FloatList::Double(numbers) => numbers.len(),
+        }
+    }
+
     pub fn to_value(&self) -> Value {
         UNPACKED.with_borrow_mut(|unpacked| {
             if let Some((_, value)) = unpacked.iter().flatten().find(|(list, _)| list.is_same(self)) {

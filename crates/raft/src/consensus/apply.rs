@@ -368,10 +368,14 @@ impl<T: Runtime> SnapshotBuilder<T> {
                 failpoints::pass(Place::SnapshotBuild);
                 store.write(&head, |out| source.write(out))
             });
-            let built = match building.await {
+            let built = building.await.and_then(|built| match built {
+                Err(error) if error.kind() == io::ErrorKind::InvalidData => Err(error),
+                built => Ok(built),
+            });
+            let built = match built {
                 Ok(built) => built,
-                // The node does not have to stop after a panic here: the state was only read, and the log
-                // still has all entries.
+                // A panic or an encoding error affects only this group, which keeps serving: the state was only
+                // read, and the log still has all entries.
                 Err(error) => {
                     tracing::error!("no snapshot was built, so the log grows on; it is tried again: {error}");
                     T::Rt::sleep(PANICKED_RETRY).await;

@@ -126,6 +126,7 @@ impl<T: Runtime> Server<T> {
             // `Member::answerer` has handled these, because they need what the node knows for all its groups.
             Request::Beat { .. }
             | Request::Report
+            | Request::Crashing
             | Request::Silence { .. }
             | Request::Members { .. }
             | Request::Applied { .. }

@@ -403,6 +403,8 @@ impl Sequential {
 
 impl Write for Sequential {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        // A large record is not copied as a whole.
+        let bytes = &bytes[..bytes.len().min(Self::PIECE_BYTES)];
         self.buffer.extend_from_slice(bytes);
         if self.buffer.len() >= Self::PIECE_BYTES {
             self.put()?;

@@ -98,6 +98,7 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         | Request::Moved { .. }
         | Request::Beat { .. }
         | Request::Report
+        | Request::Crashing
         | Request::Members { .. }
         | Request::Fingerprint { .. }
         | Request::Applied { .. }

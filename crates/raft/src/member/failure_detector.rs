@@ -34,6 +34,8 @@ pub(crate) struct FailureDetector {
     nodes: Mutex<BTreeMap<MemberId, Heard>>,
     /// Notified when a node is heard for the first time, or again after its timeout.
     begun: Notify,
+    /// When each node last announced a crash ([`crate::member::crash_notice`]).
+    pub(super) crashed_at: Mutex<BTreeMap<MemberId, Instant>>,
 }
 
 struct Heard {

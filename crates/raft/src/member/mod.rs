@@ -13,6 +13,7 @@
 pub(crate) mod address_change;
 pub(crate) mod admission;
 pub(crate) mod change;
+pub(crate) mod crash_notice;
 pub(crate) mod environment;
 pub(crate) mod event_log;
 pub(crate) mod failover;
@@ -309,6 +310,7 @@ impl<T: Runtime> Member<T> {
                             let (now, timeout) = (T::now(), inner.timeout_with_leader());
                             inner.heartbeats.hear(from, version, led, now, timeout)
                         }
+                        Ok(Request::Crashing) => inner.note_crash(from),
                         Ok(Request::Silence { leader }) => inner.tell_silence(leader),
                         Ok(Request::Report) => match inner.reporter.get().and_then(|report| report()) {
                             Some(report) => Response::Report(report),

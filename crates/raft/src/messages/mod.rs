@@ -98,6 +98,8 @@ pub enum Request {
     Applied {
         index: LogIndex,
     } = 16,
+    /// The sender has received a fatal signal, and is about to terminate.
+    Crashing = 17,
     /// A follower that wants to stand for election asks whether the leader is silent towards this voter too.
     Silence {
         leader: MemberId,
@@ -155,6 +157,7 @@ pub enum Response {
     Report(NodeReport) = 18,
     Members(ConfirmedMembers) = 19,
     Fingerprint(u128) = 20,
+    CrashNoted = 21,
     /// Whether the leader has been silent for the shortest election timeout, and the last entry in the voter's log.
     Silence {
         is_silent: bool,

@@ -26,7 +26,7 @@ use crate::membership::{ClusterMembership, PeerRejection};
 use crate::{ClusterId, MemberId};
 
 /// The version of the protocol between nodes that this program speaks.
-pub const PEER_PROTOCOL_VERSION: u16 = 9;
+pub const PEER_PROTOCOL_VERSION: u16 = 10;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const WELCOME: u8 = 0;
 pub(super) const REFUSED: u8 = 1;

@@ -48,7 +48,11 @@ impl Cores {
         if helpers.as_ref().is_none_or(|(starter, _)| *starter != process) {
             let builder =
                 ThreadPoolBuilder::new().num_threads(self.count).thread_name(|_| "samyama-helper".into());
-            let pool = builder.start_handler(|_| lower_priority()).build().ok()?;
+            let prepare = |_| {
+                samyama_base::fatal_signals::prepare_thread();
+                lower_priority();
+            };
+            let pool = builder.start_handler(prepare).build().ok()?;
             // A Python program may have forked. The threads of its parent do not exist here, and cannot be told to end.
             std::mem::forget(helpers.replace((process, Arc::new(pool))));
         }

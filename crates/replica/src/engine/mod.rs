@@ -119,8 +119,12 @@ impl Statement {
         Caller { resources: &self.resources, security: &self.security, waits: &self.waits }
     }
 
-    /// Runs `work`, and charges its processor time to the statement's user.
+    /// Runs `work` with enough stack for the plan, and charges its processor time to the statement's user.
     fn metered<T>(&self, work: impl FnOnce() -> T) -> T {
+        let work = || match self.program.plan() {
+            Some(plan) => plan.with_stack(work),
+            None => work(),
+        };
         let Some(scheduler) = &self.resources.scheduler else { return work() };
         scheduler.begin_run();
         let result = work();
@@ -203,6 +207,7 @@ pub fn run_write(
     draft.act_for(statement.security.rights.as_ref());
     let result = panics::contained(|| {
         failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::WriteOnPool } else { Place::Write });
+        failpoints::pass(Place::StackOverflow);
         let result = statement.metered(|| execute_write(host, statement, draft, run_on))?;
         check(true).map(|()| result)
     });

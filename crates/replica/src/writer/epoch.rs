@@ -269,7 +269,7 @@ impl OpenEpoch {
         let before = self.head.draft().clone();
         let mut draft = before.clone();
         let (applied, bytes) =
-            measured(|| transaction.effects.iter().try_for_each(|effect| draft.apply(effect)));
+            measured(|| transaction.effects.iter().try_for_each(|effect| draft.apply_uncommitted(effect)));
         applied.map_err(|error| Refusal::Outdated(format!("what it did no longer fits: {error}")))?;
         (transaction.draft_bytes, transaction.last_view) = (bytes, None);
         transaction.before = before;

@@ -171,7 +171,7 @@ impl Head {
     ) -> Result<u64, HeadError> {
         let mark = self.mark(true);
         for effect in effects.iter() {
-            if let Err(error) = self.draft.apply(effect) {
+            if let Err(error) = self.draft.apply_uncommitted(effect) {
                 self.rollback(mark);
                 return Err(HeadError::Apply(error));
             }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::UNIX_EPOCH;
 
 use samyama_base::histogram::Histogram;
-use samyama_base::{os_usage, panics};
+use samyama_base::{log_queue, os_usage, panics};
 use samyama_raft::{MemberStatus, RaftStatus, Role};
 use samyama_replica::state::Published;
 use samyama_session::database::Database;
@@ -101,6 +101,7 @@ pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
     clients(&mut page, handlers);
     certificate(&mut page, handlers);
     disk(&mut page, handlers);
+    logs(&mut page, handlers);
     process(&mut page, &handlers.node_context.lifecycle, &handlers.node_context.memory, 100);
     page.exposition.into_text()
 }
@@ -110,6 +111,13 @@ pub fn starting_page(starting: &Starting, exposition: Exposition) -> String {
     let mut page = MetricsPage { exposition, databases: Vec::new() };
     process(&mut page, &starting.node, &starting.memory, starting.percent());
     page.exposition.into_text()
+}
+
+fn logs(page: &mut MetricsPage<'_>, handlers: &Handlers) {
+    let audit = handlers.node_context.security.audit.queue().map(|queue| ("audit", queue));
+    let queues = [("server", &**log_queue::STDERR)].into_iter().chain(audit);
+    page.labelled("log_queued_bytes", "log", queues.clone().map(|(log, queue)| (log, queue.queued_bytes())));
+    page.labelled("log_lines_dropped_total", "log", queues.map(|(log, queue)| (log, queue.dropped_lines())));
 }
 
 fn raft(page: &mut MetricsPage<'_>, handlers: &Handlers) {

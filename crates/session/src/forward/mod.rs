@@ -12,10 +12,10 @@ pub mod zones;
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use samyama_api::{Auth, ConnectionInfo};
+use samyama_api::{Auth, ConnectionInfo, Failure};
 use samyama_base::failpoints::{self, Place};
 use samyama_base::watch;
 use samyama_bolt::Version;
@@ -129,6 +129,21 @@ impl Forwarder {
             idle.pop_front();
         }
         idle.push_back((client, key));
+    }
+
+    /// Checks that a request that was sent to a member at `sent_at`, and got no answer, may run again elsewhere.
+    ///
+    /// # Errors
+    /// The member has crashed since. Drivers do not retry this failure. The caller must make sure that nothing was committed.
+    pub fn check_retry(&self, node: MemberId, sent_at: Instant) -> Result<(), Failure> {
+        if !self.raft.as_ref().is_some_and(|raft| raft.has_crashed_since(node, sent_at)) {
+            return Ok(());
+        }
+        let message = format!(
+            "Node {node} crashed while it ran this transaction. The transaction was not committed, and was not retried \
+             because it may have caused the crash. The log of that node lists the statements that were running."
+        );
+        Err(Failure::new("Neo.DatabaseError.Statement.ExecutionFailed", "50N00", message))
     }
 
     /// Returns whether the pool has a connection to a member.

@@ -312,6 +312,13 @@ impl NodeContext {
         );
     }
 
+    /// Logs a fatal signal with the running statements, and warns the other members.
+    pub fn report_crash(&self, signal: &str) {
+        tracing::error!("the node received {signal} and terminates; this is a bug, please report it");
+        self.registry.log_running();
+        self.raft.iter().for_each(RaftProcess::announce_crash);
+    }
+
     /// Notes that the node is being stopped.
     pub fn begin_to_stop(&self) {
         self.stopping.store(true, Ordering::Release);

@@ -419,6 +419,24 @@ impl SessionRegistry {
         self.sessions().iter().filter_map(row).collect::<BTreeMap<_, _>>().into_values().collect()
     }
 
+    /// Logs the current statement of each session after a fatal signal. Skips what the crashed thread has locked.
+    pub(super) fn log_running(&self) {
+        const LOCK_TIMEOUT: std::time::Duration = std::time::Duration::from_millis(100);
+        let Some(sessions) = self.open.try_lock_for(LOCK_TIMEOUT) else { return };
+        for session in sessions.values() {
+            if let Some(Some(current)) = session.current.try_lock_for(LOCK_TIMEOUT).as_deref() {
+                tracing::error!(
+                    transaction = current.id(),
+                    user = session.principal.try_lock_for(LOCK_TIMEOUT).as_deref().map(Principal::name),
+                    client = client_address(session),
+                    elapsed_ms = ((now_ns() - current.began_ns) / 1_000_000) as i64,
+                    query = redaction::of_admitted(&current.query),
+                    "running at the time of the crash"
+                );
+            }
+        }
+    }
+
     /// Returns a row for each session.
     pub fn connections(&self) -> Vec<Row> {
         let row = |doing: &Arc<SessionActivity>| {

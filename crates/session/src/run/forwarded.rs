@@ -1,5 +1,7 @@
 //! Passes on the result of an auto-commit write that another member runs.
 
+use std::time::Instant;
+
 use samyama_api::{Failure, RecordSink};
 use samyama_replica::submit::AttemptError;
 
@@ -43,6 +45,7 @@ impl ClientSession {
         records: &mut R,
     ) -> Result<PullAttempt, Failure> {
         let Forwarded { forward, pending, came } = &mut *forwarded;
+        let sent_at = Instant::now();
         let pulling = Box::pin(forward.pull(0, n, discard, records, came, pending.seen));
         let Ok(outcome) = self.client.interrupt.guard(pulling).await else {
             self.results.insert(qid, ResultState::Forwarded(forwarded));
@@ -67,7 +70,12 @@ impl ClientSession {
             ForwardError::Differs => AttemptError::Final(failures::rows_lost(pending.seen.count)),
             error => self.attempt_error(node, error),
         };
+        let is_lost = matches!(attempt_error, AttemptError::Unknown);
         self.again(&mut pending, Some(node), attempt_error).await?;
+        if is_lost && let Err(crash) = self.forwarder.check_retry(node, sent_at) {
+            // This resolves the key. It returns only if the write was committed, and then the next attempt replays its result.
+            self.again(&mut pending, Some(node), AttemptError::Failed(crash)).await?;
+        }
         self.results.insert(qid, ResultState::Pending(Box::new(pending)));
         Ok(PullAttempt::Retry)
     }

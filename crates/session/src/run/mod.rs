@@ -89,7 +89,7 @@ use crate::limits::RESULTS_OPEN_MAX;
 use crate::security::principal::Principal;
 
 pub use self::backend::SessionFactory;
-pub use self::composite::{copied, relay};
+pub use self::composite::{copy_row, relay};
 pub use self::contained::ContainedSession;
 
 /// The session of one connection.

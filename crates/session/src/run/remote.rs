@@ -45,6 +45,8 @@ pub(super) struct Transcript {
     count: usize,
     /// The size of the texts and parameters.
     bytes: usize,
+    /// The member that last received a COMMIT or a replay of these statements, and when.
+    pub last_sent: Option<(MemberId, Instant)>,
 }
 
 /// A statement, and what its client was told of its result.
@@ -207,6 +209,7 @@ impl ClientSession {
         else {
             return Err(failures::invalid("The transaction has ended."));
         };
+        let sent_at = Instant::now();
         let pulling = Box::pin(remote.pull(statement, n, discard, records));
         let error = match self.client.interrupt.guard(pulling).await? {
             Ok(reply) => return Ok(PullAttempt::Answered(reply)),
@@ -217,6 +220,7 @@ impl ClientSession {
             AttemptError::Failed(failure) | AttemptError::Final(failure) => return Err(failure),
             AttemptError::NotDone | AttemptError::Unknown | AttemptError::KeyStale => {}
         }
+        self.forwarder.check_retry(node, sent_at)?;
         let interrupt = Arc::clone(&self.client.interrupt);
         let Some(mut open) = self.open.take() else { return Ok(PullAttempt::Retry) };
         let mut transaction = OpenTransaction { session: self, open: &mut open };
@@ -231,6 +235,9 @@ impl ClientSession {
         open: &ExplicitTransaction,
         transcript: &mut Transcript,
     ) -> Result<Moved, AttemptError<Failure>> {
+        if let Some((node, sent_at)) = transcript.last_sent.take() {
+            self.forwarder.check_retry(node, sent_at)?;
+        }
         let moved = match self.place_of_writes(&open.settings.database)? {
             WritePlace::There(node) => self.run_transcript_at(node, open, transcript).await,
             WritePlace::Here => self.run_transcript_here(open, transcript).await.map(Moved::Here),
@@ -249,6 +256,7 @@ impl ClientSession {
     ) -> Result<Moved, AttemptError<Failure>> {
         let again = async {
             let mut forward = self.open_forward(node, &open.settings.database).await?;
+            transcript.last_sent = Some((node, Instant::now()));
             forward.begin(&open.options)?;
             for (number, told) in transcript.statements.values_mut().enumerate() {
                 told.repeat(&mut forward, number).await?;
@@ -287,10 +295,11 @@ impl ClientSession {
             let stats = WORDS.with(|words| stats(&result.counters, words)).map(Value::from);
             let pending = Pending::new(told.admitted.clone(), None, told.started);
             let mut running = pending.written(result, answer.index, answer.leader);
-            let is_same = running.rows.skip(told.seen, self.dialect())
-                && told.end.is_none_or(|end| {
-                    (end.discarded || running.rows.is_over()) && end.stats == stats_of(stats.as_ref())
-                });
+            let is_same =
+                running.rows.skip(told.seen, self.dialect(), open.settings.database.memory.for_output())
+                    && told.end.is_none_or(|end| {
+                        (end.discarded || running.rows.is_over()) && end.stats == stats_of(stats.as_ref())
+                    });
             if !is_same {
                 return Err(failures::another_answer().into());
             }

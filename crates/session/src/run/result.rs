@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use samyama_api::RecordSink;
+use samyama_api::{OutputMemory, RecordSink};
 use samyama_bolt::Dialect;
 use samyama_bolt::packstream::write_record;
 use samyama_exec::{Batch, ExecError, Reservation};
@@ -104,7 +104,7 @@ impl Rows {
 
     /// Skips the rows that the client has already. Returns false if these are other rows. Works only without
     /// a stream.
-    pub fn skip(&mut self, has: Seen, dialect: Dialect) -> bool {
+    pub fn skip(&mut self, has: Seen, dialect: Dialect, mut memory: OutputMemory) -> bool {
         let (mut seen, mut bytes) = (Seen::default(), Vec::new());
         while seen.count < has.count {
             let Some(batch) = self.ready.front().filter(|_| !self.are_missing) else { return false };
@@ -115,7 +115,8 @@ impl Rows {
             }
             bytes.clear();
             let row = batch.row(self.skip);
-            let written = self.source.with(|entities| write_record(&mut bytes, row, dialect, entities));
+            let written =
+                self.source.with(|entities| write_record(&mut bytes, row, dialect, entities, &mut memory));
             if written.is_err() {
                 return false;
             }

@@ -406,6 +406,7 @@ impl Leader for OpenTransaction<'_> {
 
 impl submit::Transaction for OpenTransaction<'_> {
     async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, AttemptError<Failure>> {
+        let sent_at = Instant::now();
         let nowhere = Mode::Writing(Writing::Nowhere);
         match std::mem::replace(&mut self.open.mode, nowhere) {
             Mode::Writing(Writing::There(mut remote)) => match remote.forward.commit(note).await {
@@ -415,6 +416,7 @@ impl submit::Transaction for OpenTransaction<'_> {
                 }
                 Err(error) => {
                     let node = remote.forward.node();
+                    remote.transcript.last_sent = Some((node, sent_at));
                     self.open.mode = Mode::Writing(Writing::Lost(Box::new(remote.transcript)));
                     Err(self.session.attempt_error(node, error))
                 }

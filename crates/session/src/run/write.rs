@@ -106,7 +106,9 @@ impl ClientSession {
             }
         };
         // Rows that the client has received from a leader that is lost are not sent again.
-        if pending.seen.count > 0 && !running.rows.skip(pending.seen, self.dialect()) {
+        if pending.seen.count > 0
+            && !running.rows.skip(pending.seen, self.dialect(), running.settings.database.memory.for_output())
+        {
             return Err(AttemptError::Final(failures::rows_lost(pending.seen.count)));
         }
         Ok(Started::Here(Box::new(running)))

@@ -5,19 +5,19 @@
 //! a second file, which is never rotated.
 
 use std::collections::HashMap;
-use std::fs::{File, OpenOptions};
-use std::io::{self, Write};
+use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::os::unix::fs::OpenOptionsExt;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use samyama_base::clock::now_ns;
+use samyama_base::log_queue::LogQueue;
 use samyama_base::log_throttle::LogThrottle;
 use samyama_raft::MemberId;
 use serde::Serialize;
 
+use super::audit_file::AuditFile;
 use crate::shares::address_slots::network_of;
 
 const NAME_BYTES_MAX: usize = 256;
@@ -110,23 +110,12 @@ impl EventSource {
 /// Writes the audit log.
 pub struct Audit {
     node: MemberId,
-    path: String,
-    bytes_max: u64,
     /// None if the events go to the node's own log.
-    file: Option<Mutex<File>>,
+    file: Option<Arc<AuditFile>>,
     /// The number of events in this interval.
     counts: Mutex<HashMap<EventSource, u64>>,
-    /// Limits how often a disk that fails is mentioned.
-    failures: LogThrottle,
     /// Limits how often the node's own log mentions refusals.
     refusals: LogThrottle,
-}
-
-fn open_file(path: &str) -> io::Result<File> {
-    let opened = OpenOptions::new().create(true).append(true).mode(0o600).open(path);
-    opened.map_err(|error| {
-        io::Error::new(error.kind(), format!("security.audit_file = {path}: cannot be opened: {error}"))
-    })
 }
 
 impl Audit {
@@ -137,11 +126,8 @@ impl Audit {
     pub fn open(path: &str, bytes_max: u64, node: MemberId) -> io::Result<Self> {
         Ok(Self {
             node,
-            path: path.into(),
-            bytes_max,
-            file: if path.is_empty() { None } else { Some(Mutex::new(open_file(path)?)) },
+            file: if path.is_empty() { None } else { Some(AuditFile::open(path, bytes_max)?) },
             counts: Mutex::default(),
-            failures: LogThrottle::default(),
             refusals: LogThrottle::default(),
         })
     }
@@ -192,22 +178,12 @@ impl Audit {
                 None,
             );
         }
-        self.report(self.rotate());
+        self.file.iter().for_each(AuditFile::rotate_if_full);
     }
 
-    /// Returns false for a link such as /dev/stdout, which must stay where it is.
-    fn is_rotated(&self) -> bool {
-        std::fs::symlink_metadata(&self.path).is_ok_and(|file| file.is_file())
-    }
-
-    fn rotate(&self) -> io::Result<()> {
-        let Some(mut file) = self.file.as_ref().map(Mutex::lock) else { return Ok(()) };
-
-        if file.metadata()?.len() >= self.bytes_max && self.is_rotated() {
-            std::fs::rename(&self.path, format!("{}.1", self.path))?;
-            *file = open_file(&self.path)?;
-        }
-        Ok(())
+    /// Returns the queue of the audit file, or None if the events go to the node's own log.
+    pub fn queue(&self) -> Option<&LogQueue> {
+        self.file.as_ref().map(|file| &*file.queue)
     }
 
     fn write(&self, event: Event, actor: Actor<'_>, what: &str, change: Option<&AuditedChange>) {
@@ -215,23 +191,10 @@ impl Audit {
         let line =
             Line { time_ms, node: self.node, event, actor, what, change: change.map(|one| &one.fields) };
         let Some(file) = &self.file else { return self.to_log(&line) };
-        self.report(serde_json::to_vec(&line).map_err(io::Error::from).and_then(|mut text| {
-            text.push(b'\n');
-            // A single call, so that lines of several threads are never mixed.
-            file.lock().write_all(&text)?;
-            if change.is_some_and(|change| change.is_permanent) && self.is_rotated() {
-                open_file(&format!("{}.accounts", self.path))?.write_all(&text)?;
-            }
-            Ok(())
-        }));
-    }
-
-    fn report(&self, written: io::Result<()>) {
-        if let Err(error) = written
-            && let Some(suppressed) = self.failures.due()
-        {
-            tracing::error!(%error, suppressed, "the audit log cannot be written (security.audit_file)");
-        }
+        // A line has only strings and numbers, so it can always be encoded.
+        let mut encoded = serde_json::to_vec(&line).unwrap_or_default();
+        encoded.push(b'\n');
+        file.append(encoded, change.is_some_and(|change| change.is_permanent));
     }
 
     /// Writes an event into the node's own log. There, a line for each connection would hide the others.
@@ -257,6 +220,13 @@ impl Audit {
 mod tests {
     use super::*;
 
+    fn wait_until_written(audit: &Audit) {
+        let queue = audit.queue().expect("it has a file");
+        while queue.queued_bytes() > 0 {
+            queue.flush();
+        }
+    }
+
     #[test]
     fn each_event_is_a_line_of_json_that_only_the_owner_can_read() {
         let directory = tempfile::tempdir().expect("there is a temporary directory");
@@ -268,6 +238,7 @@ mod tests {
                 Actor::new("a\"da\n", "10.0.0.1:5".parse().ok()),
                 "wrong name or password",
             );
+            wait_until_written(&audit);
             let text = std::fs::read_to_string(&path).expect("it is there");
             assert_eq!(text.lines().count(), round, "it is continued");
             let line: serde_json::Value =
@@ -296,6 +267,7 @@ mod tests {
         }
         audit.end_interval();
         audit.note(Event::LogonFailed, Actor::new("ada", "10.0.0.1:5".parse().ok()), "wrong");
+        wait_until_written(&audit);
         let [new, old] =
             ["", "1"].map(|end| std::fs::read_to_string(path.with_extension(end)).expect("it is there"));
         assert_eq!((old.lines().count(), new.lines().count()), (100 + 1 + 1, 1));

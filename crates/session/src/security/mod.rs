@@ -25,6 +25,7 @@
 
 mod attempts;
 mod audit;
+mod audit_file;
 mod authority;
 mod connection_throttle;
 mod identity;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
-use samyama_api::{Failure, ReceiveMemory};
+use samyama_api::{Failure, OutputMemory, ReceiveMemory};
 use samyama_base::log_throttle::LogThrottle;
 use samyama_exec::SharedMemory;
 
@@ -103,6 +103,12 @@ impl Connections {
 }
 
 impl ClientConnection {
+    /// Returns memory for encoding results. It is charged to whoever is logged on at the time.
+    pub fn output_memory(self: &Arc<Self>) -> OutputMemory {
+        let connection = Arc::clone(self);
+        OutputMemory::new(move |bytes| connection.held.lock().memory.reserve(bytes).ok())
+    }
+
     /// Counts the connection for the client who has logged on.
     ///
     /// # Errors

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use samyama_api::OutputMemory;
 use samyama_exec::{ExecError, Growth, Reservation, SharedMemory};
 use samyama_graph::Graph;
 
@@ -132,6 +133,12 @@ impl TenantMemory {
     /// The node has not that much left, or the tenant would hold more than its share.
     pub fn reserve(self: &Arc<Self>, bytes: usize) -> Result<Reservation, ExecError> {
         Reservation::new(Arc::<Self>::clone(self), bytes)
+    }
+
+    /// Returns memory for encoding or copying rows.
+    pub fn for_output(self: &Arc<Self>) -> OutputMemory {
+        let memory = Arc::clone(self);
+        OutputMemory::new(move |bytes| memory.reserve(bytes).ok())
     }
 
     /// Also returns whether the usage of the tenant has grown.

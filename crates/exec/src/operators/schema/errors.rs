@@ -283,6 +283,9 @@ pub(crate) fn refused(graph: &Graph, effect: &Effect, error: ApplyError) -> Exec
         (ApplyError::RelationshipMissing(id), _) => ExecError::deleted_entity("Relationship", id.0),
         (ApplyError::Forbidden(message), _) => ExecError::forbidden(message),
         (ApplyError::LimitReached { limit, value }, _) => ExecError::database_full(limit, value),
+        (error @ ApplyError::EntityTooLarge { .. }, _) => {
+            ExecError::argument_error("InvalidArgumentValue", error.to_string())
+        }
         (ApplyError::IndexOwned { index, .. }, _) => index_of_constraint(&index),
         (error @ (ApplyError::NameTaken(_) | ApplyError::NameUnknown(_)), _) => {
             ExecError::constraint_violation(error.to_string())

@@ -106,7 +106,7 @@ impl Context<'_> {
         let Access::Write(draft) = &mut self.access else {
             return Err(ExecError::internal("a plan that writes was run on a graph that is only read"));
         };
-        draft.apply(&effect).map_err(|error| errors::refused(self.graph(), &effect, error))?;
+        draft.apply_uncommitted(&effect).map_err(|error| errors::refused(self.graph(), &effect, error))?;
         self.statement.hits += 1;
         if self.graph().has_rules() {
             self.remember_touched(&effect);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_api::Failure;
+use samyama_api::{Failure, OutputMemory};
 use samyama_arrow::{ArrowEncoder, BATCH_BYTES, broken_end};
 use samyama_graph::Value;
 use serde_json::json;
@@ -12,32 +12,37 @@ pub const PENDING_BYTES: usize = 2 * BATCH_BYTES;
 
 pub struct ArrowBody {
     encoder: ArrowEncoder,
-    /// Set when a value did not fit. Nothing more is written then.
-    pub failure: Option<Failure>,
 }
 
 impl ArrowBody {
     pub fn new(names: &[Arc<str>], column_types: &[(String, String)]) -> Result<Self, Failure> {
         let encoder = ArrowEncoder::new(names, column_types);
         let encoder = encoder.map_err(|why| Failure::invalid_request(format!("`columnTypes`: {why}.")))?;
-        Ok(Self { encoder, failure: None })
+        Ok(Self { encoder })
     }
 
-    pub fn record(&mut self, row: &[Value], out: &mut Vec<u8>) {
-        if self.failure.is_none() {
-            self.encoder.push(row);
-            if self.encoder.has_full_batch() {
-                self.write(false, out);
-            }
-        }
+    pub fn record(
+        &mut self,
+        row: &[Value],
+        out: &mut Vec<u8>,
+        memory: &mut OutputMemory,
+    ) -> Result<(), Failure> {
+        self.encoder.push(row, memory);
+        if self.encoder.has_full_batch() { self.write(false, out, memory) } else { Ok(()) }
     }
 
-    pub fn write(&mut self, is_last: bool, out: &mut Vec<u8>) {
-        if self.failure.is_none() {
-            let failed =
-                |why| Failure::new("Neo.ClientError.Statement.TypeError", "22G03", format!("The {why}."));
-            self.failure = self.encoder.encode(is_last).map(|bytes| out.extend(bytes)).map_err(failed).err();
-        }
+    pub fn write(
+        &mut self,
+        is_last: bool,
+        out: &mut Vec<u8>,
+        memory: &mut OutputMemory,
+    ) -> Result<(), Failure> {
+        let failed =
+            |why| Failure::new("Neo.ClientError.Statement.TypeError", "22G03", format!("The {why}."));
+        let bytes = self.encoder.encode(is_last, memory).map_err(failed)?;
+        memory.grow(out, bytes.len())?;
+        out.extend(bytes);
+        Ok(())
     }
 
     /// Returns the end of a stream whose beginning has been sent. Its last line has the failure as JSON.

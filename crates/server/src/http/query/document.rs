@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use hyper::StatusCode;
-use samyama_api::{Failure, RunReply};
+use samyama_api::{Failure, OutputMemory, RunReply};
 use samyama_exec::expression::functions::to_text;
 use samyama_graph::{DateTime, Map, Value, Zone};
 
@@ -30,6 +30,10 @@ pub struct AnswerDocument {
     pub url: Option<String>,
     /// What has been written and not been sent.
     pub buffer: Vec<u8>,
+    /// Pays for `buffer`. If it is exhausted between two rows, the document is incomplete and must not be sent.
+    pub memory: OutputMemory,
+    /// Why a row could not be written. Later rows are dropped.
+    failure: Option<Failure>,
     results: usize,
     open: Option<ResultInProgress>,
     /// The keys that follow the results.
@@ -67,6 +71,8 @@ impl AnswerDocument {
             step,
             url,
             buffer: Vec::new(),
+            memory: OutputMemory::default(),
+            failure: None,
             results: 0,
             open: None,
             last_keys: Map::new(),
@@ -80,7 +86,7 @@ impl AnswerDocument {
     }
 
     fn writer(&mut self) -> JsonWriter<'_> {
-        JsonWriter { out: &mut self.buffer, notation: self.format.notation }
+        JsonWriter { out: &mut self.buffer, memory: &mut self.memory, notation: self.format.notation }
     }
 
     /// Returns the status of an answer that begins without a failure.
@@ -109,7 +115,7 @@ impl AnswerDocument {
 
     /// Returns why the rows cannot be written in the format of the answer.
     pub fn failure(&self) -> Option<&Failure> {
-        self.arrow.as_ref()?.failure.as_ref()
+        self.failure.as_ref()
     }
 
     pub fn begin_result(&mut self, reply: &RunReply, statement: &RequestedStatement) -> Result<(), Failure> {
@@ -133,10 +139,32 @@ impl AnswerDocument {
         Ok(())
     }
 
-    pub fn record(&mut self, row: &[Value]) {
-        if let Some(arrow) = &mut self.arrow {
-            return arrow.record(row, &mut self.buffer);
+    /// Appends the row that `read` returns. It returns None if it has exhausted the memory.
+    pub fn record(&mut self, read: impl FnOnce(&mut OutputMemory) -> Option<Vec<Value>>) {
+        self.write_rows(|document| match (read(&mut document.memory), &mut document.arrow) {
+            (Some(row), Some(arrow)) => arrow.record(&row, &mut document.buffer, &mut document.memory),
+            (row, _) => {
+                row.inspect(|row| document.write_json(row));
+                Ok(())
+            }
+        });
+    }
+
+    /// Runs `write`, and removes its output if it fails or runs out of memory.
+    fn write_rows(&mut self, write: impl FnOnce(&mut Self) -> Result<(), Failure>) {
+        if self.failure.is_some() || self.memory.is_exhausted() {
+            return;
         }
+        let start = self.buffer.len();
+        let written = write(self);
+        self.failure = self.memory.end_row().map_err(Failure::from).and(written).err();
+        if self.failure.is_some() {
+            self.buffer.truncate(start);
+            self.buffer.shrink_to_fit();
+        }
+    }
+
+    fn write_json(&mut self, row: &[Value]) {
         let Some(open) = &mut self.open else { return };
         let comma = if std::mem::replace(&mut open.has_records, true) { "," } else { "" };
         let ResultContents { rows, graph, .. } = open.contents;
@@ -162,8 +190,8 @@ impl AnswerDocument {
 
     /// Ends the result that is being written. It has no summary if it has failed.
     pub fn end_result(&mut self, summary: Option<&Map>) {
-        if let (Some(arrow), Some(_)) = (&mut self.arrow, summary) {
-            return arrow.write(true, &mut self.buffer);
+        if let Some(mut arrow) = self.arrow.take_if(|_| summary.is_some()) {
+            return self.write_rows(|document| arrow.write(true, &mut document.buffer, &mut document.memory));
         }
         let Some(ResultInProgress { contents, first_ms, .. }) = self.open.take() else { return };
         if self.is_transactional() {
@@ -181,7 +209,8 @@ impl AnswerDocument {
 
     /// Writes the last keys of an object and its closing brace. `separator` stands before the first key.
     fn write_keys(&mut self, separator: &str, keys: &Map) {
-        let mut writer = JsonWriter { out: &mut self.buffer, notation: Notation::Plain };
+        let mut writer =
+            JsonWriter { out: &mut self.buffer, memory: &mut self.memory, notation: Notation::Plain };
         for (at, (key, value)) in keys.iter().enumerate() {
             writer.raw(if at == 0 { separator } else { "," }).string(key).raw(":").value(value);
         }
@@ -201,7 +230,8 @@ impl AnswerDocument {
             (true, _, 0) => (r#"{"results":[]"#, ",", ""),
             (true, ..) => ("]", ",", ""),
             (_, true, _) if let Some(errors) = keys.get("errors") => {
-                let mut writer = JsonWriter { out: &mut self.buffer, notation: Notation::Plain };
+                let mut writer =
+                    JsonWriter { out: &mut self.buffer, memory: &mut self.memory, notation: Notation::Plain };
                 writer.raw(r#"{"$event":"Error","_body":"#).value(errors).raw("}\n");
                 return;
             }

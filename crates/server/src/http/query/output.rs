@@ -16,7 +16,7 @@ use samyama_bolt::limits::{FLUSH_BYTES, WRITE_STALL_TIMEOUT};
 use samyama_graph::Value;
 use samyama_graph::entity_records::Entities;
 use samyama_session::forward::zones::BundledZones;
-use samyama_session::run::copied;
+use samyama_session::run::copy_row;
 use samyama_session::shares::connections::ClientConnection;
 use tokio::sync::{mpsc, oneshot};
 
@@ -26,7 +26,7 @@ use crate::http::Answer;
 use crate::http::access::BASIC_CHALLENGE;
 use crate::http::routes::TransactionStep;
 
-/// The memory of a request's body and of the part of its answer that waits. It counts for the user.
+/// The memory of a request's body. It counts for the user.
 pub struct RequestMemory {
     connection: Arc<ClientConnection>,
     received_bytes: usize,
@@ -59,7 +59,7 @@ pub struct AnswerStream {
     head: Option<oneshot::Sender<Head>>,
     /// The chunks, and then None.
     chunks: mpsc::Sender<Option<Bytes>>,
-    memory: RequestMemory,
+    _request_memory: RequestMemory,
     reader: RecordReader,
     /// Whether a part of the answer is lost, so that the answer must not be completed.
     is_broken: bool,
@@ -94,7 +94,8 @@ fn cut_off() -> Failure {
 
 impl AnswerStream {
     /// Returns the output for the task that runs a request, and the answer that comes of it.
-    pub fn new(document: AnswerDocument, memory: RequestMemory) -> (Self, impl Future<Output = Answer>) {
+    pub fn new(mut document: AnswerDocument, memory: RequestMemory) -> (Self, impl Future<Output = Answer>) {
+        document.memory = memory.connection.output_memory();
         let ((head, sent_head), (chunks, sent_chunks)) = (oneshot::channel::<Head>(), mpsc::channel(1));
         let format = document.format;
         let answer = async move {
@@ -109,7 +110,10 @@ impl AnswerStream {
             })
         };
         let reader = RecordReader::new(Arc::new(BundledZones));
-        (Self { document, head: Some(head), chunks, memory, reader, is_broken: false }, answer)
+        (
+            Self { document, head: Some(head), chunks, _request_memory: memory, reader, is_broken: false },
+            answer,
+        )
     }
 
     /// Returns a future that ends when the client has gone.
@@ -122,19 +126,13 @@ impl AnswerStream {
         self.is_broken || self.chunks.is_closed()
     }
 
-    /// Takes the memory for a large buffer, and gives back that for the one before.
-    fn hold_buffer(&mut self) {
-        let bytes = Some(self.document.buffer.len()).filter(|bytes| *bytes > 3 * FLUSH_BYTES).unwrap_or(0);
-        self.is_broken |= !self.memory.connection.hold(self.memory.received_bytes + bytes);
-    }
-
     async fn send(&mut self, chunk: Option<Bytes>) {
         self.is_broken |= self.chunks.send_timeout(chunk, WRITE_STALL_TIMEOUT).await.is_err();
     }
 
     /// Sends the buffer in small chunks, so that its memory counts until the client has read nearly all of it.
     async fn flush(&mut self) {
-        self.hold_buffer();
+        self.is_broken |= self.document.memory.is_exhausted();
         let buffer = std::mem::take(&mut self.document.buffer);
         for chunk in buffer.chunks(2 * FLUSH_BYTES) {
             if self.is_broken {
@@ -146,6 +144,7 @@ impl AnswerStream {
             }
             self.send(Some(Bytes::copy_from_slice(chunk))).await;
         }
+        self.document.memory.release();
     }
 
     pub async fn finish(mut self, ending: Ending) {
@@ -158,7 +157,8 @@ impl AnswerStream {
             _ => self.document.status(),
         };
         self.document.finish(&ending);
-        let is_whole = matches!(ending, Ending::Failed(_)) || !self.is_full();
+        let is_whole =
+            (matches!(ending, Ending::Failed(_)) || !self.is_full()) && !self.document.memory.is_exhausted();
         if let Some(sender) = self.head.take_if(|_| is_whole) {
             let body = std::mem::take(&mut self.document.buffer).into();
             return drop(sender.send(head(&self.document, status, Some(body))));
@@ -180,18 +180,19 @@ async fn next_frame(mut chunks: Chunks) -> io::Result<Option<(Frame<Bytes>, Chun
 
 impl RecordSink for AnswerStream {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
-        self.document.record(&values.iter().map(|value| copied(value, entities)).collect::<Vec<_>>());
+        self.document.record(|memory| copy_row(values, entities, memory).ok());
     }
 
     fn raw(&mut self, record: &[u8]) {
-        match self.reader.read(record) {
-            Ok(row) => self.document.record(&row),
-            Err(_) => self.is_broken = true,
-        }
+        self.document.record(|memory| {
+            let row = self.reader.read(record, memory).ok();
+            self.is_broken |= row.is_none() && !memory.is_exhausted();
+            row
+        });
     }
 
     fn is_full(&self) -> bool {
-        self.document.buffer.len() >= FLUSH_BYTES
+        self.document.buffer.len() >= FLUSH_BYTES || self.document.memory.is_exhausted()
     }
 
     async fn flush_if_full(&mut self) -> io::Result<()> {

@@ -1,9 +1,11 @@
 //! Writes values as JSON. Nodes, relationships and paths must be copies ([`Copied`]).
 
 use std::collections::BTreeMap;
+use std::io::{self, Write};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use samyama_api::OutputMemory;
 use samyama_exec::expression::functions::{coordinate_texts, crs_name, to_text};
 use samyama_graph::{Copied, CopiedNode, CopiedRelationship, Map, Point, TypedVector, Value, Zone};
 use serde_json::json;
@@ -18,21 +20,33 @@ pub enum Notation {
     Transactional,
 }
 
-/// Appends JSON to a buffer.
+/// Appends JSON to a buffer. The output is incomplete if `memory` is exhausted afterwards.
 pub struct JsonWriter<'a> {
     pub out: &'a mut Vec<u8>,
+    pub memory: &'a mut OutputMemory,
     pub notation: Notation,
+}
+
+impl Write for JsonWriter<'_> {
+    #[inline]
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.memory.grow(self.out, bytes.len()).map_err(|_| io::ErrorKind::OutOfMemory)?;
+        self.out.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 impl JsonWriter<'_> {
     pub fn raw(&mut self, json: &str) -> &mut Self {
-        self.out.extend_from_slice(json.as_bytes());
+        drop(self.write_all(json.as_bytes()));
         self
     }
 
     pub fn string(&mut self, text: &str) -> &mut Self {
-        // Writing a string to memory cannot fail.
-        drop(serde_json::to_writer(&mut *self.out, text));
+        drop(serde_json::to_writer(&mut *self, text));
         self
     }
 
@@ -45,6 +59,9 @@ impl JsonWriter<'_> {
     ) -> &mut Self {
         self.raw(&brackets[..1]);
         for (at, item) in items.into_iter().enumerate() {
+            if self.memory.is_exhausted() {
+                break;
+            }
             write(self.raw(if at > 0 { "," } else { "" }), item);
         }
         self.raw(&brackets[1..])
@@ -241,18 +258,18 @@ fn node_id(relationship: &CopiedRelationship, id: i64) -> String {
 }
 
 /// Returns the values in order, with the items of lists and maps in their place.
-fn leaves(row: &[Value]) -> Vec<&Value> {
-    let (mut found, mut waiting): (Vec<_>, Vec<_>) = (Vec::new(), row.iter().rev().collect());
-    while let Some(value) = waiting.pop() {
-        let first = waiting.len();
-        match value {
-            Value::List(items) => waiting.extend(items.iter()),
-            Value::Map(map) => waiting.extend(map.iter().map(|(_, item)| item)),
-            leaf => found.push(leaf),
+fn leaves(row: &[Value]) -> impl Iterator<Item = &Value> {
+    let mut open: Vec<Box<dyn Iterator<Item = &Value>>> = vec![Box::new(row.iter())];
+    std::iter::from_fn(move || {
+        loop {
+            match open.last_mut()?.next() {
+                Some(Value::List(items)) => open.push(Box::new(items.iter())),
+                Some(Value::Map(map)) => open.push(Box::new(map.iter().map(|(_, item)| item))),
+                Some(leaf) => return Some(leaf),
+                None => drop(open.pop()),
+            }
         }
-        waiting[first..].reverse();
-    }
-    found
+    })
 }
 
 /// Rewrites the text of a time as Java's `toString` does: without seconds that are zero, and with 3, 6 or 9 digits of a fraction.

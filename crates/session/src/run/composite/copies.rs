@@ -3,37 +3,76 @@
 
 use std::sync::Arc;
 
+use samyama_api::{OutOfMemory, OutputMemory};
+use samyama_base::allocator::balance_bytes;
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Copied, CopiedNode, CopiedRelationship, Map, NodeId, RelationshipId, Value};
+use samyama_replica::engine::has_entities;
 
-/// Returns a value with copies in the place of references to the graph of `entities`.
-pub fn copied(value: &Value, entities: &dyn Entities) -> Value {
-    match value {
-        Value::Node(id) => node(*id, entities).into(),
-        Value::Relationship(id) => relationship(*id, entities).into(),
-        Value::VirtualRelationship(one) => Copied::Relationship(CopiedRelationship {
-            graph: entities.database_uuid().into(),
-            id: one.id,
-            start: one.start.0.cast_signed(),
-            end: one.end.0.cast_signed(),
-            type_name: Arc::clone(&one.type_name),
-            properties: Arc::clone(&one.properties),
-        })
-        .into(),
+/// The memory of a list or map without its elements.
+const CONTAINER_BYTES: usize = 48;
+
+/// Returns a row with copies in place of references to the graph of `entities`.
+///
+/// # Errors
+/// `memory` cannot be charged for the copies.
+pub fn copy_row(
+    row: &[Value],
+    entities: &dyn Entities,
+    memory: &mut OutputMemory,
+) -> Result<Vec<Value>, OutOfMemory> {
+    row.iter()
+        .map(|value| if has_entities(value) { copy(value, entities, memory) } else { Ok(value.clone()) })
+        .collect()
+}
+
+fn copy(value: &Value, entities: &dyn Entities, memory: &mut OutputMemory) -> Result<Value, OutOfMemory> {
+    Ok(match value {
+        Value::Node(id) => Value::Copied(charged(memory, || node(*id, entities))?),
+        Value::Relationship(id) => Value::Copied(charged(memory, || relationship(*id, entities))?),
+        Value::VirtualRelationship(one) => Value::Copied(charged(memory, || {
+            Copied::Relationship(CopiedRelationship {
+                graph: entities.database_uuid().into(),
+                id: one.id,
+                start: one.start.0.cast_signed(),
+                end: one.end.0.cast_signed(),
+                type_name: Arc::clone(&one.type_name),
+                properties: Arc::clone(&one.properties),
+            })
+        })?),
         Value::Path(path) => {
-            let mut parts = vec![Arc::new(node(path.start, entities))];
+            let mut parts = vec![charged(memory, || node(path.start, entities))?];
             for step in &path.steps {
-                parts.push(Arc::new(relationship(step.relationship, entities)));
-                parts.push(Arc::new(node(step.node, entities)));
+                parts.push(charged(memory, || relationship(step.relationship, entities))?);
+                parts.push(charged(memory, || node(step.node, entities))?);
             }
-            Copied::Path(parts).into()
+            Value::Copied(charged(memory, || Copied::Path(parts))?)
         }
-        Value::List(items) => items.iter().map(|item| copied(item, entities)).collect::<Vec<_>>().into(),
+        Value::List(items) => {
+            memory.charge(CONTAINER_BYTES + size_of_val(&items[..]))?;
+            let mut copies = Vec::with_capacity(items.len());
+            for item in items.iter() {
+                copies.push(copy(item, entities, memory)?);
+            }
+            copies.into()
+        }
         Value::Map(map) => {
-            Map::from_pairs(map.iter().map(|(key, item)| (Arc::clone(key), copied(item, entities)))).into()
+            memory.charge(CONTAINER_BYTES + map.len() * size_of::<(Arc<str>, Value)>())?;
+            let mut copies = Vec::with_capacity(map.len());
+            for (key, item) in map.iter() {
+                copies.push((Arc::clone(key), copy(item, entities, memory)?));
+            }
+            Map::from_pairs(copies).into()
         }
         other => other.clone(),
-    }
+    })
+}
+
+/// Copies one entity, and charges what that has allocated.
+fn charged(memory: &mut OutputMemory, copy: impl FnOnce() -> Copied) -> Result<Arc<Copied>, OutOfMemory> {
+    let before = balance_bytes();
+    let copy = Arc::new(copy());
+    memory.charge(balance_bytes().wrapping_sub(before).max(0).cast_unsigned()).map(|()| copy)
 }
 
 fn node(id: NodeId, entities: &dyn Entities) -> Copied {

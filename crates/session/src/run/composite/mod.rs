@@ -27,7 +27,7 @@ use crate::admit::options::TransactionSettings;
 use crate::failures::{invalid, of_execution};
 use crate::node::databases::DatabaseLookup;
 
-pub use self::copies::copied;
+pub use self::copies::copy_row;
 pub use self::transaction::CompositeTransaction;
 
 /// Returns the connection as other members are to see it. The values that they send have to be complete, whatever the client speaks.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use samyama_api::{Failure, PullReply, RecordSink, Session, TransactionOptions};
+use samyama_api::{Failure, OutputMemory, PullReply, RecordSink, Session, TransactionOptions};
 use samyama_bolt::client::RecordReader;
 use samyama_exec::expression::{map_bytes, value_bytes};
 use samyama_exec::{Counters, ExecError, GraphRows, Reservation, WaitLimits};
@@ -15,7 +15,7 @@ use samyama_graph::{Digest, Map, Value};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot};
 
-use super::copies::copied;
+use super::copies::copy_row;
 use super::place::PartLocation;
 use crate::failures::{self, as_error};
 use crate::forward::Seen;
@@ -214,6 +214,8 @@ impl Drop for PartRows {
 struct Received {
     rows: Vec<Vec<Value>>,
     memory: Arc<TenantMemory>,
+    /// Pays for a row while it is copied or decoded.
+    output: OutputMemory,
     unsent: Vec<Unsent>,
     /// The size of the rows that `unsent` does not cover yet.
     bytes: usize,
@@ -231,6 +233,7 @@ impl Received {
             rows: Vec::new(),
             bytes: 0,
             memory: Arc::clone(memory),
+            output: memory.for_output(),
             unsent: Vec::new(),
             refusal: None,
             seen,
@@ -248,7 +251,15 @@ impl Received {
         self.refusal.clone().map_or(Ok(()), Err)
     }
 
-    fn push(&mut self, row: Vec<Value>) {
+    /// `row` is None if it could not be copied or decoded.
+    fn push(&mut self, row: Option<Vec<Value>>) {
+        if let Err(error) = self.output.end_row() {
+            self.refusal = Some(error.into());
+        }
+        let Some(row) = row else {
+            self.is_damaged = true;
+            return;
+        };
         let mut digest = Digest::default();
         for value in &row {
             digest.value(value);
@@ -261,19 +272,18 @@ impl Received {
 
 impl RecordSink for Received {
     fn record(&mut self, values: &[Value], entities: &dyn Entities) {
-        self.push(values.iter().map(|value| copied(value, entities)).collect());
+        let row = copy_row(values, entities, &mut self.output);
+        self.push(row.ok());
     }
 
     /// Another member has made this record.
     fn raw(&mut self, record: &[u8]) {
-        match self.reader.read(record) {
-            Ok(row) => self.push(row),
-            Err(_) => self.is_damaged = true,
-        }
+        let row = self.reader.read(record, &mut self.output);
+        self.push(row.ok());
     }
 
     fn is_full(&self) -> bool {
-        self.bytes > UNRESERVED_BYTES_MAX
+        self.bytes > UNRESERVED_BYTES_MAX || self.refusal.is_some()
     }
 
     async fn flush_if_full(&mut self) -> std::io::Result<()> {

@@ -2,6 +2,7 @@
 //! not keep the database.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use samyama_api::{ConnectionInfo, Failure, PullReply, RecordSink, Session, TransactionOptions};
 use samyama_base::watch;
@@ -186,9 +187,10 @@ impl Remote {
     ) -> Result<PullReply, Failure> {
         let open = self.open.as_mut().ok_or_else(failures::leader_lost)?;
         let (node, statement) = (open.forward.node(), result as usize);
+        let sent_at = Instant::now();
         let pulled =
             open.forward.pull(statement, n, discard, records, &mut Seen::default(), Seen::default()).await;
-        pulled.map_err(|error| error.into_failure(node))
+        pulled.or_else(|error| self.forwarder.check_retry(node, sent_at).and(Err(error.into_failure(node))))
     }
 
     async fn commit(&mut self) -> Result<Arc<str>, Failure> {

@@ -1,0 +1,48 @@
+//! Sets up the node's log, and the report after a fatal signal.
+
+use std::io::{self, IsTerminal};
+use std::sync::Arc;
+
+use samyama_base::fatal_signals;
+use samyama_base::log_queue::{QueuedStderr, STDERR};
+use samyama_config::Config;
+use samyama_session::node::NodeContext;
+use tracing_subscriber::filter::{LevelFilter, Targets};
+use tracing_subscriber::prelude::*;
+
+pub fn init(config: &Config) {
+    let level = config.log.level.parse().unwrap_or(LevelFilter::INFO);
+    if level == LevelFilter::OFF {
+        return;
+    }
+    // `crates/raft` itself logs what is important about consensus. The lines of openraft are only shown at
+    // level debug or trace, because an orderly stop causes errors among them.
+    let openraft = if level >= LevelFilter::DEBUG { LevelFilter::ERROR } else { LevelFilter::OFF };
+    let chosen = tracing_subscriber::registry()
+        .with(Targets::new().with_default(level).with_target("openraft", openraft));
+    let lines = tracing_subscriber::fmt::layer()
+        .with_writer(|| QueuedStderr)
+        .with_target(false)
+        .with_ansi(io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none());
+    // If the embedding program has set a subscriber already, that one stays.
+    let _already_set = if config.log.format == "json" {
+        chosen.with(lines.json()).try_init()
+    } else {
+        chosen.with(lines).try_init()
+    };
+}
+
+/// Writes the queued lines of all logs, unless their destinations are stalled.
+pub fn flush(node_context: &NodeContext) {
+    node_context.security.audit.queue().into_iter().chain([&**STDERR]).for_each(|queue| queue.flush());
+}
+
+pub fn report_fatal_signals(node_context: &Arc<NodeContext>) -> io::Result<()> {
+    let node_context = Arc::downgrade(node_context);
+    fatal_signals::report_with(move |signal| {
+        if let Some(node_context) = node_context.upgrade() {
+            node_context.report_crash(signal);
+            flush(&node_context);
+        }
+    })
+}

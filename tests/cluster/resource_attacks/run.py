@@ -1,0 +1,166 @@
+"""Attacks three small nodes, and checks that none exits, exceeds its memory limit or stops answering."""
+
+from __future__ import annotations
+
+import itertools
+import os
+import random
+import re
+import threading
+import time
+from collections import Counter, deque
+from collections.abc import Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from unittest.mock import patch
+
+from tests.cluster.resource_attacks.clients import FORMATS, send
+from tests.cluster.resource_attacks.statements import FIXTURE, Attack, Routine, generate
+from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
+
+from samyama.testing import Cluster, Node
+from samyama.testing.bolt import BoltFailure, ConnectionLost
+
+__all__ = ["LIMIT_BYTES", "PEAK_BYTES_MAX", "AttackRun", "take_peak_bytes", "target_cluster"]
+
+LIMIT_BYTES = 512_000_000
+PEAK_BYTES_MAX = LIMIT_BYTES * 11 // 10
+#: An attacker disconnects after this time without an answer. The nodes have no query timeout, as by default.
+PATIENCE_S = 5.0
+#: What attacks have written is deleted this often, so that the graph is sometimes full and sometimes not.
+CLEANUP_INTERVAL_S = 60.0
+
+
+@contextmanager
+def target_cluster(directory: Path | None) -> Iterator[Cluster]:
+    """Start the nodes. The user ``writer`` can change the graph, and ``nobody`` has no role."""
+    with (
+        patch.dict(os.environ, SAMYAMA_PASSWORD=PASSWORD),
+        secured(3, directory, limits={"memory_bytes_max": LIMIT_BYTES}) as cluster,
+    ):
+        node = cluster.leader()
+        administer(node, *FIXTURE)
+        create_user(node, "writer", "publisher")
+        create_user(node, "nobody")
+        yield cluster
+
+
+def take_peak_bytes(node: Node) -> int:
+    """Return the kernel's high-water mark since the last call. Like the limit, it excludes mapped files."""
+    process = Path(f"/proc/{node.pid}")
+    kib = dict(re.findall(r"(\w+):\s+(\d+) kB", (process / "status").read_text()))
+    (process / "clear_refs").write_text("5")
+    return 1024 * (int(kib["VmHWM"]) - int(kib["RssFile"]))
+
+
+def _routines(node: Node) -> list[Routine]:
+    listing = (
+        "SHOW {} YIELD * WHERE size(argumentDescription) > 0"
+        " RETURN name, [a IN argumentDescription | a.type], {} ORDER BY name"
+    )
+    queries = (
+        listing.format("FUNCTIONS", "true, []"),
+        listing.format("PROCEDURES", "false, [column IN returnDescription | column.name]"),
+    )
+    return [Routine(*row) for query in queries for row in administer(node, query).rows]
+
+
+class AttackRun:
+    """Each seed determines one attack, with its user, node and output format."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._routines = _routines(cluster.leader())
+        self._is_over = threading.Event()
+        self._lock = threading.Lock()
+        self._running: set[int] = set()
+        self._finished: deque[int] = deque(maxlen=8)
+        self.findings: list[str] = []
+        self.outcomes: Counter[str] = Counter()
+        self.peak_bytes = 0
+        self.probe_times_s: list[float] = []
+
+    def draw(self, seed: int) -> tuple[Node, str, Attack, str]:
+        rng = random.Random(seed)
+        user = rng.choices(("writer", "nobody"), (9, 1))[0]
+        return (
+            rng.choice(self._cluster.nodes),
+            user,
+            generate(rng, self._routines),
+            rng.choice(FORMATS),
+        )
+
+    def run(self, seeds: Iterable[int], clients: int) -> None:
+        remaining = iter(seeds)
+        with ThreadPoolExecutor(clients + 3) as threads:
+            watchers = [threads.submit(task) for task in (self._watch, self._probe, self._clean)]
+            try:
+                list(threads.map(self._attack, [remaining] * clients))
+            finally:
+                self._is_over.set()
+            for watcher in watchers:
+                watcher.result()
+        self.findings += self._cluster.panics()
+
+    def summary(self) -> str:
+        return (
+            f"{self.outcomes.total()} attacks, {len(self.findings)} findings,"
+            f" peak {self.peak_bytes / LIMIT_BYTES:.0%} of the limit, {len(self.probe_times_s)} administrator"
+            f" statements, slowest {max(self.probe_times_s, default=0):.1f} s"
+        )
+
+    def _report(self, finding: str) -> None:
+        with self._lock:
+            self.findings.append(
+                f"{finding}; running {sorted(self._running)}, finished {[*self._finished]}"
+            )
+            print(self.findings[-1])
+
+    def _attack(self, seeds: Iterator[int]) -> None:
+        while not self._is_over.is_set():
+            with self._lock:
+                if (seed := next(seeds, None)) is None:
+                    return
+                self._running.add(seed)
+            outcome = send(*self.draw(seed), PATIENCE_S)
+            with self._lock:
+                self._running.remove(seed)
+                self._finished.append(seed)
+                self.outcomes[outcome] += 1
+
+    def _watch(self) -> None:
+        was_over: dict[int, bool] = {}
+        is_last = False
+        while not is_last:
+            is_last = self._is_over.wait(0.2)
+            for node in self._cluster:
+                try:
+                    peak_bytes = take_peak_bytes(node)
+                except (OSError, KeyError):
+                    self._report(f"node {node.id} exited:\n{node.log_tail(10)}")
+                    return self._is_over.set()
+                self.peak_bytes = max(self.peak_bytes, peak_bytes)
+                if peak_bytes > PEAK_BYTES_MAX and not was_over.get(node.id):
+                    self._report(f"node {node.id} used {peak_bytes / LIMIT_BYTES:.0%} of its limit")
+                was_over[node.id] = peak_bytes > PEAK_BYTES_MAX
+
+    def _probe(self) -> None:
+        """Log on as the administrator, and run a statement that is not in the plan cache."""
+        for number, node in enumerate(itertools.cycle(self._cluster)):
+            started = time.monotonic()
+            try:
+                administer(node, f"SHOW TRANSACTIONS YIELD transactionId AS id{number}")
+            except (BoltFailure, ConnectionLost) as error:
+                self._report(f"node {node.id} did not serve the administrator: {error}")
+            self.probe_times_s.append(time.monotonic() - started)
+            if self._is_over.wait(0.5):
+                return
+
+    def _clean(self) -> None:
+        delete = "MATCH (n) WHERE NOT n:Fixture WITH n LIMIT 5000 DETACH DELETE n RETURN count(*)"
+        while not self._is_over.wait(CLEANUP_INTERVAL_S):
+            print(self.summary())
+            with suppress(BoltFailure, ConnectionLost):
+                while administer(self._cluster.nodes[0], delete).value:
+                    pass

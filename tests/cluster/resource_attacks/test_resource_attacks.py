@@ -1,0 +1,75 @@
+"""Statements that once stopped a node or took several times its memory limit, and a sample of generated ones."""
+
+from collections.abc import Iterator
+
+import pytest
+from tests.cluster.resource_attacks.clients import FORMATS, send
+from tests.cluster.resource_attacks.run import (
+    PEAK_BYTES_MAX,
+    AttackRun,
+    take_peak_bytes,
+    target_cluster,
+)
+from tests.cluster.resource_attacks.statements import Attack
+from tests.cluster.security.tenants import connect
+
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+CONTROL_CHARACTERS = "MATCH (n:Blob) RETURN [i IN range(1, 200) | n.blob] AS v"
+LABELS = "MATCH (n:Labels) RETURN [i IN range(1, 20000) | n] AS v"
+LARGE_ROWS = {
+    "control characters": (CONTROL_CHARACTERS, "json"),
+    "strings in Arrow": (CONTROL_CHARACTERS, "arrow"),
+    "labels": (LABELS, "bolt"),
+    "labels through a composite database": (f"USE everything.part {LABELS}", "bolt"),
+    "relationship types": ("MATCH ()-[r]->() RETURN [i IN range(1, 60000) | r] LIMIT 1", "bolt"),
+    "vectors in Arrow": (
+        "CYPHER 25 WITH vector([i IN range(1, 4096) | 1], 4096, INT8) AS v RETURN [i IN range(1, 5000) | v]",
+        "arrow",
+    ),
+    "copies of nodes": ("CREATE (n:Junk) RETURN [i IN range(1, 2000000) | n]", "transactional"),
+}
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with target_cluster(None) as cluster:
+        yield cluster
+
+
+@pytest.mark.parametrize("name", LARGE_ROWS)
+def test_a_row_is_encoded_within_the_memory_limit(cluster: Cluster, name: str) -> None:
+    query, output_format = LARGE_ROWS[name]
+    for node in cluster:
+        take_peak_bytes(node)
+    outcome = send(cluster.followers()[0], "writer", Attack(query, {}), output_format, 300)
+    assert max(take_peak_bytes(node) for node in cluster) <= PEAK_BYTES_MAX
+    assert outcome not in ("disconnected", "SyntaxError", "Forbidden")
+
+
+@pytest.mark.parametrize("output_format", FORMATS)
+def test_a_large_row_that_fits_is_sent(cluster: Cluster, output_format: str) -> None:
+    attack = Attack("MATCH (n:Blob) RETURN [n.blob, n.blob] AS v", {})
+    assert send(cluster.followers()[0], "writer", attack, output_format, 300) == "ok"
+
+
+@pytest.mark.parametrize("clauses", [120, 600])
+def test_deep_plans_inside_each_other_do_not_overflow_the_stack(
+    cluster: Cluster, clauses: int
+) -> None:
+    inner = f"CALL apoc.cypher.run($q, {{q: $q}}) YIELD value {'WITH count(*) AS a ' * clauses} RETURN a"
+    with (
+        connect(cluster.followers()[0], "nobody") as connection,
+        pytest.raises(BoltFailure, match="more than 8 levels deep"),
+    ):
+        connection.run("CALL apoc.cypher.doIt($q, {q: $q})", {"q": inner})
+
+
+def test_generated_attacks(cluster: Cluster) -> None:
+    run = AttackRun(cluster)
+    run.run(range(25), clients=1)
+    assert run.findings == []
+    assert run.outcomes["ok"] > 0
