@@ -43,19 +43,21 @@ fn copied_bytes(copied: &Copied) -> usize {
     }
 }
 
-/// Returns an error if a list or map that contains `item` would nest too deeply, or if `item` has too many parts.
-/// Everything that puts a value into a new list or map has to call this, or [`check_new`] on the result.
-pub(crate) fn check_depth(item: &Value) -> Result<(), ExecError> {
-    visit(item, VALUE_DEPTH_MAX - 1, &mut { LIST_LENGTH_MAX })
+/// Returns a new list or map, or an error if it nests too deeply or has too many parts. The latter bounds the time of operations
+/// that cannot be interrupted, such as hashing. Everything that builds a container has to call one of these checks.
+pub(crate) fn checked(container: impl Into<Value>) -> Result<Value, ExecError> {
+    let container = container.into();
+    check_new(&container).map(|()| container)
 }
 
-/// Does the same as [`check_depth`] for several items together.
-pub(crate) fn check_items(items: &[Value]) -> Result<(), ExecError> {
+/// Does the same as [`checked`] for items that are added to a list. Returns the number of their parts.
+pub(crate) fn check_items(items: &[Value]) -> Result<usize, ExecError> {
     let mut parts_left = LIST_LENGTH_MAX;
-    items.iter().try_for_each(|item| visit(item, VALUE_DEPTH_MAX - 1, &mut parts_left))
+    items.iter().try_for_each(|item| visit(item, VALUE_DEPTH_MAX - 1, &mut parts_left))?;
+    Ok(LIST_LENGTH_MAX - parts_left)
 }
 
-/// Does the same as [`check_depth`] for the parts of a value that was just made. A value that something else refers
+/// Does the same as [`checked`] for a value that was just made. A value that something else refers
 /// to was checked when it was made.
 pub(crate) fn check_new(value: &Value) -> Result<(), ExecError> {
     let is_new = match value {
@@ -89,12 +91,13 @@ fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), Exe
         }
         Value::String(text) => return count(text.len() / size_of::<Value>(), parts_left),
         Value::Bytes(bytes) => return count(bytes.len() / size_of::<Value>(), parts_left),
+        Value::Vector(vector) => return count(vector.bytes().len() / size_of::<Value>(), parts_left),
         Value::Path(path) => return count(path.steps.len(), parts_left),
         Value::Map(map) => map,
         Value::VirtualRelationship(one) => &one.properties,
         _ => return Ok(()),
     };
-    enter(map.len())?;
+    enter(map.iter().map(|(key, _)| 1 + key.len() / size_of::<Value>()).sum())?;
     map.iter().try_for_each(|(_, item)| visit(item, levels - 1, parts_left))
 }
 

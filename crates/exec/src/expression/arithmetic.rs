@@ -10,7 +10,6 @@ use super::functions::{temporal, text};
 use super::statement::is_simple;
 use crate::ExecError;
 use crate::plan::BinaryOperator;
-use crate::value_size::check_items;
 
 /// Computes `a operator b` for an arithmetic operator.
 pub(super) fn arithmetic(
@@ -79,12 +78,12 @@ pub(crate) fn add(a: Value, b: Value, context: &mut Context<'_>) -> Result<Value
         (Value::Float(x), Value::Float(y)) => Ok(Value::Float(x + y)),
         (Value::List(x), y) => {
             let more = if let Value::List(y) = &y { y.as_slice() } else { std::slice::from_ref(&y) };
-            check_items(more)?;
+            context.check_addition(&x, more)?;
             extended(x, more, context)
         }
         (x, Value::List(y)) => {
             context.memory.ensure_list(y.len() + 1)?;
-            check_items(std::slice::from_ref(&x))?;
+            context.check_addition(&y, std::slice::from_ref(&x))?;
             let mut items = Vec::with_capacity(y.len() + 1);
             items.push(x);
             items.extend_from_slice(&y);

@@ -17,8 +17,8 @@ use super::regex_cache::RegexCache;
 use super::shared_memory::Share;
 use super::statement::Statement;
 use super::tokens::{KeyRef, TokenCache};
-use crate::limits::{QUICK_OPERAND_LENGTH_MAX, QUICK_OPERAND_PARTS_MAX};
-use crate::value_size::has_more_parts;
+use crate::limits::{LIST_LENGTH_MAX, QUICK_OPERAND_LENGTH_MAX, QUICK_OPERAND_PARTS_MAX};
+use crate::value_size::{check_items, has_more_parts};
 use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, WaitLimits};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(1);
@@ -49,6 +49,8 @@ pub struct Context<'a> {
     regexes: RegexCache,
     /// See [`Context::check_if_due`].
     check_due: Cell<Option<Instant>>,
+    /// See [`Context::check_addition`].
+    added_parts: usize,
     /// The lists about which `IN` has asked last.
     pub(crate) lists: Lists,
     /// On a helper thread, this flag says that its work is not needed any more.
@@ -104,6 +106,7 @@ impl<'a> Context<'a> {
             random: None,
             regexes: RegexCache::default(),
             check_due: Cell::new(None),
+            added_parts: 0,
             lists: Lists::default(),
             stop: None,
             clock_and_seed,
@@ -235,6 +238,17 @@ impl<'a> Context<'a> {
             return Err(ExecError::budget_spent());
         }
         self.check_if_due()
+    }
+
+    /// Checks the depth and size of items that are added to a list. The list itself is checked only after many parts were added, so
+    /// that appending in a loop takes linear time.
+    pub(crate) fn check_addition(&mut self, list: &[Value], items: &[Value]) -> Result<(), ExecError> {
+        self.added_parts += check_items(items)?;
+        if self.added_parts > LIST_LENGTH_MAX {
+            self.added_parts = 0;
+            check_items(list)?;
+        }
+        Ok(())
     }
 
     /// Calls [`Context::check`] if this function has not done so for a while. It is cheaper, because it never gives up the core.

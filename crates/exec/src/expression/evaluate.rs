@@ -7,7 +7,7 @@ use super::functions::Function;
 use super::{Context, Expression, ExpressionNode, KeyRef, Labels, arithmetic, entity, iterate, logic, path};
 use crate::ExecError;
 use crate::plan::{BinaryOperator, ComparisonOperator};
-use crate::value_size::check_depth;
+use crate::value_size::checked;
 
 impl Expression {
     /// Returns the value for this row. Writes the slots of variables inside comprehensions and
@@ -329,11 +329,10 @@ fn map_literal(
     let mut map = Map::new();
     for (key, value) in entries {
         let value = value.operand(row, context)?;
-        check_depth(&value)?;
         map.insert(key.clone(), value);
         context.memory.check()?;
     }
-    Ok(Value::from(map))
+    checked(map)
 }
 
 fn subplan(number: usize, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {

@@ -11,7 +11,7 @@ use super::{Context, ExpressionNode, apply_binary, logic};
 use crate::ExecError;
 use crate::limits::LIST_LENGTH_MAX;
 use crate::plan::{BinaryOperator, QuantifierKind};
-use crate::value_size::check_depth;
+use crate::value_size::checked;
 
 /// How many iterations may pass before the clock and the cancel flag are checked again.
 const CHECK_EVERY: usize = 1024;
@@ -28,12 +28,11 @@ pub(super) fn list_literal(
 ) -> Result<Value, ExecError> {
     let mut list = Vec::with_capacity(items.len());
     items.iter().try_for_each(|item| push(&mut list, item.evaluate(row, context)?, context))?;
-    Ok(list.into())
+    checked(list)
 }
 
 fn push(list: &mut Vec<Value>, item: Value, context: &Context<'_>) -> Result<(), ExecError> {
     context.check_if_long(&item)?;
-    check_depth(&item)?;
     if list.len() >= LIST_LENGTH_MAX {
         context.memory.ensure_list(LIST_LENGTH_MAX + 1)?;
     }
@@ -65,7 +64,7 @@ pub(super) fn comprehension(
         };
         push(&mut list, value, context)?;
     }
-    Ok(list.into())
+    checked(list)
 }
 
 /// Evaluates `all`, `any`, `none` or `single`. It stops as soon as the result is certain: `all` at the

@@ -51,7 +51,7 @@ impl FunctionCall {
             }
             for (row, mut result) in rows.iter_mut().zip(results) {
                 row[self.slot] = result.pop().unwrap_or_default();
-                record_entities(&row[self.slot], context);
+                record_entities(&row[self.slot], context)?;
             }
         }
         self.rows = rows.into_iter();

@@ -8,6 +8,7 @@ use samyama_graph::Value;
 use super::{RowOperator, Source};
 use crate::expression::{Context, Expression};
 use crate::interface::procedure::{Declaration, Procedure, ProcedureRows, RowCursor};
+use crate::value_size::check_new;
 use crate::{ExecError, Read};
 
 /// Runs [`crate::plan::ProcedureCall`].
@@ -89,7 +90,8 @@ pub(crate) fn all_rows(
 }
 
 /// Records the nodes and relationships in a value as read, because the query can go on to use their properties.
-pub(super) fn record_entities(value: &Value, context: &mut Context<'_>) {
+pub(super) fn record_entities(value: &Value, context: &mut Context<'_>) -> Result<(), ExecError> {
+    context.step()?;
     match value {
         Value::Node(id) if id.as_label().is_none() => context.depend_on(|| Read::Node(*id)),
         Value::Relationship(id) if id.as_pattern().is_none() => context.depend_on(|| Read::Relationship(*id)),
@@ -100,10 +102,11 @@ pub(super) fn record_entities(value: &Value, context: &mut Context<'_>) {
                 context.depend_on(|| Read::Node(step.node));
             }
         }
-        Value::List(items) => items.iter().for_each(|item| record_entities(item, context)),
-        Value::Map(map) => map.iter().for_each(|(_, item)| record_entities(item, context)),
+        Value::List(items) => items.iter().try_for_each(|item| record_entities(item, context))?,
+        Value::Map(map) => map.iter().try_for_each(|(_, item)| record_entities(item, context))?,
         _ => {}
     }
+    Ok(())
 }
 
 impl RowOperator for ProcedureCall {
@@ -125,9 +128,10 @@ impl RowOperator for ProcedureCall {
             context.step()?;
             if let Some(values) = self.rows.next() {
                 for (slot, position) in self.slots.iter().zip(&*positions) {
+                    check_new(&values[*position])?;
                     row[*slot] = values[*position].clone();
                     if context.statement.reads.is_some() {
-                        record_entities(&row[*slot], context);
+                        record_entities(&row[*slot], context)?;
                     }
                 }
                 return Ok(true);

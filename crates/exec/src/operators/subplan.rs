@@ -4,7 +4,7 @@ use samyama_graph::Value;
 
 use super::Source;
 use crate::ExecError;
-use crate::expression::{Context, RowSubplan, check_depth};
+use crate::expression::{Context, RowSubplan, checked};
 use crate::plan::SubplanKind;
 
 /// The subplan of an expression. `slot` is the column that COLLECT returns.
@@ -28,11 +28,10 @@ impl RowSubplan for Subplan {
                 while self.source.next(row, context)? {
                     context.step()?;
                     context.check_if_long(&row[slot])?;
-                    check_depth(&row[slot])?;
                     context.memory.check()?;
                     items.push(row[slot].clone());
                 }
-                Ok(Value::from(items))
+                checked(items)
             }
         }
     }

@@ -20,7 +20,7 @@ use super::column::{ChunkColumn, NEW_BYTES_MAX, new_bytes, too_large};
 use super::pipeline::Pipeline;
 use crate::ExecError;
 use crate::expression::functions::Function;
-use crate::expression::{Context, Expression, check_depth, property_by_name};
+use crate::expression::{Context, Expression, checked, property_by_name};
 use crate::plan::{BinaryOperator, ComparisonOperator, SlotSet, SubplanKind};
 
 const EXISTS_FAN_OUT_MAX: usize = 64;
@@ -281,9 +281,8 @@ fn maps<'a>(
     let keys: Vec<Arc<str>> = keys.iter().map(|key| Arc::from(&**key)).collect();
     for_rows(rows, context, |row, context| {
         let map = Map::from_pairs(keys.iter().cloned().zip(values.iter().map(|column| column.value(row))));
-        map.iter()
-            .try_for_each(|(_, value)| context.check_if_long(value).and_then(|()| check_depth(value)))?;
-        Ok(map.into())
+        map.iter().try_for_each(|(_, value)| context.check_if_long(value))?;
+        checked(map)
     })
 }
 

@@ -11,7 +11,7 @@ use samyama_graph::{Equivalent, Value};
 
 use super::sum::Sum;
 use crate::ExecError;
-use crate::expression::{Context, check_depth};
+use crate::expression::{Context, checked};
 use crate::plan::AggregateFunction;
 
 /// The state of one aggregate over one group.
@@ -97,7 +97,6 @@ impl Accumulator {
             }
             AggregateState::Collect(values) => {
                 context.check_if_long(value)?;
-                check_depth(value)?;
                 context.memory.track()?;
                 values.push(value.clone());
             }
@@ -133,7 +132,7 @@ impl Accumulator {
             AggregateState::Sum(sum) => sum.total()?,
             AggregateState::Avg(sum) => sum.average()?,
             AggregateState::Extreme(_, best) => best.unwrap_or_default(),
-            AggregateState::Collect(values) => Value::from(values),
+            AggregateState::Collect(values) => checked(values)?,
             AggregateState::Percentile { values, percentile, continuous } => {
                 percentile_of(values, percentile, continuous)
             }

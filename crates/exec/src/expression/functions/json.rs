@@ -99,11 +99,23 @@ pub fn scalar_text(value: &Value) -> String {
     text
 }
 
-fn quoted(text: &str, out: &mut String) {
-    out.push_str(&serde_json::Value::from(text).to_string());
+/// Escaping can make a string six times as long, so the limits are checked for each piece.
+fn quoted(mut text: &str, out: &mut String, context: &Context<'_>) -> Result<(), ExecError> {
+    const PIECE_BYTES: usize = 16 << 10;
+    out.push('"');
+    while !text.is_empty() {
+        let (piece, rest) = text.split_at(text.floor_char_boundary(PIECE_BYTES));
+        let escaped = serde_json::Value::from(piece).to_string();
+        context.memory.ensure_string(out.len() + escaped.len())?;
+        out.push_str(&escaped[1..escaped.len() - 1]);
+        text = rest;
+    }
+    out.push('"');
+    Ok(())
 }
 
 fn write(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
+    context.step()?;
     context.memory.ensure_string(out.len())?;
     match value {
         Value::Null => out.push_str("null"),
@@ -125,7 +137,8 @@ fn write(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(
         }
         Value::Vector(vector) => write_list(&vector.coordinates().collect::<Vec<_>>(), out, context)?,
         Value::Point(point) => write_point(point, out),
-        other => quoted(&scalar_text(other), out),
+        Value::String(text) => quoted(text, out, context)?,
+        other => quoted(&scalar_text(other), out, context)?,
     }
     Ok(())
 }
@@ -144,7 +157,7 @@ fn write_map(map: &Map, out: &mut String, context: &mut Context<'_>) -> Result<(
     out.push('{');
     for (place, (key, item)) in map.iter().enumerate() {
         out.push_str(if place > 0 { "," } else { "" });
-        quoted(key, out);
+        quoted(key, out, context)?;
         out.push(':');
         write(item, out, context)?;
     }
@@ -184,7 +197,7 @@ fn write_relationship(value: &Value, out: &mut String, context: &mut Context<'_>
     let graph = context.graph();
     let ends = graph.relationship(*id).ok_or_else(|| deleted_relationship(*id))?;
     out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", id.0));
-    quoted(graph.relationship_type_name(ends.type_id), out);
+    quoted(graph.relationship_type_name(ends.type_id), out, context)?;
     for (name, node) in [("start", ends.start), ("end", ends.end)] {
         out.push_str(&format!(",\"{name}\":"));
         write_node(&Value::Node(node), out, context)?;
@@ -200,7 +213,7 @@ fn write_virtual(
     context: &mut Context<'_>,
 ) -> Result<(), ExecError> {
     out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", one.id));
-    quoted(&one.type_name, out);
+    quoted(&one.type_name, out, context)?;
     for (name, node) in [("start", one.start), ("end", one.end)] {
         out.push_str(&format!(",\"{name}\":"));
         write_node(&Value::Node(node), out, context)?;
@@ -229,7 +242,7 @@ fn write_copied(copied: &Copied, out: &mut String, context: &mut Context<'_>) ->
         }
         Copied::Relationship(one) => {
             out.push_str(&format!("{{\"id\":\"{}\",\"type\":\"relationship\",\"label\":", one.id));
-            quoted(&one.type_name, out);
+            quoted(&one.type_name, out, context)?;
             out.push_str(&format!(",\"start\":{}}},\"end\":{}}}", node(one.start), node(one.end)));
             &one.properties
         }

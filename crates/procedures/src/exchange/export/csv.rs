@@ -85,7 +85,7 @@ pub fn export(
         export.records = Some(CsvRecords::Entities { left, keys });
         header
     };
-    export.write(header.iter().map(|name| Some(name.to_string())).collect());
+    export.write(header.iter().map(|name| Some(name.to_string())).collect(), context)?;
     Ok(Box::new(export))
 }
 
@@ -106,10 +106,12 @@ fn property_keys(
 }
 
 impl CsvExport {
-    fn write(&mut self, record: Vec<CsvCell>) {
+    fn write(&mut self, record: Vec<CsvCell>, context: &dyn ProcedureContext) -> Result<(), ExecError> {
         for (index, cell) in record.into_iter().enumerate() {
             self.out.extend((index > 0).then_some(self.delimiter));
             let Some(text) = cell else { continue };
+            // Escaping can double the cell, which is then appended to a buffer that may move.
+            context.ensure_memory(self.out.len() + 4 * text.len())?;
             let needs_quotes = text.contains([self.delimiter, '"', '\n', '\r'])
                 || (text.is_empty() && self.differentiates_nulls);
             match self.quoting {
@@ -122,6 +124,7 @@ impl CsvExport {
             }
         }
         self.out.push('\n');
+        Ok(())
     }
 
     fn next_record(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<Vec<CsvCell>>, ExecError> {
@@ -198,7 +201,7 @@ impl RowCursor for CsvExport {
                 self.records = None;
                 break;
             };
-            self.write(record);
+            self.write(record, context)?;
             check_growth(&self.out, context)?;
         }
         self.progress.batches += 1;

@@ -11,7 +11,7 @@ use samyama_exec::ExecError;
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_graph::{Map, NodeId, RelationshipId, Value};
 
-use super::cypher_text::{labels, map, name};
+use super::cypher_text::{labels, literal_bytes, map, name};
 use super::entities::{ExportedNode, ExportedRelationship, Subgraph};
 use super::{BATCH_ROWS, Selection, check_growth};
 use crate::exchange::Progress;
@@ -309,6 +309,10 @@ fn has_nan(value: &Value) -> bool {
 }
 
 fn literal(properties: &Map, context: &dyn ProcedureContext) -> Result<String, ExecError> {
+    // Each level of the literal is a copy of the one below, and the script is another.
+    context.ensure_memory(
+        4 * properties.iter().map(|(key, value)| key.len() + literal_bytes(value)).sum::<usize>(),
+    )?;
     map(properties.iter()).map_err(|kind| {
         failed(context, &format!("Cypher has no literal of the type {kind}. Use `samyama backup --logical`"))
     })

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use samyama_exec::expression::functions::to_text;
+use samyama_exec::expression::value_bytes;
 use samyama_graph::Value;
 
 use crate::queries::quoted_name;
@@ -23,6 +24,17 @@ pub fn labels<'a>(names: impl IntoIterator<Item = &'a Arc<str>>) -> String {
 pub fn map<'a>(entries: impl Iterator<Item = (&'a Arc<str>, &'a Value)>) -> Result<String, &'static str> {
     let entries = entries.map(|(key, value)| Ok(format!("{}:{}", name(key), literal(value)?)));
     Ok(format!("{{{}}}", entries.collect::<Result<Vec<_>, &'static str>>()?.join(", ")))
+}
+
+/// Estimates the length of a value's literal.
+pub fn literal_bytes(value: &Value) -> usize {
+    match value {
+        Value::String(text) => {
+            value_bytes(value) + 5 * text.bytes().filter(|byte| matches!(byte, ..b' ' | b'"' | b'\\')).count()
+        }
+        Value::List(items) => items.iter().map(literal_bytes).sum(),
+        other => value_bytes(other),
+    }
 }
 
 fn literal(value: &Value) -> Result<String, &'static str> {

@@ -59,7 +59,8 @@ pub fn export(
 /// Returns a value without nodes and relationships as JSON.
 pub fn text_of(value: &Value, context: &mut dyn ProcedureContext) -> Result<String, ExecError> {
     match context.call_function("apoc.convert.tojson", slice::from_ref(value))? {
-        Value::String(text) => Ok(text.to_string()),
+        // The caller copies it once more.
+        Value::String(text) => context.ensure_memory(2 * text.len()).map(|()| text.to_string()),
         _ => Ok("null".to_owned()),
     }
 }

@@ -204,6 +204,7 @@ fn check_growth(text: &str, context: &mut dyn ProcedureContext) -> Result<(), Ex
 fn property_text(value: &Value, context: &mut dyn ProcedureContext) -> Result<String, ExecError> {
     match value {
         Value::List(_) | Value::Point(_) | Value::Vector(_) => json::text_of(value, context),
+        Value::String(text) => context.ensure_memory(text.len()).map(|()| text.to_string()),
         scalar => Ok(samyama_exec::expression::functions::json::scalar_text(scalar)),
     }
 }
