@@ -2,18 +2,25 @@
 
 from __future__ import annotations
 
-import re
-
 __all__ = ["printable", "quoted_name"]
 
 #: The control characters except tab and line feed, and those that change the direction of the text behind them.
-_CONTROLS = r"\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069"
-_ON_A_TERMINAL = re.compile(f"[{_CONTROLS}]")
-_IN_A_NAME = re.compile(rf"[{_CONTROLS}\t\n\\]")
+_CONTROLS = (
+    *range(0x09),
+    *range(0x0B, 0x20),
+    *range(0x7F, 0xA0),
+    *range(0x202A, 0x202F),
+    *range(0x2066, 0x206A),
+)
 
 
-def _escape(found: re.Match[str]) -> str:
-    return f"\\u{ord(found[0]):04X}"
+def _escapes(*codes: int) -> dict[int, str]:
+    """Return a table for ``str.translate``, which unlike ``re.sub`` makes no object for each escape."""
+    return {code: f"\\u{code:04X}" for code in codes}
+
+
+_ON_A_TERMINAL = _escapes(*_CONTROLS)
+_IN_A_NAME = _escapes(*_CONTROLS, *b"\t\n\\") | {ord("`"): "``"}
 
 
 def printable(text: str) -> str:
@@ -22,7 +29,7 @@ def printable(text: str) -> str:
     >>> print(printable("\x1b[2J"))
     \u001B[2J
     """
-    return _ON_A_TERMINAL.sub(_escape, text)
+    return text.translate(_ON_A_TERMINAL)
 
 
 def quoted_name(name: str) -> str:
@@ -33,4 +40,4 @@ def quoted_name(name: str) -> str:
     >>> print(quoted_name(r"a`\u0060"))
     `a``\u005Cu0060`
     """
-    return "`" + _IN_A_NAME.sub(_escape, name).replace("`", "``") + "`"
+    return f"`{name.translate(_IN_A_NAME)}`"

@@ -1,9 +1,12 @@
 //! Failures as clients receive them.
 
-use samyama_graph::Map;
+use samyama_graph::{Map, Value};
 
 /// A longer message is cut. It can quote a value of any size, and waits in memory until its client reads it.
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
+
+/// The diagnostic of a failure that follows a commit.
+const COMMITTED_KEY: &str = "_committed";
 
 /// GQL statuses and their standard subconditions. Sorted by status.
 const DESCRIPTIONS: &[(&str, &str)] = &[
@@ -157,6 +160,17 @@ impl Failure {
     /// Returns whether nothing was done, and the same request may succeed later.
     pub fn is_transient(&self) -> bool {
         self.code.starts_with("Neo.TransientError.")
+    }
+
+    /// Marks a failure whose message states what was committed before it. The mark survives forwarding.
+    #[must_use]
+    pub fn reporting_commit(mut self) -> Self {
+        self.diagnostics.insert(COMMITTED_KEY.into(), Value::Boolean(true));
+        self
+    }
+
+    pub fn reports_commit(&self) -> bool {
+        self.diagnostics.contains_key(COMMITTED_KEY)
     }
 
     pub fn is_terminated(&self) -> bool {

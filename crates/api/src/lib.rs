@@ -195,6 +195,11 @@ pub trait Session: Send + 'static {
     fn owes_outcome(&self) -> bool {
         false
     }
+    /// Returns what the client is told if the result of the last statement cannot be delivered. An auto-commit write is
+    /// committed by then, so a protocol passes each failure of its own through this method, before it calls `reset`.
+    fn delivery_failure(&self, cause: Failure) -> Failure {
+        cause
+    }
     /// Commits the transaction. `forward` is that of [`TransactionOptions::forward`].
     fn commit(&mut self, forward: Value) -> impl Future<Output = Result<CommitReply, Failure>> + Send;
     fn rollback(&mut self) -> impl Future<Output = Result<(), Failure>> + Send;

@@ -20,6 +20,9 @@ pub const NESTING_DEPTH_MAX: usize = 64;
 /// How deep lists and maps may be nested in a result. Cypher can build deeper values than a client may send.
 pub const RESULT_NESTING_DEPTH_MAX: usize = 256;
 
+/// The same for a summary, and for any message from a server. A plan takes two levels for each of at most 250 operators.
+pub const ANSWER_NESTING_DEPTH_MAX: usize = 512;
+
 /// How many bytes a forwarding member may add to a client's message.
 pub const FORWARD_BYTES_MAX: usize = 64 * 1024;
 

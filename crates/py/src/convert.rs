@@ -26,7 +26,7 @@ use samyama_graph::{
 use crate::panics::converted;
 
 /// How deep lists and maps from Python may be nested.
-const DEPTH_MAX: usize = 256;
+pub const DEPTH_MAX: usize = 256;
 
 /// The rows that a pull returns, and the summary if they were the last ones.
 pub type Pulled<'py> = (Bound<'py, PyList>, Option<Bound<'py, PyAny>>);

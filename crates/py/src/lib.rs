@@ -9,6 +9,7 @@ mod arrow;
 mod backup;
 mod client;
 mod convert;
+mod footprint;
 mod frontend;
 mod import;
 mod interpreter;
@@ -57,6 +58,12 @@ fn is_optimized() -> bool {
     !cfg!(debug_assertions)
 }
 
+/// Counts the memory of a child process towards `limits.memory_bytes_max`, until it ends.
+#[pyfunction]
+fn meter_process(pid: u32) {
+    samyama_session::memory::meter::include_process(pid);
+}
+
 /// Returns where this engine can keep a log.
 #[pyfunction]
 fn log_stores() -> Vec<&'static str> {
@@ -99,6 +106,8 @@ mod _core {
     use super::load::load;
     #[pymodule_export]
     use super::log_stores;
+    #[pymodule_export]
+    use super::meter_process;
     #[pymodule_export]
     use super::move_log;
     #[pymodule_export]

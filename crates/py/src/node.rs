@@ -50,14 +50,16 @@ impl Node {
 impl Node {
     /// Starts a node. `config` is the JSON of `samyama.config.Settings`. The node does not listen on an
     /// address that is empty. `procedures` are the procedures that are defined from the start, in the form
-    /// that `define_procedures` takes. `console` is the directory with the files of the console.
+    /// that `define_procedures` takes. `console` is the directory with the files of the console. With a
+    /// `samyama.workers.compiler.CompilerPool`, long and slow queries are compiled in its processes.
     #[staticmethod]
-    #[pyo3(signature = (config, procedures, console=None))]
+    #[pyo3(signature = (config, procedures, console=None, compilers=None))]
     fn start(
         py: Python<'_>,
         config: &str,
         procedures: &Bound<'_, PyAny>,
         console: Option<PathBuf>,
+        compilers: Option<Py<PyAny>>,
     ) -> PyResult<Self> {
         let mut config =
             Config::from_json(config).map_err(|error| PyValueError::new_err(error.to_string()))?;
@@ -70,7 +72,7 @@ impl Node {
                 config.metric_help =
                     Arc::new(py.import("samyama.observability.metrics")?.getattr("HELP")?.extract()?);
             }
-            Ok((registry, Arc::new(PythonFrontend::new(py)?)))
+            Ok((registry, Arc::new(PythonFrontend::new(py, compilers)?)))
         })?;
         let started = detached(py, || ServerNode::start(&config, frontend, Arc::new(registry)))?;
         let inner = started.map_err(|error| PyOSError::new_err(error.to_string()))?;

@@ -24,36 +24,39 @@ use samyama_session::run::relay::OnLeader;
 
 use crate::algorithms::{AlgorithmReply, AlgorithmRequest, Performed};
 use crate::convert::{Collected, Opaque, from_procedure, rows_to_python};
+use crate::footprint::{Footprint, fits_in_engine};
 use crate::interpreter;
 
 /// How long a statement waits for its procedure before it checks again whether it has to end.
 const CANCEL_POLL_INTERVAL_S: f64 = 0.02;
 
 const STREAM_BATCH_BYTES: usize = 256 * 1024;
+/// A larger request is converted only after its memory is reserved.
+const REQUEST_BYTES_FREE: usize = 256 * 1024;
 
 /// Returns the registry of all built-in procedures, of both languages.
 pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
     let mut all = samyama_session::procedures::native();
     let host = py.import("samyama.procedures.host")?;
     all.extend(named_queries(&host.call_method0("queries")?.extract::<Vec<u8>>()?)?);
-    all.extend(hosted(&host.call_method0("library")?)?);
+    all.extend(hosted(&host.call_method0("library")?, true)?);
     ProcedureRegistry::new(all).map_err(invalid)
 }
 
 /// Returns the procedures of a user. `definitions` is a `samyama.procedures.defined.Definitions`.
 pub fn defined(definitions: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn Procedure>>> {
     let mut all = named_queries(&definitions.getattr("queries")?.extract::<Vec<u8>>()?)?;
-    all.extend(hosted(&definitions.getattr("hosted")?)?);
+    all.extend(hosted(&definitions.getattr("hosted")?, false)?);
     Ok(all)
 }
 
 /// Converts a list of `samyama.procedures.host.Entry`.
-fn hosted(entries: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn Procedure>>> {
+fn hosted(entries: &Bound<'_, PyAny>, is_built_in: bool) -> PyResult<Vec<Arc<dyn Procedure>>> {
     let mut all = Vec::<Arc<dyn Procedure>>::new();
     for entry in entries.try_iter()? {
         let (declaration, start, is_on_leader, engine_arguments): (Vec<u8>, _, bool, _) = entry?.extract()?;
         let declaration = rmp_serde::from_slice(&declaration).map_err(invalid)?;
-        let procedure = Arc::new(PythonProcedure { declaration, start, engine_arguments });
+        let procedure = Arc::new(PythonProcedure { declaration, start, engine_arguments, is_built_in });
         all.push(if is_on_leader { Arc::new(OnLeader(procedure)) } else { procedure });
     }
     Ok(all)
@@ -81,6 +84,7 @@ struct PythonProcedure {
     start: Py<PyAny>,
     /// The arguments for which Python gets None.
     engine_arguments: Vec<String>,
+    is_built_in: bool,
 }
 
 /// A `samyama.procedures.host.Call`. Dropping it interrupts the function.
@@ -88,6 +92,7 @@ struct PythonCall {
     call: Py<PyAny>,
     /// The reply that lets the function go on. None after it has returned.
     reply: Option<HostReply>,
+    footprint: Footprint,
     stream: Option<(CompiledText, Box<dyn RowCursor>)>,
     /// The rows that the engine returns for the function, before that goes on.
     emitted: Option<Box<dyn RowCursor>>,
@@ -182,7 +187,8 @@ impl Procedure for PythonProcedure {
         let is_command = self.declaration.is_internal && self.declaration.mode.may_write();
         let scheduler = context.caller().resources.scheduler.as_ref().filter(|_| !is_command);
         let _permit = scheduler.map(|one| one.reserve_call().ok_or_else(too_many_calls)).transpose()?;
-        let reply = Some(HostReply::table(&[], &[arguments], context)?);
+        let mut footprint = Footprint::new(self.is_built_in);
+        let reply = Some(HostReply::table(&[], &[arguments], &mut footprint, context)?);
         let resources = context.caller().resources;
         let session_id = SessionState::of(resources).map_or(0, |state| state.transaction.client_session());
         let cancel = context.wait_limits().cancel;
@@ -193,6 +199,7 @@ impl Procedure for PythonProcedure {
         Ok(Box::new(PythonCall {
             call,
             reply,
+            footprint,
             stream: None,
             emitted: None,
             engine_arguments,
@@ -224,6 +231,7 @@ impl HostReply {
     fn table(
         columns: &[Arc<str>],
         values: &[Vec<Value>],
+        footprint: &mut Footprint,
         context: &dyn ProcedureContext,
     ) -> Result<Self, ExecError> {
         context.ensure_copy(values)?;
@@ -239,6 +247,7 @@ impl HostReply {
         for id in rows.entities.relationships.keys().filter(|id| id.as_pattern().is_none()) {
             context.graph_for(Read::Relationship(*id));
         }
+        footprint.add_table(columns, &rows, context)?;
         Ok(Self::Table { columns: columns.iter().map(ToString::to_string).collect(), rows })
     }
 
@@ -310,18 +319,31 @@ impl PythonCall {
 
     /// Sends a reply, and waits for the next request as long as the statement may run.
     fn exchange(&self, reply: HostReply, context: &dyn ProcedureContext) -> Result<HostRequest, ExecError> {
-        let mut reply = Some(reply);
+        let (mut reply, mut oversized, mut covered_bytes) =
+            (Some(reply), None::<Py<PyAny>>, REQUEST_BYTES_FREE);
         loop {
             context.check()?;
             let received = in_python(context, |py| {
                 if let Some(reply) = reply.take() {
                     self.call.call_method1(py, "reply", (reply.into_python(py)?,))?;
                 }
-                let request = self.call.bind(py).call_method1("next_request", (CANCEL_POLL_INTERVAL_S,))?;
+                let request = match oversized.take() {
+                    Some(request) => request.into_bound(py),
+                    None => self.call.bind(py).call_method1("next_request", (CANCEL_POLL_INTERVAL_S,))?,
+                };
+                if !fits_in_engine(&request, covered_bytes) {
+                    oversized = Some(request.unbind());
+                    return Ok(None);
+                }
                 (!request.is_none()).then(|| HostRequest::from_python(&request)).transpose()
             });
             if let Some(request) = received? {
                 return Ok(request);
+            }
+            // A reservation may wait for other statements, so it is made without the GIL.
+            if oversized.is_some() {
+                covered_bytes *= 2;
+                context.ensure_memory(covered_bytes)?;
             }
         }
     }
@@ -347,11 +369,16 @@ impl RowCursor for PythonCall {
                     return Ok(Some(rows));
                 }
                 HostRequest::Columns(query) => {
-                    HostReply::table(&query.compile(context)?.fields, &[], context)?
+                    HostReply::table(&query.compile(context)?.fields, &[], &mut self.footprint, context)?
                 }
                 HostRequest::Run(query) => {
                     let query = query.compile(context)?;
-                    HostReply::table(&query.fields, &context.fetch_all(&query)?, context)?
+                    HostReply::table(
+                        &query.fields,
+                        &context.fetch_all(&query)?,
+                        &mut self.footprint,
+                        context,
+                    )?
                 }
                 HostRequest::Stream(_) if self.stream.is_some() => {
                     return Err(failed(context, "it has not read its last stream to the end"));
@@ -363,14 +390,17 @@ impl RowCursor for PythonCall {
                     HostReply::Nothing
                 }
                 HostRequest::Fetch => self.fetch(context)?,
-                HostRequest::Allocate(bytes) => context.ensure_memory(bytes).map(|()| HostReply::Nothing)?,
+                HostRequest::Allocate(bytes) => {
+                    self.footprint.add(bytes, context).map(|()| HostReply::Nothing)?
+                }
                 HostRequest::Commit(query) => query.commit(context)?,
                 HostRequest::Call { name, arguments } => {
                     let callee = context.caller().resources.procedures.find(&name);
                     let callee = callee.ok_or_else(|| ExecError::procedure_not_found(&name))?;
                     let columns: Vec<_> =
                         callee.declaration().columns.iter().map(|column| Arc::clone(&column.name)).collect();
-                    HostReply::table(&columns, &context.call_procedure(&*callee, &arguments)?, context)?
+                    let rows = context.call_procedure(&*callee, &arguments)?;
+                    HostReply::table(&columns, &rows, &mut self.footprint, context)?
                 }
                 HostRequest::Algorithm(request) => match request.perform(&self.engine_arguments, context)? {
                     Performed::Reply(reply) => HostReply::Algorithm(reply),

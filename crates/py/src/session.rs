@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use pyo3::exceptions::{PyRuntimeError, PyValueError};
+use pyo3::exceptions::{PyException, PyRuntimeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::PyDict;
 use samyama_api::{Failure, PullReply, Session as _, TransactionOptions};
@@ -58,6 +58,22 @@ impl Session {
     ) -> PyResult<T> {
         let done = self.if_open(py, work)?;
         done.ok_or_else(|| PyRuntimeError::new_err("the database or the session is closed"))
+    }
+
+    /// Returns the exception for a result that cannot be converted to Python objects.
+    fn conversion_error(&self, py: Python<'_>, error: PyErr) -> PyErr {
+        if !error.is_instance_of::<PyException>(py) {
+            return error;
+        }
+        let cause = Failure::invalid_request(error.to_string());
+        match self.with(py, async |session| Ok(session.delivery_failure(cause))) {
+            Ok(failure) if failure.reports_commit() => {
+                let committed = of_failure(py, &failure);
+                committed.set_cause(py, Some(error));
+                committed
+            }
+            _ => error,
+        }
     }
 
     /// Like [`Session::with`], but returns None if the session or its database is closed.
@@ -147,10 +163,13 @@ impl Session {
             };
             Ok((collected, reply))
         })?;
-        let rows = convert::rows_to_python(py, &collected)?;
+        let failed = |error| self.conversion_error(py, error);
+        let rows = convert::rows_to_python(py, &collected).map_err(failed)?;
         let summary = match reply {
             PullReply::HasMore => None,
-            PullReply::Done(summary) => Some(convert::plain_to_python(py, &Value::from(summary))?),
+            PullReply::Done(summary) => {
+                Some(convert::plain_to_python(py, &Value::from(summary)).map_err(failed)?)
+            }
         };
         Ok((rows, summary))
     }

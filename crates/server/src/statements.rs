@@ -363,6 +363,10 @@ impl Session for MeteredSession {
         self.session.owes_outcome()
     }
 
+    fn delivery_failure(&self, cause: Failure) -> Failure {
+        self.session.delivery_failure(cause)
+    }
+
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
         let reply = self.session.commit(forward).await;
         self.forget_all();

@@ -203,14 +203,26 @@ pub fn rows_too_large() -> Failure {
     )
 }
 
+/// Returns the failure for a committed write whose result cannot be delivered. `pipelined` statements behind it are in the writer.
+pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
+    let mut message = String::from("The statement is committed: do not run it again.");
+    if pipelined > 0 {
+        message += &format!(" The next {pipelined} statements on this connection may be committed too.");
+    }
+    // The rest of a message may say that nothing was done, or advise a retry.
+    let reason = cause.message.split_inclusive(". ").next().unwrap_or_default().trim_end();
+    message += &format!(" Its result could not be delivered: {reason}");
+    Failure::new(COMMIT_FAILED, "08007", message).reporting_commit()
+}
+
 /// Returns the failure for a write that was committed before it was interrupted.
 pub fn terminated_after_commit() -> Failure {
     let message = "The statement was ended while its rows were sent. What it changed is committed: do not run it again.";
     Failure::new(COMMIT_FAILED, "08007", message)
 }
 
-/// Returns the failure for a write that was interrupted on the node that forwarded it.
-pub fn terminated_in_forward() -> Failure {
+/// Returns the failure for a write that was interrupted after it was passed to the writer or to another member.
+pub fn terminated_in_flight() -> Failure {
     let message = "The statement was ended while the leader ran it. Whether it was committed is not known. Look before you \
                    run it again.";
     Failure::new(COMMIT_FAILED, "08007", message)
@@ -226,6 +238,7 @@ pub fn rows_not_kept(index: LogIndex) -> Failure {
              than {ANSWERS_ROWS_BYTES_MAX} bytes, or nest too deeply. Its counters can be had by discarding the rows."
         ),
     )
+    .reporting_commit()
 }
 
 /// Returns the failure for an idempotency key that the client has used for another transaction before.

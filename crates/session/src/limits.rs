@@ -57,7 +57,10 @@ pub const COMPILE_TIMEOUT: Duration = Duration::from_secs(10);
 pub const COMPILE_BYTES_PER_TOKEN: usize = 400;
 pub const COMPILE_BYTES_PER_BYTE: usize = 6;
 
-/// A plan document may have this many bytes for each byte of its text, and this many more. Only that much memory is reserved for it.
+/// A decoded plan takes several times as much memory as its document, and both are kept.
+pub const PLAN_BYTES_PER_BYTE: usize = 7;
+
+/// A plan document may have this many bytes for each byte of its text, and this many more.
 pub const PLAN_BYTES_PER_TEXT_BYTE: usize = 100;
 pub const PLAN_BYTES_BESIDE_TEXT: usize = 4 * 1024 * 1024;
 
@@ -113,6 +116,9 @@ pub const OPEN_STATEMENT_BYTES: usize = 2 * 1024;
 
 /// An auto-commit statement is not charged for a plan up to this size.
 pub const PLAN_BYTES_FREE: usize = 32 * 1024;
+
+/// An administration command whose plan and parameters take at most this much runs even if the node has no memory left.
+pub const COMMAND_BYTES_FREE: usize = 64 * 1024;
 
 /// Rows that are ready are only charged up to this size. The memory of larger ones is reserved.
 pub const READY_ROWS_BYTES_FREE: usize = 64 * 1024;

@@ -44,7 +44,7 @@ def _privileges(context: Context, role: str) -> list[Map] | None:
 
 
 def _exists(context: Context, role: str) -> bool:
-    return _privileges(context, role) is not None
+    return bool(context.run("MATCH (:Role {name: $role}) RETURN 1", role=role))
 
 
 def _check_name(name: str) -> None:
@@ -137,7 +137,8 @@ def change_privileges(
         if change.startswith("revoke"):
             changes += len(context.run(_REVOKE, role=role, privileges=privileges))
         elif (before := _privileges(context, role)) is not None:
-            new = [one for one in privileges if one not in before]
+            held = {frozenset(one.items()) for one in before}
+            new = [one for one in privileges if frozenset(one.items()) not in held]
             changes += len(context.run(_GRANT, role=role, privileges=new))
         else:
             raise StatusError(

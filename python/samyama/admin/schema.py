@@ -1,5 +1,6 @@
 """The OPTIONS of CREATE INDEX, and the rows of SHOW INDEXES and SHOW CONSTRAINTS, as Neo4j 5 has them."""
 
+import reprlib
 from collections.abc import Iterator
 from typing import Any
 
@@ -41,12 +42,12 @@ def index_options(context: Context, kind: str, options: Any) -> Iterator[IndexSe
     It must not use its context: only then can its statement keep the row for a run on the writer.
     """
     options = {} if options is None else options
-    _require(isinstance(options, dict), f"OPTIONS takes a map, got {options!r}")
+    _require(isinstance(options, dict), f"OPTIONS takes a map, got {reprlib.repr(options)}")
     for name in options:
         is_known = name in ("indexConfig", "indexProvider")
         _require(is_known, f"unknown option `{name}`: there are indexConfig and indexProvider")
     config, settings = options.get("indexConfig", {}), dict[str, object]()
-    _require(isinstance(config, dict), f"indexConfig is a map, got {config!r}")
+    _require(isinstance(config, dict), f"indexConfig is a map, got {reprlib.repr(config)}")
     for name, value in config.items():
         match kind, name, value:
             case "fulltext", "fulltext.analyzer", str():
@@ -60,7 +61,7 @@ def index_options(context: Context, kind: str, options: Any) -> Iterator[IndexSe
                 _require(value.lower() in ("cosine", "euclidean"), problem)
                 settings["isEuclidean"] = value.lower() == "euclidean"
             case _:
-                problem = f"`{name}` is no setting of this kind of index, or cannot be {value!r}"
+                problem = f"`{name}` is no setting of this kind of index, or cannot be {reprlib.repr(value)}"
                 _require(name.startswith(_WITHOUT_EFFECT), problem)
     yield IndexSettings(settings)
 

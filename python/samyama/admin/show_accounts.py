@@ -1,6 +1,7 @@
 """The rows of SHOW for users, roles and privileges. :mod:`samyama.cypher.procedures.shown` explains the arguments."""
 
 import re
+from collections import Counter
 from collections.abc import Iterator
 
 from samyama._escaping import quoted_name
@@ -12,6 +13,8 @@ from samyama.procedures import Context, Map, Row, procedure
 #: EXECUTE has the same action for procedures and for functions.
 _BY_ACTION = {(one.action, "FUNCTION" in one.takes): one for one in PRIVILEGES}
 _ALL_PARTS = {"property": "all_properties", "label": "all_labels"}
+#: The memory of a row of SHOW PRIVILEGES while the rows are sorted, without its names.
+_ROW_BYTES = 256
 
 
 def _users(context: Context, kinds: list[str]) -> list[Map]:
@@ -70,7 +73,17 @@ def _held(
         if caller["name"] in names and caller["hasToken"]:
             # The graph lacks the roles that come from a token, and perhaps the user.
             holders = [caller, *(user for user in holders if user["name"] != caller["name"])]
-    for one in nodes(context, "Privilege"):
+    stored, members = (
+        nodes(context, "Privilege"),
+        Counter(role for user in holders for role in user["roles"]),
+    )
+    context.allocate(
+        sum(
+            members[one["roles"][0]] * (_ROW_BYTES + 4 * len(one["part"] + one["pattern"]))
+            for one in stored
+        )
+    )
+    for one in stored:
         (role,) = one["roles"]
         yield from ((one, role, user["name"]) for user in holders if role in user["roles"])
         if "USER" not in kinds and (not names or role in names):

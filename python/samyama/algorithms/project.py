@@ -28,6 +28,8 @@ _DESCRIBED = (
     " density :: FLOAT, creationTime :: ZONED DATETIME, modificationTime :: ZONED DATETIME, schema :: MAP,"
     " schemaWithOrientation :: MAP"
 )
+#: The memory of the description of one property of one label.
+_SCHEMA_ENTRY_BYTES = 160
 
 
 def _added(
@@ -165,6 +167,9 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
     """Whoever may not read a projection only learns its name and its memory."""
     projection, is_readable = entry.projection, caller.may_read(entry)
     count, relationship_count = projection.ids.count, projection.relationship_count
+    if has_schema:
+        entries = sum(len(one.labels) for one in projection.node_properties.copy().values())
+        caller.engine.context.allocate(_SCHEMA_ENTRY_BYTES * entries)
     nodes = {
         label: {
             key: _type_text(one.values.type_name, one.default, is_persistent=one.is_persistent)
@@ -261,7 +266,8 @@ def drop(
         if not found and must_exist is not False:
             raise caller.missing(name)
         entries += found
+    has_schema = _is_schema_yielded(caller)
+    rows = [_described(caller, entry, has_schema=has_schema) for entry in entries]
     for entry in entries:
         caller.remove(entry)
-    has_schema = _is_schema_yielded(caller)
-    return [_described(caller, entry, has_schema=has_schema) for entry in entries]
+    return rows

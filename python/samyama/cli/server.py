@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import ctypes
 import faulthandler
+import gc
 import os
 import signal
 import sys
@@ -20,6 +21,7 @@ from samyama.config import ConfigError, load
 from samyama.exits import Exit
 from samyama.procedures.defined import Definitions
 from samyama.procedures.own import OwnProcedures
+from samyama.workers.compiler import CompilerPool
 
 __all__ = ["command"]
 
@@ -134,7 +136,7 @@ def command(
 
 #: The files of the console. `make build` puts them there.
 CONSOLE = Path(__file__).parent.parent / "console"
-#: How long a query that takes long to compile keeps the Python interpreter while a shorter one waits for it.
+#: How long one thread keeps the Python interpreter while another one waits for it.
 SWITCH_INTERVAL_S = 0.001
 #: Python's objects of this size go back to the operating system when they are freed. By default glibc would keep those
 #: of up to 32 MiB for each thread, and the node would count that memory as used.
@@ -168,15 +170,19 @@ def run(document: str, procedures: Definitions) -> int:
     try:
         if directory := msgspec.json.decode(document)["node"]["data_directory"]:
             check_not_foreign(Path(directory))
-        node = Node.start(document, procedures, CONSOLE)
+        compilers = CompilerPool()
+        node = Node.start(document, procedures, CONSOLE, compilers)
     except ValueError as error:
         echo(f"samyama server: {error}", err=True)
         return Exit.WRONG_USE
     except OSError as error:
         echo(f"samyama server: {error}", err=True)
         return Exit.REFUSED
+    # A collection that visited all modules would make a quick compilation look slow.
+    gc.freeze()
     try:
         while not node.wait(POLL_INTERVAL_S):
+            compilers.end_idle_workers()
             if is_asked_to_stop:
                 # This returns when the node has stopped. Signals that arrive in the meantime change
                 # nothing.

@@ -47,6 +47,7 @@ FLOAT_OVERFLOW = Problem("FloatingPointOverflow", "22003")
 BAD_RELATIONSHIP_PATTERN = Problem("InvalidRelationshipPattern", "42I06")
 NESTED_TOO_DEEP = Problem("NestingTooDeep", "51N37")
 TOO_MANY_VARIABLES = Problem("TooManyVariables", "51N37")
+TOO_MANY_COMBINATIONS = Problem("TooManyCombinations", "51N37")
 NOT_SUPPORTED = Problem("NotSupported", "51N26")
 BAD_OPTION = Problem("InvalidOption", "42I06", code="Neo.ClientError.Statement.ArgumentError")
 
@@ -173,6 +174,8 @@ _SIMILARITY = 0.7
 #: The least and the greatest ratio of the lengths of two similar words. Two words have at most all
 #: characters of the shorter one in common, so words whose lengths differ more cannot be similar.
 _LENGTHS = _SIMILARITY / (2 - _SIMILARITY), (2 - _SIMILARITY) / _SIMILARITY
+#: The time of a comparison grows at least with the square of the length, and nobody types longer names.
+_NAME_CHARACTERS_MAX = 100
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:
@@ -180,6 +183,8 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
 
     Names are compared without regard to case, and the known name is shown as it is written.
     """
+    if len(name) > _NAME_CHARACTERS_MAX:
+        return ""
     # Comparing lengths first is cheap and excludes most words.
     least, most = len(name) * _LENGTHS[0], len(name) * _LENGTHS[1]
     by_lower = {one.lower(): one for one in known if least <= len(one) <= most}

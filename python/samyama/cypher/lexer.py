@@ -45,8 +45,10 @@ TYPESET = {
     **dict.fromkeys(map(chr, [0x27E9, 0x3009, 0xFE65, 0xFF1E]), ">"),
 }
 #: Digits, with an optional underscore between two of them (``1_000``).
-_DIGITS = r"[0-9](?:_?[0-9])*"
-_SPACE = r"(?:\s|//[^\n]*|/\*.*?\*/)*"
+_DIGITS = r"[0-9](?>_?[0-9])*+"
+#: Repeated groups are possessive, because the engine would otherwise keep a backtracking point for each repetition.
+#: They are also atomic, because Python before 3.11.5 does not undo a repetition that fails halfway.
+_SPACE = r"(?>\s+|//[^\n]*|/\*.*?\*/)*+"
 _SPACES = re.compile(_SPACE, re.DOTALL)
 #: Matches one token and the white space after it. The number of the matching group says what kind
 #: of token it is.
@@ -56,10 +58,10 @@ _PATTERN = re.compile(
       (?P<name>[^\W\d]\w*)
     | (?P<number>0[xX][0-9a-zA-Z_]* | 0[oO][0-9a-zA-Z_]*
         | (?:DIGITS\.DIGITS|\.DIGITS|DIGITS)(?:[eE][+-]?DIGITS)?(?:[a-zA-Z_]\w*)?)
-    | (?P<quoted>`[^`]*(?:``[^`]*)*`)
-    | (?P<string>'[^'\\]*(?:\\.[^'\\]*)*' | "[^"\\]*(?:\\.[^"\\]*)*")
-    | (?P<parameter>\$(?:\w+|`(?:[^`]|``)*`))
-    | (?P<operator>\.\.|<=|>=|<>|=~|\+=|::|\|\||[-+*/%^=<>()\[\]{},.:;|&!?$])
+    | (?P<quoted>`[^`]*(?>``[^`]*)*+`)
+    | (?P<string>'[^'\\]*(?>\\.[^'\\]*)*+' | "[^"\\]*(?>\\.[^"\\]*)*+")
+    | (?P<parameter>\$(?:\w+|`(?>[^`]+|``)*+`))
+    | (?P<operator>\.\.|<=|>=|<>|=~|\+=|::|\|\||/(?!\*)|[-+*%^=<>()\[\]{},.:;|&!?$])
     | (?P<typeset>[TYPESET])
     | (?P<unreadable>.)
     )

@@ -198,6 +198,13 @@ class Context(ProcedureContext):
         while batch := self._request("fetch", "", None):
             yield from batch
 
+    def allocate(self, size_bytes: int) -> None:
+        """Charges the statement for memory that the procedure is about to allocate, such as a product of its inputs.
+
+        Its arguments and the rows of its queries are charged already.
+        """
+        self._request("allocate", "", size_bytes)
+
     def request(self, kind: str, text: str, data: object) -> Any:
         """Sends any request to the engine. It is for the graph algorithms, and for passing on those of users' code."""
         return self._request(kind, text, data)

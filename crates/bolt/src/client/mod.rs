@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 use crate::chunk::{Dechunker, begin_message, end_message};
 use crate::failure::read_failure;
 use crate::handshake;
-use crate::limits::{ANSWER_BYTES_MAX, IDLE_BUFFER_BYTES, RESULT_NESTING_DEPTH_MAX};
+use crate::limits::{ANSWER_BYTES_MAX, ANSWER_NESTING_DEPTH_MAX, IDLE_BUFFER_BYTES};
 use crate::message::{FORWARD, Summary, tag, write_options, write_request_run};
 use crate::packstream::{DecodeError, Decoder, EncodeError, Encoder, Interner, UtcOnly, Zones};
 use crate::version::{Dialect, Version};
@@ -291,7 +291,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
                 return Err(io::Error::from(io::ErrorKind::UnexpectedEof).into());
             }
         }
-        let mut decoder = Decoder::new(&self.current, RESULT_NESTING_DEPTH_MAX, &mut self.interner, &UtcOnly);
+        let mut decoder = Decoder::new(&self.current, ANSWER_NESTING_DEPTH_MAX, &mut self.interner, &UtcOnly);
         let (tag, _) = decoder.structure()?;
         match tag {
             tag::RECORD => Ok(Response::Record(decoder.remaining())),
@@ -339,7 +339,7 @@ impl RecordReader {
     /// If the bytes are not a list of values.
     pub fn read(&mut self, record: &[u8]) -> Result<Vec<Value>, DecodeError> {
         let mut decoder =
-            Decoder::new(record, RESULT_NESTING_DEPTH_MAX, &mut self.interner, self.zones.as_ref())
+            Decoder::new(record, ANSWER_NESTING_DEPTH_MAX, &mut self.interner, self.zones.as_ref())
                 .with_entities();
         let length = decoder.list()?;
         let mut values = Vec::with_capacity(length);

@@ -12,7 +12,7 @@ use super::request::{Random, Requests};
 use super::tally::SharedTally;
 use crate::chunk::{Dechunker, begin_message, end_message};
 use crate::failure::read_failure;
-use crate::limits::{MESSAGE_BYTES_MAX, RESULT_NESTING_DEPTH_MAX};
+use crate::limits::{ANSWER_NESTING_DEPTH_MAX, MESSAGE_BYTES_MAX};
 use crate::message::tag;
 use crate::packstream::{Decoder, Encoder, Interner, UtcOnly};
 
@@ -133,7 +133,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
 
 fn failure_code(message: &[u8]) -> String {
     let mut interner = Interner::new();
-    let mut decoder = Decoder::new(message, RESULT_NESTING_DEPTH_MAX, &mut interner, &UtcOnly);
+    let mut decoder = Decoder::new(message, ANSWER_NESTING_DEPTH_MAX, &mut interner, &UtcOnly);
     let failure = decoder.structure().and_then(|_| decoder.dictionary()).map(read_failure);
     failure.map_or_else(|error| format!("unreadable failure: {error}"), |failure| failure.code)
 }

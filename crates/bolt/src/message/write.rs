@@ -9,7 +9,7 @@ use samyama_graph::{Map, Value};
 use super::options::PARENT_SESSION;
 use super::{FORWARD, tag};
 use crate::chunk::{begin_message, end_message};
-use crate::limits::RESULT_NESTING_DEPTH_MAX;
+use crate::limits::{ANSWER_NESTING_DEPTH_MAX, RESULT_NESTING_DEPTH_MAX};
 use crate::packstream::{EncodeError, Encoder, TINY_DICTIONARY, write_value};
 use crate::version::{Dialect, Version};
 
@@ -46,7 +46,7 @@ impl<'a> Summary<'a> {
 
     pub fn value(&mut self, key: &str, value: &Value) -> Result<(), EncodeError> {
         self.key(key);
-        write_value(self.out, value, self.dialect, &NoEntities, RESULT_NESTING_DEPTH_MAX)
+        write_value(self.out, value, self.dialect, &NoEntities, ANSWER_NESTING_DEPTH_MAX)
     }
 
     /// Writes a pair whose value is already encoded.
@@ -58,7 +58,7 @@ impl<'a> Summary<'a> {
     pub fn value_kept(&mut self, key: &str, value: &Value) -> Result<Vec<u8>, EncodeError> {
         self.key(key);
         let start = self.out.len();
-        write_value(self.out, value, self.dialect, &NoEntities, RESULT_NESTING_DEPTH_MAX)?;
+        write_value(self.out, value, self.dialect, &NoEntities, ANSWER_NESTING_DEPTH_MAX)?;
         Ok(self.out[start..].to_vec())
     }
 

@@ -371,6 +371,12 @@ where
     }
 
     pub fn answer_failure(&mut self, failure: &Failure) {
+        let failure = &match &self.attached {
+            Some(attached) if self.state == ConnectionState::Streaming => {
+                attached.session.delivery_failure(failure.clone())
+            }
+            _ => failure.clone(),
+        };
         let start = begin_message(&mut self.messages);
         Encoder::new(&mut self.messages).structure(tag::FAILURE, 1);
         if write_failure(&mut self.messages, failure, self.agreement.version).is_err() {

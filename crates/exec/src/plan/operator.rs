@@ -86,7 +86,10 @@ impl Operator {
 
     /// Returns the number of operators on the longest way from this one down, including itself.
     pub(super) fn height(&self) -> usize {
-        self.children().into_iter().map(Operator::height).max().unwrap_or(0) + 1
+        // `describe` shows more than two children as a chain of pairs, in which the first two are deepest.
+        let children = self.children();
+        let depth = |at: usize| (children.len() - at.max(1)).max(1);
+        children.iter().enumerate().map(|(at, child)| depth(at) + child.height()).max().unwrap_or(1)
     }
 
     /// Returns whether this operator itself changes the graph or its schema. Its children are not considered.

@@ -6,10 +6,12 @@
 
 use std::sync::Arc;
 
-use samyama_exec::ExecError;
+use samyama_exec::{CancelFlag, ExecError};
+
+use super::memory::CompileMemory;
 
 /// What the front end gets to compile a query.
-#[derive(Clone, Debug)]
+#[derive(Clone)]
 pub struct CompileRequest {
     pub text: Arc<str>,
     /// The user who may have only one of the threads for slow texts. None if no share applies.
@@ -23,6 +25,14 @@ pub struct CompileRequest {
     pub catalog: Arc<[u8]>,
     /// The declarations of all procedures of this node, as MessagePack.
     pub procedures: Arc<[u8]>,
+    pub memory: CompileMemory,
+}
+
+impl CompileRequest {
+    /// Returns the size of everything in the request that the client has written.
+    pub(super) fn input_bytes(&self) -> usize {
+        self.text.len() + self.parameter_types.iter().map(|(name, _)| name.len()).sum::<usize>()
+    }
 }
 
 /// Why a query does not compile, in the words that clients are shown. Offsets count characters from 0; lines
@@ -78,6 +88,18 @@ impl CompileError {
 pub trait Frontend: Send + Sync + 'static {
     /// Compiles one query, which may take long. `number` identifies this compilation.
     fn compile(&self, number: u64, request: &CompileRequest) -> Result<Vec<u8>, CompileError>;
+
+    /// Compiles a long or slow query. A server does so in a worker process, which it kills when `cancel` is raised.
+    /// Returns None if the worker needs more than `memory_bytes_max`.
+    fn compile_slow(
+        &self,
+        number: u64,
+        request: &CompileRequest,
+        _memory_bytes_max: usize,
+        _cancel: &CancelFlag,
+    ) -> Result<Option<Vec<u8>>, CompileError> {
+        self.compile(number, request).map(Some)
+    }
 
     /// Ends a compilation that another thread is running, so that its `compile` returns an error soon. Other
     /// compilations are not affected, even if this one ends at the same moment. A front end that cannot do

@@ -2,5 +2,6 @@
 
 pub(crate) mod catalog;
 pub mod frontend;
+pub mod memory;
 pub mod plan_cache;
 pub mod planner;

@@ -1,10 +1,9 @@
 //! The threads that compile queries, and the rules that keep slow texts from blocking quick ones.
 //!
-//! All threads share one Python interpreter, so more threads do not compile more. There are several so that
-//! no text has to wait for the end of another one. A text is treated as *quick* until it has proved to be
-//! slow: when it has used `QUICK_CPU_MAX` of processor time, it is interrupted, and compiled again among the
-//! *slow* ones. Those have threads of their own, and the interpreter changes between the threads every few
-//! milliseconds. So a thousand slow texts cannot keep quick ones from being compiled. One user gets only one of these threads.
+//! A text is treated as *quick*, and compiled in the interpreter of this process, until it has used `QUICK_CPU_MAX` of
+//! processor time. Then it is interrupted, and compiled again among the *slow* ones, where long texts go from the start.
+//! Those have threads of their own, which on a server only wait for worker processes (decision 0904). One user gets only
+//! one of these threads. One thread of each kind is reserved for the short statements of administrators.
 //!
 //! A compilation is also interrupted when nobody waits for it any more, or when it has taken longer than
 //! `COMPILE_TIMEOUT`. One more thread looks for all these cases while something is compiled, and sleeps
@@ -20,22 +19,24 @@ use std::time::{Duration, Instant};
 use rustc_hash::FxBuildHasher;
 use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
-use samyama_exec::{ErrorKind, ExecError, Plan};
+use samyama_exec::{CancelFlag, ErrorKind, ExecError, Plan};
 use samyama_replica::engine::contained::unchanged_message;
 use tokio::sync::oneshot;
 
 use super::frontend::{CompileError, CompileRequest, Frontend};
+use super::memory::reserve;
 use crate::limits::{
-    COMPILATIONS_WAITING_MAX, COMPILE_TIMEOUT, PLAN_BYTES_BESIDE_TEXT, PLAN_BYTES_PER_TEXT_BYTE,
+    COMPILATIONS_WAITING_MAX, COMPILE_TIMEOUT, PLAN_BYTES_BESIDE_TEXT, PLAN_BYTES_PER_BYTE,
+    PLAN_BYTES_PER_TEXT_BYTE,
 };
 
-/// The number of threads for quick texts.
-const QUICK_THREADS: usize = 2;
-/// The number of threads for slow texts.
-const SLOW_THREADS: usize = 2;
+/// The number of threads for quick texts, and that for slow ones.
+const THREADS_PER_QUEUE: usize = 3;
+/// An administrator's statement of at most this size may use the last thread of a queue.
+const URGENT_TEXT_BYTES_MAX: usize = 1024;
 /// The processor time that a quick text may use. A query that a person has written takes about one
 /// millisecond.
-const QUICK_CPU_MAX: Duration = Duration::from_millis(20);
+const QUICK_CPU_MAX: Duration = Duration::from_millis(50);
 /// A text longer than this is treated as slow from the beginning.
 const QUICK_TEXT_BYTES_MAX: usize = 16 * 1024;
 /// The number of slow texts that are remembered, so that they are not tried among the quick ones again.
@@ -59,7 +60,7 @@ struct Ticket {
     /// Whether a thread has begun to compile.
     has_begun: AtomicBool,
     /// Whether nobody waits for the answer any more.
-    is_abandoned: AtomicBool,
+    abandoned: CancelFlag,
 }
 
 /// Held by the asker while it waits. When it is dropped, for whatever reason, the compilation ends as well.
@@ -67,7 +68,7 @@ struct Asker(Arc<Ticket>);
 
 impl Drop for Asker {
     fn drop(&mut self) {
-        self.0.is_abandoned.store(true, Ordering::Relaxed);
+        self.0.abandoned.raise();
     }
 }
 
@@ -84,6 +85,7 @@ struct RunningCompilation {
     number: u64,
     ticket: Arc<Ticket>,
     is_quick: bool,
+    is_urgent: bool,
     user: Option<Arc<str>>,
     began: Instant,
     /// The processor time of the thread, if the system tells it.
@@ -95,7 +97,7 @@ struct RunningCompilation {
 impl RunningCompilation {
     /// Returns true if nobody waits for the compilation, or if it is too slow for the quick ones.
     fn has_to_end(&self) -> bool {
-        self.ticket.is_abandoned.load(Ordering::Relaxed) || (self.is_quick && !self.is_within_quick_time())
+        self.ticket.abandoned.is_raised() || (self.is_quick && !self.is_within_quick_time())
     }
 
     fn is_within_quick_time(&self) -> bool {
@@ -127,17 +129,19 @@ impl PlannerState {
     }
 
     fn push_slow(&mut self, job: CompileJob) {
-        self.slow.insert((job.request.text.len(), job.number), job);
+        self.slow.insert((job.request.input_bytes(), job.number), job);
     }
 
     fn pop(&mut self, is_quick: bool) -> Option<CompileJob> {
+        let ordinary = self.running.iter().filter(|one| one.is_quick == is_quick && !one.is_urgent).count();
+        let may_start = |job: &CompileJob| ordinary + 1 < THREADS_PER_QUEUE || is_urgent(&job.request);
         if is_quick {
-            return self.quick.pop_front();
+            return self.quick.remove(self.quick.iter().position(may_start)?);
         }
         let has_thread = |user: &Option<Arc<str>>| {
             user.is_some() && self.running.iter().any(|one| !one.is_quick && one.user == *user)
         };
-        let key = *self.slow.iter().find(|(_, job)| !has_thread(&job.request.user))?.0;
+        let key = *self.slow.iter().find(|(_, job)| may_start(job) && !has_thread(&job.request.user))?.0;
         self.slow.remove(&key)
     }
 }
@@ -183,9 +187,9 @@ impl Planner {
             watch: Condvar::new(),
         });
         let planner = Self { threads: Arc::new(PlannerThreads(Arc::clone(&shared))) };
-        for number in 0..QUICK_THREADS + SLOW_THREADS {
+        for number in 0..2 * THREADS_PER_QUEUE {
             let shared = Arc::clone(&shared);
-            let work = move || shared.work(number < QUICK_THREADS);
+            let work = move || shared.work(number < THREADS_PER_QUEUE);
             panics::spawn_thread_with_stack("samyama-planner", STACK_BYTES, work)?;
         }
         panics::spawn_thread("samyama-planwatch", move || shared.watch())?;
@@ -234,13 +238,15 @@ impl SharedPlanner {
         answer: oneshot::Sender<CompileAnswer>,
     ) -> Result<(), CompileError> {
         let mut state = self.lock();
+        // An abandoned job still holds its text, for which nobody is charged any more.
+        state.slow.retain(|_, job| !job.ticket.abandoned.is_raised());
         if state.waiting() >= COMPILATIONS_WAITING_MAX {
             return Err(CompileError::queued(format!(
                 "{COMPILATIONS_WAITING_MAX} queries wait to be compiled; use parameters, so that queries share a plan"
             )));
         }
         state.numbers += 1;
-        let is_slow = request.text.len() > QUICK_TEXT_BYTES_MAX
+        let is_slow = request.input_bytes() > QUICK_TEXT_BYTES_MAX
             || (!state.slow_texts.is_empty() && state.slow_texts.contains(&hash(&request)));
         let job = CompileJob { number: state.numbers, request, ticket, answer };
         if is_slow {
@@ -260,17 +266,27 @@ impl SharedPlanner {
             // be left half done.
             let compiled = panics::contained(|| {
                 failpoints::pass(Place::Planner);
-                decoded(self.frontend.compile(job.number, &job.request), &job.request)
+                decoded(self.compile(&job, is_quick), &job.request)
             });
             let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(unchanged_message(id))));
             let is_interrupted = self.end(job.number);
-            if compiled.is_err() && is_interrupted && !job.ticket.is_abandoned.load(Ordering::Relaxed) {
+            if compiled.is_err() && is_interrupted && !job.ticket.abandoned.is_raised() {
                 self.compile_slowly(job);
                 continue;
             }
             // This fails if nobody waits any more.
             drop(job.answer.send(compiled));
         }
+    }
+
+    fn compile(&self, job: &CompileJob, is_quick: bool) -> Result<Vec<u8>, CompileError> {
+        let CompileJob { number, request, ticket, .. } = job;
+        if is_quick {
+            return self.frontend.compile(*number, request);
+        }
+        request
+            .memory
+            .with_limit(|bytes| self.frontend.compile_slow(*number, request, bytes, &ticket.abandoned))
     }
 
     /// Waits for the next job and returns it. Returns None when the planner is closed.
@@ -283,7 +299,7 @@ impl SharedPlanner {
                 return None;
             }
             match state.pop(is_quick) {
-                Some(job) if job.ticket.is_abandoned.load(Ordering::Relaxed) => {}
+                Some(job) if job.ticket.abandoned.is_raised() => {}
                 Some(job) => {
                     job.ticket.has_begun.store(true, Ordering::Relaxed);
                     let (number, ticket) = (job.number, Arc::clone(&job.ticket));
@@ -292,6 +308,7 @@ impl SharedPlanner {
                         number,
                         ticket,
                         is_quick,
+                        is_urgent: is_urgent(&job.request),
                         user: job.request.user.clone(),
                         began,
                         clock,
@@ -361,6 +378,10 @@ impl SharedPlanner {
     }
 }
 
+fn is_urgent(request: &CompileRequest) -> bool {
+    request.user.is_none() && request.text.len() <= URGENT_TEXT_BYTES_MAX
+}
+
 fn hash(request: &CompileRequest) -> u64 {
     FxBuildHasher.hash_one(&request.text)
 }
@@ -375,6 +396,7 @@ fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) ->
         );
         return Err(CompileError::of_limit(&ExecError::memory_limit(why)));
     }
+    let _reserved = reserve(request.memory.payer.as_ref(), bytes.len() * PLAN_BYTES_PER_BYTE)?;
     failpoints::pass(Place::Plan);
     match Plan::decode(&bytes) {
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),

@@ -7,6 +7,7 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::{PoisonError, RwLock};
 
 /// The names of the files of one version of cgroups.
 struct CgroupVersion {
@@ -98,7 +99,27 @@ fn room(version: &CgroupVersion, directory: PathBuf) -> Option<MemoryLimit> {
     Some(MemoryLimit { name, bytes, left_bytes: bytes.saturating_sub(used) })
 }
 
-/// Reads how much memory this process uses.
+/// The `statm` files of the worker processes whose memory counts as that of this process.
+static WORKERS: RwLock<Vec<File>> = RwLock::new(Vec::new());
+
+/// Adds the memory of a child process to all measurements, until it ends.
+pub fn include_process(pid: u32) {
+    let mut workers = WORKERS.write().unwrap_or_else(PoisonError::into_inner);
+    workers.retain(|statm| statm.read_at(&mut [0], 0).is_ok());
+    workers.extend(File::open(format!("/proc/{pid}/statm")).ok());
+}
+
+/// Returns the resident pages of a process that no file backs, or 0 if it has ended.
+fn anonymous_pages(statm: &File) -> u64 {
+    let mut text = [0; 128];
+    let length = statm.read_at(&mut text, 0).unwrap_or(0);
+    let text = std::str::from_utf8(&text[..length]).unwrap_or("");
+    let mut pages = text.split_whitespace().skip(1).map_while(|number| number.parse::<u64>().ok());
+    let (resident, shared) = (pages.next().unwrap_or(0), pages.next().unwrap_or(0));
+    resident.saturating_sub(shared)
+}
+
+/// Reads how much memory this process and its compiler workers use.
 pub struct Meter {
     /// It stays open, because opening it takes longer than reading it.
     statm: Option<File>,
@@ -113,12 +134,8 @@ impl Meter {
     /// Returns the memory of the process that the system cannot free by itself, or 0 if that is not known.
     /// Pages of files, for example of the program, are not counted.
     pub fn bytes(&self) -> u64 {
-        let mut text = [0; 128];
-        let length = self.statm.as_ref().and_then(|file| file.read_at(&mut text, 0).ok()).unwrap_or(0);
-        let text = std::str::from_utf8(&text[..length]).unwrap_or("");
-        let mut handlers = text.split_whitespace().skip(1).map_while(|number| number.parse::<u64>().ok());
-        let (resident, replica) = (handlers.next().unwrap_or(0), handlers.next().unwrap_or(0));
-        resident.saturating_sub(replica) * self.page_bytes
+        let workers = WORKERS.read().unwrap_or_else(PoisonError::into_inner);
+        self.statm.iter().chain(&*workers).map(anonymous_pages).sum::<u64>() * self.page_bytes
     }
 }
 

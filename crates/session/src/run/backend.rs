@@ -51,7 +51,7 @@ impl SessionFactory {
             results: Results::default(),
             next_qid: 0,
             pipeline: Pipeline::default(),
-
+            is_committed: false,
             has_forwarded_command: false,
         }
     }

@@ -97,9 +97,10 @@ pub(super) fn after_some(mut failure: Failure) -> Failure {
         failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
     }
     let message = failure.message.replace("Nothing was done", "This batch was not committed");
+    let message = message.replace("Nothing of this statement was done", "This batch was not committed");
     let message = message.replace("Run the transaction again", "A batch has failed");
     failure.message = format!("{message} (Batches before this one are committed.)");
-    failure
+    failure.reporting_commit()
 }
 
 pub fn not_in_transaction() -> Failure {

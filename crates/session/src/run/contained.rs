@@ -119,7 +119,7 @@ impl Session for ContainedSession {
             });
             contained_future(pulling).await
         };
-        self.outcome(done, may_commit)
+        self.outcome(done, may_commit).map_err(|cause| self.delivery_failure(cause))
     }
 
     fn announce(&mut self, pipeline: Vec<PipelinedStatement>) {
@@ -132,6 +132,10 @@ impl Session for ContainedSession {
 
     fn owes_outcome(&self) -> bool {
         self.0.owes_outcome()
+    }
+
+    fn delivery_failure(&self, cause: Failure) -> Failure {
+        self.0.delivery_failure(cause)
     }
 
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {

@@ -51,6 +51,12 @@ impl ClientSession {
         if !pending.is_many() && came.count > pending.seen.count {
             pending.seen = *came;
         }
+        self.is_committed = match &outcome {
+            // Only the leader knows whether a batch has changed anything, and its failure says so.
+            Err(ForwardError::Answered(failure)) if pending.is_many() && !failure.is_terminated() => false,
+            // The leader sends nothing before the commit.
+            outcome => self.is_committed || outcome.is_ok() || came.count > 0,
+        };
         let error = match outcome {
             Ok(reply) => {
                 pending.submission.answered();

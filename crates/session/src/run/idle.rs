@@ -47,7 +47,10 @@ impl ClientSession {
         let failure = self.results.iter().find_map(|(_, result)| match result {
             _ if self.open.is_some() => None,
             ResultState::Running(running) if !running.read => Some(failures::terminated_after_commit()),
-            ResultState::Forwarded(_) => Some(failures::terminated_in_forward()),
+            ResultState::Forwarded(_) => Some(failures::terminated_in_flight()),
+            ResultState::Pending(pending) if pending.submitted.is_some() => {
+                Some(failures::terminated_in_flight())
+            }
             _ => None,
         });
         failure.map_or_else(Failure::terminated, |failure| {

@@ -124,6 +124,7 @@ impl ClientSession {
     /// Returns what the failure of a request to another member means for the write.
     pub(super) fn attempt_error(&self, node: MemberId, error: ForwardError) -> AttemptError<Failure> {
         match error {
+            ForwardError::Answered(failure) if failure.reports_commit() => AttemptError::Final(failure),
             ForwardError::Answered(failure) if failures::is_not_done(&failure) => AttemptError::NotDone,
             ForwardError::Answered(failure) if failure.code == failures::STALE_KEY => AttemptError::KeyStale,
             ForwardError::Answered(failure) if failure.code != failures::COMMIT_FAILED => {

@@ -106,6 +106,8 @@ pub struct ClientSession {
     next_qid: i64,
     /// The statements that have arrived behind the one that runs.
     pipeline: Pipeline,
+    /// Whether the last statement is an auto-commit write that is known to be committed.
+    is_committed: bool,
     /// Whether the auto-commit statement has sent a change of users, privileges or databases to another member.
     has_forwarded_command: bool,
 }
@@ -161,6 +163,7 @@ impl Session for ClientSession {
         options: Option<TransactionOptions>,
     ) -> Result<RunReply, Failure> {
         let started = Instant::now();
+        self.is_committed = false;
         if let Some(options) = &options {
             self.client.note_impersonated(options.impersonated_user.as_deref());
         }
@@ -249,6 +252,13 @@ impl Session for ClientSession {
                 && (self.pipeline.submitted() > 0 || self.results.iter().any(|(_, result)| has_begun(result)))
     }
 
+    fn delivery_failure(&self, cause: Failure) -> Failure {
+        if !self.is_committed || cause.reports_commit() || cause.code == failures::COMMIT_FAILED {
+            return cause;
+        }
+        failures::after_commit(&cause, self.pipeline.submitted())
+    }
+
     async fn commit(&mut self, forward: Value) -> Result<CommitReply, Failure> {
         let note = crate::admit::options::forward_note(&forward)?;
         self.check_open()?;
@@ -296,6 +306,7 @@ impl Session for ClientSession {
     async fn reset(&mut self) {
         self.reset_all().await;
         self.ended = None;
+        self.is_committed = false;
         self.client.interrupt.clear();
     }
 
@@ -500,7 +511,11 @@ impl ClientSession {
             Box::pin(self.finish_command(command, &mut state)).await?;
         }
         if let ResultState::Running(running) = &mut state {
-            running.charge_rows(self.open.is_none() && !running.read)?;
+            let is_own_transaction = self.open.is_none() && !running.read;
+            // The last clauses of a batched statement still run, and may fail although no batch has changed anything.
+            self.is_committed =
+                is_own_transaction && (!running.prepared.plan.is_batched() || running.follows_batches());
+            running.charge_rows(is_own_transaction)?;
         }
         self.results.insert(qid, state);
         Ok(())

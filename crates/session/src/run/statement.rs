@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions};
 use samyama_base::clock::microseconds;
+use samyama_exec::expression::map_bytes;
 use samyama_exec::{
     CancelFlag, CompletedWaits, Counters, ExecError, Notification, PlanKind, Resources, SecurityContext,
 };
@@ -31,7 +32,7 @@ use crate::admit::{Admitted, is_from_session};
 use crate::compile::plan_cache::Prepared;
 use crate::failures::of_execution;
 use crate::forward::Seen;
-use crate::limits::READY_ROWS_BYTES_FREE;
+use crate::limits::{COMMAND_BYTES_FREE, READY_ROWS_BYTES_FREE};
 use crate::security::principal::Principal;
 use crate::shares::memory::Charge;
 
@@ -189,8 +190,12 @@ impl Running {
     /// Returns the failure for an error that comes while the rows are made.
     pub fn failure(&self, error: &ExecError) -> Failure {
         let failure = of_execution(error, self.settings.client_timeout);
-        let follows_batches = self.prepared.plan.is_batched() && self.counters != Counters::default();
-        if follows_batches { after_some(failure) } else { failure }
+        if self.follows_batches() { after_some(failure) } else { failure }
+    }
+
+    /// Returns whether the statement has committed changes in batches.
+    pub fn follows_batches(&self) -> bool {
+        self.prepared.plan.is_batched() && self.counters != Counters::default()
     }
 
     pub fn summary(&self, auto_commit: bool) -> Map {
@@ -266,8 +271,10 @@ impl ClientSession {
             transaction_ns,
             resources: match prepared.plan.administration() {
                 // An operator must be able to drop a database or lock out a user when the memory is full.
-                Some(_) => Arc::new(Resources { memory: None, ..(*settings.database.resources).clone() }),
-                None => Arc::clone(&settings.database.resources),
+                Some(_) if prepared.memory_bytes + map_bytes(parameters) <= COMMAND_BYTES_FREE => {
+                    Arc::new(Resources { memory: None, ..(*settings.database.resources).clone() })
+                }
+                _ => Arc::clone(&settings.database.resources),
             },
             security: security.clone(),
             waits: CompletedWaits::default(),

@@ -5,7 +5,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Duration;
 
 use parking_lot::Mutex;
 use samyama_exec::{ExecError, Growth, Reservation, SharedMemory};
@@ -17,12 +16,8 @@ use super::tenant::Tenant;
 
 /// What a session holds is rounded down to a multiple of this, so that small statements write no shared counter.
 const STEP_BYTES: usize = 64 << 10;
-/// A compilation that needs no more than this reserves nothing. Only four run at a time.
+/// A compilation that needs no more than this reserves nothing. Only a few run at a time.
 const COMPILE_BYTES_FREE: usize = 1 << 20;
-/// See [`TenantMemory::watch_compilation`]. Ordinary texts are compiled within the first of these times, also on a busy node.
-const COMPILE_UNWATCHED: Duration = Duration::from_secs(1);
-const COMPILE_WATCH_INTERVAL: Duration = Duration::from_millis(200);
-const COMPILE_GROWTH_BYTES_FREE: i64 = 16 << 20;
 /// A large graph leaves this much more, because its snapshots need memory while they are written.
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
 /// The part of the limit by which small graphs may pass the threshold for growth.
@@ -102,25 +97,6 @@ impl TenantMemory {
             None => None,
         };
         Ok((permit, self.reserve_if_large(bytes)?))
-    }
-
-    /// Returns when a slow compilation of a limited user has to end: memory that nobody has reserved has grown by more than is left.
-    /// Python's allocations cannot be attributed, and some texts need far more than was reserved for them.
-    pub async fn watch_compilation(&self) -> ExecError {
-        if self.limited_user().is_none() {
-            return std::future::pending().await;
-        }
-        let memory = &self.shares.memory;
-        let unreserved_after = async |time| {
-            tokio::time::sleep(time).await;
-            let figures = memory.figures();
-            (figures.used_bytes - figures.taken_bytes).cast_signed()
-        };
-        let before = unreserved_after(COMPILE_UNWATCHED).await;
-        while unreserved_after(COMPILE_WATCH_INTERVAL).await - before
-            <= memory.headroom().max(COMPILE_GROWTH_BYTES_FREE)
-        {}
-        self.refusal()
     }
 
     /// Reserves further memory for a compilation, as [`TenantMemory::reserve_compilation`] does.

@@ -6,6 +6,7 @@ A privilege on several labels or databases becomes several rows, as SHOW PRIVILE
 from __future__ import annotations
 
 from itertools import product
+from operator import sub
 
 from samyama.cypher import ast
 from samyama.cypher import errors as e
@@ -17,6 +18,9 @@ __all__ = ["Privileges"]
 
 #: The greatest number of words that name a privilege: EXECUTE BOOSTED USER DEFINED FUNCTIONS.
 WORDS_MAX = 5
+#: The lists of a command multiply. This bounds the number of their combinations, and the size of the names in these.
+COMBINATIONS_MAX = 10_000
+COMBINED_CHARACTERS_MAX = 4 << 20
 #: The kinds of elements, with the kinds of segments that each word means.
 ELEMENTS = {
     "ELEMENT": ("NODE", "RELATIONSHIP"),
@@ -68,6 +72,7 @@ class Privileges(Clauses):
             roles = self.account_names("the name of a role")
             self.expect_word("FROM" if word == "REVOKE" else "TO")
             users = self.account_names("the name of a user")
+            self._check_combinations(start, len(roles) * len(users))
             return ast.AssignRoles(start, self.end(), roles, users, word == "REVOKE")
         if self.is_word("IMMUTABLE"):
             self.fail("IMMUTABLE privileges are not supported", e.NOT_SUPPORTED)
@@ -77,9 +82,16 @@ class Privileges(Clauses):
             self.at += 1
         rows = self._rows()
         self.expect_word("FROM" if word == "REVOKE" else "TO")
-        return ast.ChangePrivileges(
-            start, self.end(), change, rows, self.account_names("the name of a role")
-        )
+        end, roles = self.end(), self.account_names("the name of a role")
+        self._check_combinations(start, len(rows) * len(roles))
+        return ast.ChangePrivileges(start, end, change, rows, roles)
+
+    def _check_combinations(self, start: int, count: int) -> None:
+        longest = max(map(sub, self.ends, self.starts))
+        count_max = min(COMBINATIONS_MAX, COMBINED_CHARACTERS_MAX // longest)
+        if count > count_max:
+            message = f"This command has {count} combinations of names, and the limit is {count_max}; split it"
+            self.fail(message, e.TOO_MANY_COMBINATIONS, start)
 
     def _begins_roles(self) -> bool:
         """Returns whether names of roles follow, and not the privilege ROLE MANAGEMENT."""
@@ -111,11 +123,13 @@ class Privileges(Clauses):
         if privilege.on == "GRAPH":
             segments = self._elements_of(privilege)
         resource = resource or RESOURCES.get(privilege.on, "database")
+        parts = parts or ["*"]
+        self._check_combinations(start, len(databases) * len(parts) * len(segments))
         return [
             ast.PrivilegeRow(
                 start, self.end(), privilege.action, resource, part, graph, database, *segment
             )
-            for database, part, segment in product(databases, parts or ["*"], segments)
+            for database, part, segment in product(databases, parts, segments)
         ]
 
     def _privilege(self) -> list[Privilege]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
@@ -11,6 +10,7 @@ from typing import TYPE_CHECKING, NoReturn
 from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.errors import CypherError, Problem, did_you_mean
+from samyama.cypher.lexer import NAME, QUOTED, tokenize
 from samyama.cypher.semantic.graphs import UsedGraph
 from samyama.cypher.semantic.scope import Scope, Symbol, numbered
 from samyama.cypher.semantic.types import Type
@@ -82,12 +82,14 @@ class Analyser:
         That is the name after AS if there is one, else its first occurrence in the text of the
         node.
         """
-        text = self.text[node.start : node.end]
-        word = rf"(?<!\w)`?{re.escape(name)}`?(?!\w)"
-        found = re.search(rf"\bAS\s+(?={word})", text, re.IGNORECASE) or re.search(
-            rf"(?={word})", text
-        )
-        return node.start + (found.end() if found else 0)
+        tokens = tokenize(self.text[node.start : node.end])
+        found = [
+            at
+            for at, kind in enumerate(tokens.kinds)
+            if kind in (NAME, QUOTED) and tokens.values[at] == name
+        ]
+        aliases = [at for at in found if tokens.uppers[at - 1] == "AS"]
+        return node.start + (tokens.starts[(aliases or found)[0]] if found else 0)
 
     def place(self, node: ast.Node) -> str:
         """Returns a text such as `` in line 3``, for messages about another place, or an empty text.

@@ -124,6 +124,10 @@ def schema_relationships(context: Context, config: Map = EMPTY) -> Iterator[Rela
         yield RelationshipIndex(one.name, one.type, one.properties, one.status, one.label)
 
 
+#: The memory of a pair of a label and a key in a set. A full-text index has every such pair.
+_PAIR_BYTES = 128
+
+
 class ValueCount(Row):
     label: str
     key: str
@@ -134,9 +138,11 @@ class ValueCount(Row):
 @procedure("apoc.schema.properties.distinctCount")
 def distinct_count(context: Context, label: str = "", key: str = "") -> Iterator[ValueCount]:
     """How often each value of an indexed property of nodes occurs. An empty string stands for all labels or keys."""
+    indexes = context.call("engine.indexes")
+    context.allocate(_PAIR_BYTES * sum(len(one["labels"]) * len(one["keys"]) for one in indexes))
     indexed = {
         (own_label, own_key)
-        for index in context.call("engine.indexes")
+        for index in indexes
         for own_label in index["labels"]
         for own_key in index["keys"]
         if index["entityType"] == "NODE" and label in ("", own_label) and key in ("", own_key)

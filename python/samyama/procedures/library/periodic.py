@@ -10,10 +10,8 @@ import msgspec
 from msgspec import field
 
 from samyama._escaping import quoted_name
-from samyama.cypher import ast
 from samyama.cypher.errors import CypherError
-from samyama.cypher.parser import parse
-from samyama.cypher.tree import walk
+from samyama.cypher.lexer import PARAMETER, tokenize
 from samyama.procedures import EMPTY, Context, Map, ProcedureError, Row, procedure
 from samyama.procedures.library.options import Options, read_options
 
@@ -22,8 +20,9 @@ ERROR_MESSAGES_MAX = 1_000
 #: A longer message is cut, because nobody is charged for its memory.
 ERROR_CHARACTERS_MAX = 1_000
 
-#: The second query is parsed here, before the engine can refuse it for the memory that this takes.
+#: The second query is split into tokens in the server's interpreter.
 ACTION_CHARACTERS_MAX = 1 << 15
+TOKEN_BYTES_PER_CHARACTER = 128
 
 #: The counters of ``updateStatistics``, with the names that Bolt has for them.
 _STATISTICS = {
@@ -74,16 +73,26 @@ class Iterated(Row):
     update_statistics: Map
 
 
-def _bound(action: str, columns: list[str], options: _Options) -> tuple[str, bool]:
+def _parameter_names(context: Context, action: str) -> set[object]:
+    if len(action) > ACTION_CHARACTERS_MAX:
+        raise ProcedureError(f"the second query has more than {ACTION_CHARACTERS_MAX} characters")
+    context.allocate(TOKEN_BYTES_PER_CHARACTER * len(action))
+    try:
+        tokens = tokenize(action)
+    except CypherError as error:
+        raise ProcedureError(f"the second query is wrong: {error.message}") from None
+    return {
+        value for kind, value in zip(tokens.kinds, tokens.values, strict=True) if kind == PARAMETER
+    }
+
+
+def _bound(
+    context: Context, action: str, columns: list[str], options: _Options
+) -> tuple[str, bool]:
     """Returns the action with the columns as variables, and whether it takes one row as parameters instead of
     ``$_batch``.
     """
-    if len(action) > ACTION_CHARACTERS_MAX:
-        raise ProcedureError(f"the second query has more than {ACTION_CHARACTERS_MAX} characters")
-    try:
-        used = {node.name for node in walk(parse(action).body) if isinstance(node, ast.Parameter)}
-    except CypherError as error:
-        raise ProcedureError(f"the second query is wrong: {error.message}") from None
+    used = _parameter_names(context, action)
     if options.batch_mode == "BATCH_SINGLE" or "_batch" in used:
         return action, False
     names = [quoted_name(column) for column in columns]
@@ -111,7 +120,7 @@ def iterate(
     given = options.params or {}
     if not (columns := context.columns(cypher_iterate, **given)):
         raise ProcedureError("the first query must return columns")
-    action, takes_one_row = _bound(cypher_action, columns, options)
+    action, takes_one_row = _bound(context, cypher_action, columns, options)
     # A wrong action fails the call, and not each batch.
     context.columns(action, **given)
     query = _ROW_BY_ROW if takes_one_row else action

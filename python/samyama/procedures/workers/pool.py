@@ -6,12 +6,8 @@ inner transactions or the parts of a composite query. A worker that is killed fa
 
 from __future__ import annotations
 
-import os
 import pickle
-import signal
 import socket
-import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -25,7 +21,8 @@ from samyama.cypher.procedures import Procedure
 from samyama.procedures.context import Context, ProcedureError, StatusError
 from samyama.procedures.host import Rows
 from samyama.procedures.user_code import serve
-from samyama.procedures.workers.channel import POLL_INTERVAL_S, RETURNED, Channel
+from samyama.workers.channel import POLL_INTERVAL_S, RETURNED, Channel
+from samyama.workers.process import WorkerProcess
 
 __all__ = ["InWorker", "WorkerPool"]
 
@@ -46,26 +43,11 @@ MESSAGE_COPIES = 3
 _BUSY = ("Neo.TransientError.Request.NoThreadsAvailable", "51N73")
 
 
-class _Worker:
+class _Worker(WorkerProcess):
     """One process. It is usable after :meth:`load`."""
 
     def __init__(self) -> None:
-        self.control, theirs = socket.socketpair()
-        with theirs:
-            self._process = subprocess.Popen(
-                [sys.executable, "-P", "-u", "-m", f"{__package__}.process", str(theirs.fileno())],
-                stdin=subprocess.PIPE,
-                stdout=2,
-                pass_fds=[theirs.fileno()],
-                # The variables of the node may have passwords.
-                env={
-                    key: value
-                    for key, value in os.environ.items()
-                    if not key.startswith("SAMYAMA_")
-                },
-                start_new_session=True,
-            )
-        self._is_killed = False
+        super().__init__(f"{__package__}.process")
 
     def load(self, settings: Procedures, check: Callable[[], None]) -> tuple[str, list[bytes]]:
         """Returns the hash of the code, and the encoded declarations."""
@@ -87,30 +69,11 @@ class _Worker:
             raise ProcedureError(loaded)
         return loaded
 
-    @property
-    def is_alive(self) -> bool:
-        return not self._is_killed and self._process.poll() is None
-
     def crash(self) -> ProcedureError:
         """Returns the error for a process that has closed its socket."""
-        with suppress(subprocess.TimeoutExpired):
-            self._process.wait(1.0)
-        self.kill()
-        code = self._process.returncode
-        how = f"exit code {code}" if code >= 0 else f"signal {-code} ({signal.strsignal(-code)})"
         return ProcedureError(
-            f"its worker process has ended with {how}; the node's log may say more"
+            f"its worker process has ended with {self.exit_status()}; the node's log may say more"
         )
-
-    def kill(self) -> None:
-        """Ends the process, and those that it has started."""
-        if not self._is_killed:
-            self._is_killed = True
-            with suppress(ProcessLookupError, PermissionError):
-                os.killpg(self._process.pid, signal.SIGKILL)
-            self.control.close()
-            self._process.communicate()
-        self._process.wait()
 
 
 @dataclass
@@ -240,7 +203,7 @@ class _WorkerCall:
 
     def _admit(self, size_bytes: int) -> None:
         if size_bytes > UNCOUNTED_BYTES_MAX:
-            self._context.request("allocate", "", MESSAGE_COPIES * size_bytes)
+            self._context.allocate(MESSAGE_COPIES * size_bytes)
 
     def exchange(self, message: object) -> tuple[str, str, Sequence[tuple[object, ...]]]:
         """Sends a message, and returns the next request of the worker."""

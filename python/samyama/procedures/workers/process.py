@@ -7,13 +7,11 @@ one further socket for each call.
 from __future__ import annotations
 
 import faulthandler
-import fcntl
 import gc
 import hashlib
 import importlib
 import importlib.util
 import os
-import resource
 import signal
 import socket
 import sys
@@ -30,7 +28,8 @@ import msgspec
 from samyama.procedures.context import ProcedureError
 from samyama.procedures.host import Request, Rows, described, send_rows
 from samyama.procedures.user_code import UserCode, check_declaration, checked_rows
-from samyama.procedures.workers.channel import RETURNED, Channel
+from samyama.workers.channel import RETURNED, Channel
+from samyama.workers.process import connect_to_node, data_bytes, limit_memory
 
 __all__: list[str] = []
 
@@ -49,29 +48,23 @@ class _Leftovers:
 
     def __init__(self, memory_bytes_max: int) -> None:
         self._growth_bytes_max = memory_bytes_max * GARBAGE_SHARE_MAX
-        self._least_bytes = _data_bytes()
+        self._least_bytes = data_bytes()
 
     def remove(self) -> None:
         signal.setitimer(signal.ITIMER_REAL, 0)
-        size_bytes = _data_bytes()
+        size_bytes = data_bytes()
         self._least_bytes = min(self._least_bytes, size_bytes)
         if size_bytes - self._least_bytes > self._growth_bytes_max:
             gc.collect()
-            self._least_bytes = _data_bytes()
-
-
-def _data_bytes() -> int:
-    """Returns the memory that the limit counts, or 0 outside Linux."""
-    with suppress(OSError), open("/proc/self/statm", "rb", buffering=0) as pages:
-        return int(pages.read().split()[5]) * resource.getpagesize()
-    return 0
+            self._least_bytes = data_bytes()
 
 
 def main() -> None:
-    control = socket.socket(fileno=int(sys.argv[1]))
-    control.set_inheritable(False)
+    control = connect_to_node()
     modules, memory_bytes_max = Channel(control).receive()
-    _restrict(memory_bytes_max)
+    faulthandler.enable()
+    os.nice(NICENESS)
+    limit_memory(memory_bytes_max)
     try:
         by_name, code_hash = _load(modules)
     except BaseException as error:
@@ -90,25 +83,6 @@ def main() -> None:
             threading.Thread(target=_serve, args=(end, by_name, leftovers), daemon=True).start()
         except RuntimeError:
             _refuse(end)
-
-
-def _restrict(memory_bytes_max: int) -> None:
-    faulthandler.enable()
-    os.nice(NICENESS)
-    pipe = os.dup(0)
-    os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    # The node holds the other end of this pipe, and never writes to it. When the node ends, Linux sends SIGIO,
-    # which also ends a worker that is inside a loop of a native library.
-    fcntl.fcntl(pipe, fcntl.F_SETOWN, os.getpid())
-    fcntl.fcntl(pipe, fcntl.F_SETFL, fcntl.fcntl(pipe, fcntl.F_GETFL) | os.O_ASYNC)
-    with suppress(OSError):
-        # If the machine runs out of memory, the kernel ends a worker before it ends the node.
-        Path("/proc/self/oom_score_adj").write_text("1000")
-    hard_limit = resource.getrlimit(resource.RLIMIT_DATA)[1]
-    ceiling = sys.maxsize if hard_limit == resource.RLIM_INFINITY else hard_limit
-    resource.setrlimit(
-        resource.RLIMIT_DATA, (min(_data_bytes() + memory_bytes_max, ceiling), hard_limit)
-    )
 
 
 def _load(modules: Sequence[str]) -> tuple[dict[str, UserCode], str]:

@@ -152,7 +152,6 @@ impl AnswerStream {
         if self.is_broken {
             return;
         }
-        let ending = self.document.failure().cloned().map_or(ending, Ending::Failed);
         let status = match &ending {
             Ending::Failed(failure) if self.head.is_some() => self.document.fail_unsent(failure),
             _ => self.document.status(),

@@ -105,8 +105,15 @@ impl Exchange {
             session.run(Arc::clone(&statement.query), Arc::clone(&statement.parameters), options).await?;
         self.output.document.begin_result(&reply, statement)?;
         loop {
-            if let PullReply::Done(summary) = session.pull(reply.qid, None, false, &mut self.output).await? {
-                self.output.document.end_result(Some(&summary));
+            let pulled = session.pull(reply.qid, None, false, &mut self.output).await;
+            if let Ok(PullReply::Done(summary)) = &pulled {
+                self.output.document.end_result(Some(summary));
+            }
+            // An explicit transaction must fail here, before it is committed.
+            if let Some(cause) = self.output.document.failure() {
+                return Err(session.delivery_failure(cause.clone()));
+            }
+            if let PullReply::Done(summary) = pulled? {
                 // Short reads never wait, so many of them would keep this thread from all other connections.
                 tokio::task::consume_budget().await;
                 return Ok(summary.get("bookmark").cloned());

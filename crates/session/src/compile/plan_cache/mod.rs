@@ -36,15 +36,12 @@ use tokio::sync::OnceCell;
 use self::generations::Generations;
 use super::catalog;
 use super::frontend::{CompileError, CompileRequest};
+use super::memory::{CompileMemory, reserve};
 use super::planner::Planner;
 use crate::limits::{
-    COMPILE_BYTES_PER_BYTE, COMPILE_BYTES_PER_TOKEN, PLAN_BYTES_FREE, THREAD_PLAN_KEY_BYTES_MAX,
-    THREAD_PLANS_MAX, THREAD_PLANS_QUESTIONS,
+    PLAN_BYTES_FREE, PLAN_BYTES_PER_BYTE, THREAD_PLAN_KEY_BYTES_MAX, THREAD_PLANS_MAX, THREAD_PLANS_QUESTIONS,
 };
 use crate::shares::memory::TenantMemory;
-
-/// A decoded plan takes several times as much memory as its document, and both are kept.
-const PLAN_BYTES_PER_BYTE: usize = 7;
 
 /// A plan, with what one text adds to it. It is passed on in one `Arc`, because everybody who runs it counts
 /// a reference.
@@ -270,7 +267,7 @@ impl PlanCache {
             self.metrics.hits_raw.add(1);
             return Ok(prepared.on(graph));
         }
-        let stripped = strip::strip(text);
+        let stripped = reserve(payer, strip::memory_bytes(text)).map(|_reserved| strip::strip(text))?;
         let mut stripped_key = String::with_capacity(environment + stripped.text.len());
         stripped_key.push_str(&key[..environment]);
         stripped_key.push_str(&stripped.text);
@@ -281,17 +278,12 @@ impl PlanCache {
             return Ok(prepared.on(graph));
         }
         self.metrics.misses.fetch_add(1, Ordering::Relaxed);
-        let tokens = if stripped.tokens.is_empty() { text.len() } else { stripped.tokens.len() };
-        let bytes = tokens * COMPILE_BYTES_PER_TOKEN + text.len() * COMPILE_BYTES_PER_BYTE;
+        let bytes = CompileMemory::estimate(text, &stripped.tokens, parameters);
         let compiling = self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped, payer);
         let Some(payer) = payer else { return compiling.await };
         let _reserved =
             payer.reserve_compilation(bytes).await.map_err(|error| CompileError::of_limit(&error))?;
-        tokio::select! {
-            biased;
-            compiled = compiling => compiled,
-            error = payer.watch_compilation() => Err(CompileError::of_limit(&error)),
-        }
+        compiling.await
     }
 
     /// Compiles a text, or waits for the compilation of the same text that is under way.
@@ -342,8 +334,7 @@ impl PlanCache {
         let started = std::time::Instant::now();
         let procedures = Arc::clone(&self.procedures.lock());
         let catalog = catalog::for_query(graph, epoch, text, &self.composite);
-        let reserved = payer.map(|payer| payer.reserve_if_large(catalog.memory_bytes())).transpose();
-        let _reserved = reserved.map_err(|error| CompileError::of_limit(&error))?;
+        let _reserved = reserve(payer, catalog.memory_bytes())?;
         let catalog = catalog.encode().map_err(|error| CompileError::internal(error.to_string()))?;
         let request = CompileRequest {
             text: Arc::clone(text),
@@ -355,6 +346,7 @@ impl PlanCache {
                 .collect(),
             catalog: catalog.into(),
             procedures,
+            memory: CompileMemory::new(payer, CompileMemory::estimate(text, &stripped.tokens, parameters)),
         };
         self.metrics.compilations.fetch_add(1, Ordering::Relaxed);
         let compiled = self.planner.compile(request).await;

@@ -37,6 +37,19 @@ const INTEGER_MARK: char = '\u{11}';
 const FLOAT_MARK: char = '\u{12}';
 const STRING_MARK: char = '\u{13}';
 
+/// Returns an upper bound of the memory that [`strip`] needs, without lexing the text.
+pub fn memory_bytes(text: &str) -> usize {
+    const LITERAL_BYTES: usize = size_of::<Value>() + 2 * size_of::<(usize, usize)>();
+    let of_token = |(before, byte): (u8, u8)| match byte {
+        _ if byte.is_ascii_whitespace() || before.is_ascii_alphanumeric() && byte.is_ascii_alphanumeric() => {
+            0
+        }
+        b'0'..=b'9' | b'\'' | b'"' => size_of::<usize>() + LITERAL_BYTES,
+        _ => size_of::<usize>(),
+    };
+    3 * text.len() + text.bytes().zip(text.bytes().skip(1)).map(of_token).sum::<usize>()
+}
+
 /// Cuts the literals out of a text. A text that the lexer cannot judge stays as it is.
 pub fn strip(text: &str) -> Stripped {
     let mut lexer = Lexer {

@@ -50,6 +50,7 @@ fn request(text: &str) -> CompileRequest {
         parameter_types: Vec::new(),
         catalog: Arc::from([]),
         procedures: Arc::from([]),
+        memory: Default::default(),
     }
 }
 
@@ -98,7 +99,7 @@ async fn ask_endlessly(
 #[tokio::test]
 async fn a_quick_text_is_compiled_while_more_slow_ones_than_threads_never_end() {
     let (frontend, planner) = start();
-    let askers = ask_endlessly(&frontend, &planner, QUICK_THREADS + SLOW_THREADS + 2).await;
+    let askers = ask_endlessly(&frontend, &planner, 2 * THREADS_PER_QUEUE + 2).await;
     assert!(planner.compile(request("quick")).await.is_ok());
     assert!(askers.iter().all(|asker| !asker.is_finished()), "none of the slow ones has been given up");
     askers.iter().for_each(tokio::task::JoinHandle::abort);
@@ -118,7 +119,7 @@ async fn a_compilation_ends_when_nobody_waits_for_it_any_more() {
 #[tokio::test]
 async fn a_panic_is_an_error_of_its_text_alone() {
     let (_, planner) = start();
-    for _ in 0..QUICK_THREADS + 1 {
+    for _ in 0..THREADS_PER_QUEUE + 1 {
         let error = planner.compile(request("panic")).await.err().expect("it does not compile");
         assert_eq!(&*error.code, "Neo.DatabaseError.General.UnknownError");
     }

@@ -1,0 +1,70 @@
+//! The memory of a compilation: how much is reserved for it, and how much its worker process may allocate.
+
+use std::sync::Arc;
+
+use samyama_exec::{ExecError, Reservation};
+use samyama_graph::Map;
+
+use super::frontend::CompileError;
+use crate::limits::{COMPILE_BYTES_PER_BYTE, COMPILE_BYTES_PER_TOKEN};
+use crate::shares::memory::TenantMemory;
+
+/// A worker may allocate this much more than is reserved, so that short statements compile on a full node.
+const WORKER_BYTES_FREE: usize = 8 << 20;
+/// A limit that has reached this size is not raised again.
+const WORKER_BYTES_MAX: usize = 1 << 30;
+/// A compilation that exceeds its limit starts again with this many times as much.
+const GROWTH_FACTOR: usize = 3;
+
+/// Who pays for a compilation, and what the caller has reserved for it.
+#[derive(Clone, Default)]
+pub struct CompileMemory {
+    pub(super) payer: Option<Arc<TenantMemory>>,
+    reserved_bytes: usize,
+}
+
+impl CompileMemory {
+    pub(super) fn new(payer: Option<&Arc<TenantMemory>>, reserved_bytes: usize) -> Self {
+        Self { payer: payer.cloned(), reserved_bytes }
+    }
+
+    /// Returns what a typical statement of this size needs. `tokens` is empty if they were not counted.
+    pub(super) fn estimate(text: &str, tokens: &[usize], parameters: &Map) -> usize {
+        let tokens = if tokens.is_empty() { text.len() } else { tokens.len() } + parameters.len();
+        // One wide character makes Python store a whole string with four bytes for each.
+        let width = |text: &str| if text.is_ascii() { text.len() } else { 4 * text.len() };
+        let bytes = width(text) + parameters.iter().map(|(name, _)| width(name)).sum::<usize>();
+        tokens * COMPILE_BYTES_PER_TOKEN + bytes * COMPILE_BYTES_PER_BYTE
+    }
+
+    /// Calls `attempt` with a limit in bytes. While it returns None, reserves more and calls it with a higher one.
+    pub(super) fn with_limit<T>(
+        &self,
+        attempt: impl Fn(usize) -> Result<Option<T>, CompileError>,
+    ) -> Result<T, CompileError> {
+        let covered_bytes = self.reserved_bytes + WORKER_BYTES_FREE;
+        let mut limit_bytes = covered_bytes;
+        loop {
+            let _reserved = reserve(self.payer.as_ref(), limit_bytes - covered_bytes)?;
+            if let Some(done) = attempt(limit_bytes)? {
+                return Ok(done);
+            }
+            if limit_bytes >= WORKER_BYTES_MAX {
+                return Err(CompileError::of_limit(&ExecError::memory_limit(format!(
+                    "Compiling the query needs more than {limit_bytes} bytes. Split it, or pass long values as parameters."
+                ))));
+            }
+            limit_bytes = WORKER_BYTES_MAX.min(GROWTH_FACTOR * limit_bytes);
+        }
+    }
+}
+
+/// Reserves memory for one step of a compilation. Small amounts are free.
+pub(super) fn reserve(
+    payer: Option<&Arc<TenantMemory>>,
+    bytes: usize,
+) -> Result<Option<Reservation>, CompileError> {
+    payer
+        .map_or(Ok(None), |payer| payer.reserve_if_large(bytes))
+        .map_err(|error| CompileError::of_limit(&error))
+}
