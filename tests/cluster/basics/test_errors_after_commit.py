@@ -26,7 +26,7 @@ TOO_DEEP = "reduce(v = n, i IN range(1, 256) | [v])"
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
-    with Cluster(2, settings=STEADY) as cluster:
+    with Cluster(3, settings=STEADY) as cluster:
         yield cluster
 
 
