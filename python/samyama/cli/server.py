@@ -8,6 +8,7 @@ import gc
 import os
 import signal
 import sys
+import time
 from pathlib import Path
 from types import FrameType
 
@@ -142,6 +143,15 @@ SWITCH_INTERVAL_S = 0.001
 #: of up to 32 MiB for each thread, and the node would count that memory as used.
 MMAP_THRESHOLD_BYTES = 256 << 10
 M_MMAP_THRESHOLD = -3
+#: Smaller objects go back only when glibc is told to trim its heaps.
+TRIM_INTERVAL_S = 0.5
+_LIBC = ctypes.CDLL(None)
+
+
+def _call_glibc(name: str, *arguments: int) -> None:
+    """Call a function that other C libraries lack."""
+    if function := getattr(_LIBC, name, None):
+        function(*arguments)
 
 
 def run(document: str, procedures: Definitions) -> int:
@@ -149,8 +159,7 @@ def run(document: str, procedures: Definitions) -> int:
     # Without this, a segmentation fault would end the process without a line in its log.
     faulthandler.enable()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
-        mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
+    _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
     from samyama._core import Node
 
     # Not an Event, whose lock is not reentrant: a signal that arrived while another one sets it would wait for ever.
@@ -180,9 +189,13 @@ def run(document: str, procedures: Definitions) -> int:
         return Exit.REFUSED
     # A collection that visited all modules would make a quick compilation look slow.
     gc.freeze()
+    trimmed_at = time.monotonic()
     try:
         while not node.wait(POLL_INTERVAL_S):
-            compilers.end_idle_workers()
+            if time.monotonic() - trimmed_at > TRIM_INTERVAL_S:
+                compilers.end_idle_workers()
+                _call_glibc("malloc_trim", 0)
+                trimmed_at = time.monotonic()
             if is_asked_to_stop:
                 # This returns when the node has stopped. Signals that arrive in the meantime change
                 # nothing.

@@ -1251,7 +1251,10 @@ _encoder = msgspec.msgpack.Encoder()
 
 def encode(plan: Plan) -> bytes:
     """Encodes a plan as MessagePack, which ``samyama._core`` reads."""
-    return _encoder.encode(plan)
+    # msgspec's `encode` crashes if it cannot grow its buffer, as under the memory limit of a worker.
+    document = bytearray()
+    _encoder.encode_into(plan, document)
+    return bytes(document)
 
 
 _decoder: msgspec.msgpack.Decoder[Plan] | None = None

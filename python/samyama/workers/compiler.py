@@ -25,6 +25,8 @@ __all__ = ["CompilerPool"]
 IDLE_TIMEOUT_S = 60.0
 #: A worker that keeps more than this after a compilation is replaced, because nobody is charged for it.
 RETAINED_BYTES_MAX = 8 << 20
+#: The limit also covers the copies that both processes make to transfer a plan.
+PLAN_COPIES = 6
 #: The same as for the planner's threads.
 STACK_BYTES = 64 << 20
 #: The engine cuts a message before this length anyway.
@@ -115,7 +117,10 @@ def _outcome(
         return vars(_unavailable("another version of Samyama was installed. Restart the node"))
     limit_memory(memory_bytes_max)
     try:
-        return compile(*arguments)
+        plan = compile(*arguments)
+        if PLAN_COPIES * len(plan) > memory_bytes_max:
+            raise MemoryError
+        return plan
     except CypherError as error:
         message, fields = error.message, {name: getattr(error, name) for name in _FIELDS}
     except (MemoryError, SystemError):

@@ -37,12 +37,8 @@ def doubled(start: str, times: int) -> str:
 
 DASHES = f"`{'-' * 16_000}x`"
 GRANT = f"GRANT READ {{{names('p', 600)}}} ON GRAPH {names('g', 600)} NODES {names('L', 600)} TO r"
-#: Each operator of the plan repeats the name.
-LARGE_PLAN = (
-    f"EXPLAIN WITH 1 AS {'a' * 1_000_000} "
-    + " ".join(f"UNWIND [1] AS b{number}" for number in range(600))
-    + " RETURN 1"
-)
+#: The description of each label test repeats the name.
+LARGE_PLAN = f"EXPLAIN MATCH ({'a' * 7_000}{':A' * 2_000}) RETURN 1"
 #: A statement, its parameters and its error.
 ATTACKS: dict[str, tuple[str, dict[str, Any], str]] = {
     "position of a name": (
@@ -119,6 +115,17 @@ def test_an_attack_fails_within_the_limit(node: Node, name: str) -> None:
     with connect(node, "eve") as connection, pytest.raises(BoltFailure, match=error):
         connection.run(query, parameters)
     check_health(node)
+
+
+def test_the_memory_of_python_objects_returns_to_the_system(node: Node) -> None:
+    with connect(node) as connection, pytest.raises(BoltFailure, match=NO_MEMORY):
+        connection.run(*ATTACKS["arguments of open calls"][:2])
+    process = psutil.Process(node.pid)
+    wait_until(
+        "the memory to return",
+        lambda: (memory := process.memory_info()).rss - memory.shared < 160 << 20,
+        60,
+    )
 
 
 def test_workers_that_hang_do_not_block_an_administrator_and_end_with_their_clients(

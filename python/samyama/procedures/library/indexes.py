@@ -174,6 +174,10 @@ class Asserted(Row):
     action: str
 
 
+#: A character of a name can become six of four bytes each, and a command is copied four times.
+_COMMAND_BYTES_PER_CHARACTER = 96
+
+
 class _Rule(NamedTuple):
     """A range index or a uniqueness constraint on nodes."""
 
@@ -238,6 +242,7 @@ def assert_schema(
             )
             yield rule.row("DROPPED")
     for rule in missing:
+        context.allocate(_COMMAND_BYTES_PER_CHARACTER * sum(map(len, (rule.label, *rule.keys))))
         pattern, properties = rule.target()
         if rule.is_unique:
             context.run(f"CREATE CONSTRAINT FOR {pattern} REQUIRE {properties} IS UNIQUE")
