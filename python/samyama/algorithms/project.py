@@ -267,7 +267,7 @@ def drop(
             raise caller.missing(name)
         entries += found
     has_schema = _is_schema_yielded(caller)
-    rows = [_described(caller, entry, has_schema=has_schema) for entry in entries]
+    rows: list[Map] = [_described(caller, entry, has_schema=has_schema) for entry in entries]
     for entry in entries:
         caller.remove(entry)
     return rows

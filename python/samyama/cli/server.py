@@ -160,7 +160,7 @@ def run(document: str, procedures: Definitions) -> int:
     faulthandler.enable()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
-    from samyama._core import Node
+    from samyama._core import Node, meter_process
 
     # Not an Event, whose lock is not reentrant: a signal that arrived while another one sets it would wait for ever.
     is_asked_to_stop = False
@@ -179,7 +179,7 @@ def run(document: str, procedures: Definitions) -> int:
     try:
         if directory := msgspec.json.decode(document)["node"]["data_directory"]:
             check_not_foreign(Path(directory))
-        compilers = CompilerPool()
+        compilers = CompilerPool(meter_process)
         node = Node.start(document, procedures, CONSOLE, compilers)
     except ValueError as error:
         echo(f"samyama server: {error}", err=True)

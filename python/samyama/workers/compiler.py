@@ -15,7 +15,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Any
 
-from samyama._core import meter_process, version
+from samyama import __version__
 from samyama.cypher import CypherError, compile
 from samyama.workers.channel import Channel
 from samyama.workers.process import WorkerProcess, connect_to_node, data_bytes, limit_memory
@@ -52,9 +52,13 @@ def _unavailable(why: str) -> _CompileFailed:
 
 
 class CompilerPool:
-    """The compiler workers of one node. They start on demand, and end with the node."""
+    """The compiler workers of one node. They start on demand, and end with the node.
 
-    def __init__(self) -> None:
+    ``on_start`` gets the process id of each new worker.
+    """
+
+    def __init__(self, on_start: Callable[[int], None]) -> None:
+        self._on_start = on_start
         self._lock = threading.Lock()
         #: The idle workers, each with the time of its last use, oldest first.
         self._idle: list[tuple[float, WorkerProcess]] = []
@@ -72,7 +76,7 @@ class CompilerPool:
         outcome: bytes | dict[str, Any]
         try:
             channel = Channel(worker.control, check)
-            channel.send((version(), memory_bytes_max, arguments))
+            channel.send((__version__, memory_bytes_max, arguments))
             outcome, is_reusable = channel.receive()
         except ConnectionError:
             if (status := worker.exit_status()) == f"exit code {OUT_OF_MEMORY}":
@@ -105,7 +109,7 @@ class CompilerPool:
             worker = WorkerProcess(__name__)
         except OSError as error:
             raise _unavailable(f"no worker process could be started ({error})") from None
-        meter_process(worker.pid)
+        self._on_start(worker.pid)
         return worker
 
 
@@ -113,7 +117,7 @@ def _outcome(
     node_version: str, memory_bytes_max: int, arguments: tuple[Any, ...]
 ) -> bytes | dict[str, Any]:
     """Returns the plan, or the attributes of the error."""
-    if node_version != version():
+    if node_version != __version__:
         return vars(_unavailable("another version of Samyama was installed. Restart the node"))
     limit_memory(memory_bytes_max)
     try:

@@ -162,7 +162,8 @@ def test_workers_that_hang_do_not_block_an_administrator_and_end_with_their_clie
 def test_a_worker_compiles_like_the_server_within_its_memory(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    pool, query = CompilerPool(), f"WITH 1 AS a RETURN [{'a + a, ' * 3_000}a]"
+    started: list[int] = []
+    pool, query = CompilerPool(started.append), f"WITH 1 AS a RETURN [{'a + a, ' * 3_000}a]"
     assert pool.compile((query,), 1 << 18, lambda: False) is None
     assert pool.compile((query,), 1 << 28, lambda: False) == compile(query)
     with pytest.raises(CypherError) as expected:
@@ -170,10 +171,10 @@ def test_a_worker_compiles_like_the_server_within_its_memory(
     with pytest.raises(Exception, match="nobody") as found:
         pool.compile(("RETURN\n nobody",), 1 << 28, lambda: False)
     assert vars(found.value) == {name: getattr(expected.value, name) for name in vars(found.value)}
-    before = set(psutil.Process().children())
+    assert psutil.pid_exists(started[-1])
     monkeypatch.setattr("samyama.workers.compiler.IDLE_TIMEOUT_S", 0)
     pool.end_idle_workers()
-    assert set(psutil.Process().children()) < before
+    assert not any(map(psutil.pid_exists, started))
 
 
 #: Each kind of token, as its start, a part that can be repeated, and its end.
