@@ -9,6 +9,7 @@ mod arrow;
 mod backup;
 mod client;
 mod convert;
+mod footprint;
 mod frontend;
 mod import;
 mod interpreter;
@@ -69,6 +70,18 @@ fn flush_stderr(py: Python<'_>) {
     py.detach(|| samyama_base::log_queue::STDERR.flush());
 }
 
+/// Lets this thread report a stack overflow. Only for threads that Samyama has started.
+#[pyfunction]
+fn prepare_thread() {
+    samyama_base::fatal_signals::prepare_thread();
+}
+
+/// Counts the memory of a child process towards `limits.memory_bytes_max`, until it ends.
+#[pyfunction]
+fn meter_process(pid: u32) {
+    samyama_session::memory::meter::include_process(pid);
+}
+
 /// Returns where this engine can keep a log.
 #[pyfunction]
 fn log_stores() -> Vec<&'static str> {
@@ -112,6 +125,8 @@ mod _core {
     #[pymodule_export]
     use super::log_stores;
     #[pymodule_export]
+    use super::meter_process;
+    #[pymodule_export]
     use super::move_log;
     #[pymodule_export]
     use super::node::Node;
@@ -120,5 +135,5 @@ mod _core {
     #[pymodule_export]
     use super::version;
     #[pymodule_export]
-    use super::{flush_stderr, write_stderr};
+    use super::{flush_stderr, prepare_thread, write_stderr};
 }

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import ctypes
 import faulthandler
+import gc
 import os
 import signal
 import sys
+import time
 from pathlib import Path
 from types import FrameType
 
@@ -20,6 +22,7 @@ from samyama.config import ConfigError, load
 from samyama.exits import Exit
 from samyama.procedures.defined import Definitions
 from samyama.procedures.own import OwnProcedures
+from samyama.workers.compiler import CompilerPool
 
 __all__ = ["command"]
 
@@ -138,20 +141,28 @@ def command(
 
 #: The files of the console. `make build` puts them there.
 CONSOLE = Path(__file__).parent.parent / "console"
-#: How long a query that takes long to compile keeps the Python interpreter while a shorter one waits for it.
+#: How long one thread keeps the Python interpreter while another one waits for it.
 SWITCH_INTERVAL_S = 0.001
 #: Python's objects of this size go back to the operating system when they are freed. By default glibc would keep those
 #: of up to 32 MiB for each thread, and the node would count that memory as used.
 MMAP_THRESHOLD_BYTES = 256 << 10
 M_MMAP_THRESHOLD = -3
+#: Smaller objects go back only when glibc is told to trim its heaps.
+TRIM_INTERVAL_S = 0.5
+_LIBC = ctypes.CDLL(None)
+
+
+def _call_glibc(name: str, *arguments: int) -> None:
+    """Call a function that other C libraries lack."""
+    if function := getattr(_LIBC, name, None):
+        function(*arguments)
 
 
 def run(document: str, procedures: Definitions) -> int:
     """Run a node with this configuration and these procedures, and return the exit code."""
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
-        mallopt(M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
-    from samyama._core import Node
+    _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
+    from samyama._core import Node, meter_process
 
     # Not an Event, whose lock is not reentrant: a signal that arrived while another one sets it would wait for ever.
     is_asked_to_stop = False
@@ -170,15 +181,23 @@ def run(document: str, procedures: Definitions) -> int:
     try:
         if directory := msgspec.json.decode(document)["node"]["data_directory"]:
             check_not_foreign(Path(directory))
-        node = Node.start(document, procedures, CONSOLE)
+        compilers = CompilerPool(meter_process)
+        node = Node.start(document, procedures, CONSOLE, compilers)
     except ValueError as error:
         echo(f"samyama server: {error}", err=True)
         return Exit.WRONG_USE
     except OSError as error:
         echo(f"samyama server: {error}", err=True)
         return Exit.REFUSED
+    # A collection that visited all modules would make a quick compilation look slow.
+    gc.freeze()
+    trimmed_at = time.monotonic()
     try:
         while not node.wait(POLL_INTERVAL_S):
+            if time.monotonic() - trimmed_at > TRIM_INTERVAL_S:
+                compilers.end_idle_workers()
+                _call_glibc("malloc_trim", 0)
+                trimmed_at = time.monotonic()
             if is_asked_to_stop:
                 # This returns when the node has stopped. Signals that arrive in the meantime change
                 # nothing.

@@ -176,8 +176,11 @@ class Call:
             session_id,
             database_uuid,
         )
+        # Workers import this module too, and do not load the engine.
+        from samyama._core import prepare_thread
+
         # `threading.Thread` runs code of its own after the function, which an interrupt must not hit.
-        self._thread = _thread.start_new_thread(self._run, (procedure, context))
+        self._thread = _thread.start_new_thread(self._run, (procedure, context, prepare_thread))
 
     def reply(self, reply: object) -> None:
         self._is_computing = True
@@ -217,9 +220,10 @@ class Call:
         self._requests.put((kind, text, data))
         return self._receive()
 
-    def _run(self, procedure: Hosted, context: Context) -> None:
+    def _run(self, procedure: Hosted, context: Context, prepare_thread: Callable[[], None]) -> None:
         try:
             RUNNING_CALLS.add(self)
+            prepare_thread()
             _, (arguments,) = self._receive()
             rows = procedure.rows(context, arguments)
             self._requests.put(send_rows(rows, self._request))

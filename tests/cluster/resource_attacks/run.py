@@ -46,12 +46,23 @@ def target_cluster(directory: Path | None) -> Iterator[Cluster]:
         yield cluster
 
 
+def _memory_bytes(pid: int | None) -> dict[str, int]:
+    status = Path(f"/proc/{pid}/status").read_text()
+    return {name: 1024 * int(kib) for name, kib in re.findall(r"(\w+):\s+(\d+) kB", status)}
+
+
 def take_peak_bytes(node: Node) -> int:
-    """Return the kernel's high-water mark since the last call. Like the limit, it excludes mapped files."""
-    process = Path(f"/proc/{node.pid}")
-    kib = dict(re.findall(r"(\w+):\s+(\d+) kB", (process / "status").read_text()))
-    (process / "clear_refs").write_text("5")
-    return 1024 * (int(kib["VmHWM"]) - int(kib["RssFile"]))
+    """Return the node's high-water mark since the last call, or its current memory with its workers if that is more.
+
+    Like the limit, both exclude mapped files.
+    """
+    own, workers_bytes = _memory_bytes(node.pid), 0
+    Path(f"/proc/{node.pid}/clear_refs").write_text("5")
+    for thread in Path(f"/proc/{node.pid}/task").iterdir():
+        with suppress(OSError, KeyError):
+            pids = (thread / "children").read_text().split()
+            workers_bytes += sum(_memory_bytes(int(pid))["RssAnon"] for pid in pids)
+    return max(own["VmHWM"] - own["RssFile"], own["RssAnon"] + workers_bytes)
 
 
 def _routines(node: Node) -> list[Routine]:

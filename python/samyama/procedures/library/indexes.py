@@ -124,6 +124,10 @@ def schema_relationships(context: Context, config: Map = EMPTY) -> Iterator[Rela
         yield RelationshipIndex(one.name, one.type, one.properties, one.status, one.label)
 
 
+#: The memory of a pair of a label and a key in a set. A full-text index has every such pair.
+_PAIR_BYTES = 128
+
+
 class ValueCount(Row):
     label: str
     key: str
@@ -134,9 +138,11 @@ class ValueCount(Row):
 @procedure("apoc.schema.properties.distinctCount")
 def distinct_count(context: Context, label: str = "", key: str = "") -> Iterator[ValueCount]:
     """How often each value of an indexed property of nodes occurs. An empty string stands for all labels or keys."""
+    indexes = context.call("engine.indexes")
+    context.allocate(_PAIR_BYTES * sum(len(one["labels"]) * len(one["keys"]) for one in indexes))
     indexed = {
         (own_label, own_key)
-        for index in context.call("engine.indexes")
+        for index in indexes
         for own_label in index["labels"]
         for own_key in index["keys"]
         if index["entityType"] == "NODE" and label in ("", own_label) and key in ("", own_key)
@@ -166,6 +172,10 @@ class Asserted(Row):
     keys: list[str]
     unique: bool
     action: str
+
+
+#: A character of a name can become six of four bytes each, and a command is copied four times.
+_COMMAND_BYTES_PER_CHARACTER = 96
 
 
 class _Rule(NamedTuple):
@@ -232,6 +242,7 @@ def assert_schema(
             )
             yield rule.row("DROPPED")
     for rule in missing:
+        context.allocate(_COMMAND_BYTES_PER_CHARACTER * sum(map(len, (rule.label, *rule.keys))))
         pattern, properties = rule.target()
         if rule.is_unique:
             context.run(f"CREATE CONSTRAINT FOR {pattern} REQUIRE {properties} IS UNIQUE")
