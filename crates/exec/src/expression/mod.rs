@@ -35,7 +35,7 @@ use samyama_graph::Value;
 use self::functions::Function;
 use crate::plan::{BinaryOperator, ComparisonOperator, QuantifierKind};
 
-pub(crate) use crate::value_size::{check_depth, check_new};
+pub(crate) use crate::value_size::{check_new, checked};
 pub use crate::value_size::{map_bytes, value_bytes};
 pub(crate) use arithmetic::floats as float_arithmetic;
 pub use compile::Compiler;
