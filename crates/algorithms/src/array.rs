@@ -55,7 +55,6 @@ impl Array {
 
     pub fn value(&self, index: usize) -> Value {
         match self {
-            Self::Integers(items) if items[index] == NO_INTEGER => Value::Null,
             Self::Integers(items) => Value::Integer(items[index]),
             Self::Floats(items) => Value::Float(items[index]),
             Self::Embeddings { dimension, coordinates } => {

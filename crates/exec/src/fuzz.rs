@@ -10,10 +10,13 @@ use crate::operators::csv;
 /// The first line is the pattern, and the rest is matched against it.
 pub fn regular_expression(text: &str) {
     let (pattern, subject) = text.split_once('\n').unwrap_or((text, ""));
-    if let Ok(regex) =
-        crate::expression::pattern::compile(pattern, crate::expression::pattern::Matching::Whole)
-    {
-        regex.is_match(subject);
+    let subject = crate::expression::pattern_subject::Subject::new(subject, pattern);
+    if let Ok(regex) = crate::expression::pattern::compile(
+        pattern,
+        crate::expression::pattern::Matching::Whole,
+        subject.is_marked(),
+    ) {
+        regex.is_match(&subject.bytes);
     }
 }
 
@@ -22,7 +25,7 @@ pub fn date_pattern(text: &str) {
     let mut lines = text.splitn(3, '\n');
     let [format, zone_name, text] = std::array::from_fn(|_| lines.next().unwrap_or_default());
     let zone = zone::parse(zone_name).unwrap_or(zone::ZoneName::Offset(0));
-    let instant_ms = pattern::parse(text, format, &zone).ok().or_else(|| text.parse().ok());
+    let instant_ms = pattern::parse(text, format, &zone, 0).ok().or_else(|| text.parse().ok());
     drop(pattern::format(instant_ms.unwrap_or(0), format, &zone));
     for type_name in ["date", "localtime", "time", "localdatetime", "datetime", "duration"] {
         drop(temporal_of_text(type_name, text, None).map(|value| to_text(&value)));

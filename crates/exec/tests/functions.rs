@@ -145,7 +145,7 @@ fn points() {
         (call("point.withinbbox", [point(1.0, 1.0), point(0.0, 0.0), point(2.0, 2.0)]), "true"),
         (call("point.withinbbox", [earth(179.5, 1.0), earth(179.0, 0.0), earth(-179.0, 2.0)]), "true"),
         (property(earth(1.0, 2.0), "latitude"), "2.0"),
-        (property(point(1.0, 2.0), "latitude"), "null"),
+        (property(point(1.0, 2.0), "latitude"), "ArgumentError: InvalidArgumentValue"),
         (property(point(1.0, 2.0), "crs"), "'cartesian'"),
     ]);
 }

@@ -220,7 +220,7 @@ fn parts_have_names() {
         (property(value(), "timezone"), "'Europe/Stockholm'"),
         (property(value(), "offset"), "'+01:00'"),
         (property(value(), "epochMillis"), "469020674645"),
-        (property(value(), "nonsense"), "null"),
+        (property(value(), "nonsense"), "TypeError: InvalidArgumentValue"),
         (property(negative(), "seconds"), "-86400"),
         (property(negative(), "nanosecondsOfSecond"), "100000000"),
     ]);

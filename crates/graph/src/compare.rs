@@ -101,17 +101,21 @@ pub fn compare(a: &Value, b: &Value) -> Comparison {
         (Value::Integer(x), Value::Float(y)) => ordered(compare_integer_float(*x, *y)),
         (Value::Float(x), Value::Integer(y)) => ordered(compare_integer_float(*y, *x).map(Ordering::reverse)),
         (Value::Float(x), Value::Float(y)) => ordered(x.partial_cmp(y)),
-        (Value::List(x), Value::List(y)) => {
-            for (x, y) in x.iter().zip(y.iter()) {
-                match equals(x, y) {
-                    Some(true) => {}
-                    None => return Comparison::Null,
-                    Some(false) => return compare(x, y),
-                }
-            }
-            Comparison::Ordered(x.len().cmp(&y.len()))
-        }
+        (Value::List(x), Value::List(y)) => compare_elements(x.iter().zip(y.iter()), x.len().cmp(&y.len())),
+        (Value::Map(x), Value::Map(y)) => match order_keys(x, y) {
+            Ordering::Equal => compare_elements(value_pairs(x, y), Ordering::Equal),
+            ordering => Comparison::Ordered(ordering),
+        },
+        (
+            Value::Node(_)
+            | Value::Relationship(_)
+            | Value::VirtualRelationship(_)
+            | Value::Path(_)
+            | Value::Copied(_),
+            _,
+        ) if type_rank(a) == type_rank(b) => Comparison::Ordered(order(a, b)),
         (Value::String(_), Value::String(_))
+        | (Value::Bytes(_), Value::Bytes(_))
         | (Value::Boolean(_), Value::Boolean(_))
         | (Value::Date(_), Value::Date(_))
         | (Value::LocalTime(_), Value::LocalTime(_))
@@ -119,6 +123,18 @@ pub fn compare(a: &Value, b: &Value) -> Comparison {
         | (Value::LocalDateTime(_), Value::LocalDateTime(_))
         | (Value::DateTime(_), Value::DateTime(_)) => Comparison::Ordered(order(a, b)),
         _ => Comparison::Null,
+    }
+}
+
+/// The first pair that is not equal decides, or else `tie`. A NaN inside a list or map makes it incomparable.
+fn compare_elements<'v>(
+    mut pairs: impl Iterator<Item = (&'v Value, &'v Value)>,
+    tie: Ordering,
+) -> Comparison {
+    match pairs.find(|(x, y)| equals(x, y) != Some(true)).map(|(x, y)| compare(x, y)) {
+        None => Comparison::Ordered(tie),
+        Some(Comparison::Unordered) => Comparison::Null,
+        Some(comparison) => comparison,
     }
 }
 
@@ -181,7 +197,10 @@ fn order_any(a: &Value, b: &Value) -> Ordering {
         }
         (Value::Null, Value::Null) => Ordering::Equal,
         (Value::Boolean(x), Value::Boolean(y)) => x.cmp(y),
-        (Value::Bytes(x), Value::Bytes(y)) => x.cmp(y),
+        // Java's bytes are signed.
+        (Value::Bytes(x), Value::Bytes(y)) => {
+            x.iter().map(|byte| byte.cast_signed()).cmp(y.iter().map(|byte| byte.cast_signed()))
+        }
         (Value::List(x), Value::List(y)) if Arc::ptr_eq(x, y) => Ordering::Equal,
         (Value::List(x), Value::List(y)) => order_lists(x, y),
         (Value::Map(x), Value::Map(y)) => order_maps(x, y),
@@ -235,11 +254,18 @@ fn order_lists(x: &[Value], y: &[Value]) -> Ordering {
 }
 
 fn order_maps(x: &Map, y: &Map) -> Ordering {
-    let entries = x.iter().zip(y.iter());
-    entries
-        .map(|((k, v), (l, w))| k.cmp(l).then_with(|| order(v, w)))
-        .find(|o| o.is_ne())
-        .unwrap_or_else(|| x.len().cmp(&y.len()))
+    order_keys(x, y).then_with(|| {
+        value_pairs(x, y).map(|(x, y)| order(x, y)).find(|o| o.is_ne()).unwrap_or(Ordering::Equal)
+    })
+}
+
+/// Orders maps by size, and then by their sorted keys.
+fn order_keys(x: &Map, y: &Map) -> Ordering {
+    x.len().cmp(&y.len()).then_with(|| x.iter().map(|(key, _)| key).cmp(y.iter().map(|(key, _)| key)))
+}
+
+fn value_pairs<'v>(x: &'v Map, y: &'v Map) -> impl Iterator<Item = (&'v Value, &'v Value)> {
+    x.iter().zip(y.iter()).map(|((_, x), (_, y))| (x, y))
 }
 
 fn order_zones(x: &DateTime, y: &DateTime) -> Ordering {

@@ -25,6 +25,7 @@ __all__ = ["AGGREGATIONS", "ORIENTATIONS", "NativeKeys", "NativeProjection", "Si
 
 ORIENTATIONS = ("NATURAL", "REVERSE", "UNDIRECTED")
 AGGREGATIONS = ("DEFAULT", "NONE", "SINGLE", "SUM", "MIN", "MAX", "COUNT")
+_NEUTRAL_ELEMENTS = {"SUM": 0.0, "MIN": math.inf, "MAX": -math.inf}
 #: A long list as a default value counts as several.
 _PROPERTIES_MAX = 2_000
 
@@ -62,6 +63,14 @@ class _RelationshipPropertyKeys(Keys, kw_only=True):
     property: Name
     default_value: float | None = None
     aggregation: str = "DEFAULT"
+
+    def fallback(self) -> float:
+        """Returns the value for a relationship that lacks the property."""
+        if self.aggregation == "COUNT":
+            return 1.0 if self.property == "*" else 0.0
+        if self.default_value is None or math.isnan(self.default_value):
+            return _NEUTRAL_ELEMENTS.get(self.aggregation, math.nan)
+        return self.default_value
 
 
 class _LabelKeys(Keys, kw_only=True):
@@ -278,14 +287,6 @@ class NativeProjection:
 
     def _load_relationships(self, name: str, ids: Array) -> Relationships:
         keys = self._types[name]
-        defaults = [
-            1.0
-            if one.property == "*"
-            else math.nan
-            if one.default_value is None
-            else one.default_value
-            for one in keys.properties.values()
-        ]
         adjacency, arrays = self._engine.compute(
             "read_relationships",
             self._relationships_bytes(name),
@@ -294,8 +295,8 @@ class NativeProjection:
             orientation=keys.orientation,
             # No property has an empty key, so `*` always has its default.
             properties=tuple(
-                ("" if one.property == "*" else one.property, default)
-                for one, default in zip(keys.properties.values(), defaults, strict=True)
+                ("" if one.property == "*" else one.property, one.fallback())
+                for one in keys.properties.values()
             ),
             aggregations=self._aggregations[name],
             is_error=self._keys.validate_relationships,

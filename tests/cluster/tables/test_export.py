@@ -19,7 +19,7 @@ from samyama._session import Session
 from samyama.backup import export_graph
 from samyama.cli import main
 from samyama.exits import Exit
-from samyama.tables import manifest, selection
+from samyama.tables import columns, manifest, selection
 
 NAMES = ["", " a", "a ", "a", "A", "x:int", "{b}", "../c", "_d", ":ID", "value:long", "e" * 300]
 VALUES = [
@@ -28,7 +28,7 @@ VALUES = [
     "vector([0.1, -0.0], 2, FLOAT32)",
     "vector([0.1, 0.2, 3], 3, FLOAT32)",
     "vector([0.1], 1, FLOAT64)",
-    *("$uuid", "[$uuid]", "[$bytes, $no_bytes]", "[]"),
+    *("$uuid", "[$uuid]", "[$bytes, $no_bytes]", "[]", "[1, 2.5]"),
     "[point({x: 1, y: 2}), point({longitude: 1, latitude: 2, height: 3})]",
 ]
 
@@ -112,7 +112,11 @@ def test_common_types_are_native_and_the_names_are_a_header(tmp_path: Path) -> N
         assert content(copy.session()) == content(db.session())
 
 
-def test_a_value_that_would_change_is_refused_and_nothing_is_left(tmp_path: Path) -> None:
+def test_a_value_that_would_change_is_refused_and_nothing_is_left(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Every type of property has a column, so one is taken away.
+    monkeypatch.delitem(columns._TYPES, "FLOAT")
     code, said = export(tmp_path, "CREATE (:A), (:B {numbers: [1, 2.5]})")
     assert code == Exit.REFUSED
     assert "nodes :`B`, the property `numbers`" in said

@@ -244,9 +244,40 @@ def _catalog() -> Iterator[str]:
     yield "MATCH (a)-[r:M]->(b) RETURN count(*), sum(r.w * (a.k + 2 * b.k))"
 
 
+def _missing_values() -> Iterator[str]:
+    """Each aggregation over each pair of parallel relationships whose weight is a number, NaN or missing."""
+    yield """
+        CREATE (a:Gaps {k: 0, rare: 1}) WITH a, [2.0, -3.0, 0.0 / 0.0, null] AS weights
+        UNWIND range(0, 15) AS k CREATE (b:Gaps {k: k + 1})
+        CREATE (a)-[:G {w: weights[k / 4]}]->(b), (a)-[:G {w: weights[k % 4]}]->(b)"""
+    listed = f"YIELD targetNodeId, propertyValue WITH {_k('targetNodeId')} AS k, propertyValue AS w"
+    listed += " ORDER BY k, w WHERE k > 0 RETURN collect(toString(w))"
+    for aggregation in ("NONE", "SUM", "min", "Max", "COUNT"):
+        for number, default in enumerate(("", ", defaultValue: 7.0", ", defaultValue: 0.0 / 0.0")):
+            graph = f"'{aggregation}{number}'"
+            types = f"{{G: {{properties: {{w: {{aggregation: '{aggregation}'{default}}}}}}}}}"
+            yield f"CALL gds.graph.project({graph}, {{Gaps: {{properties: 'rare'}}}}, {types}) YIELD relationshipCount"
+            yield (
+                f"CALL gds.graph.relationships.toUndirected({graph},"
+                " {relationshipType: 'G', mutateRelationshipType: 'U'}) YIELD relationshipsWritten"
+            )
+            for name in "GU":
+                yield f"CALL gds.graph.relationshipProperty.stream({graph}, 'w', ['{name}']) {listed}"
+    yield "CALL gds.graph.nodeProperty.stream('NONE0', 'rare') YIELD propertyValue RETURN min(propertyValue)"
+    yield "CALL gds.graph.nodeProperties.write('NONE0', ['rare']) YIELD propertiesWritten"
+    yield "RETURN gds.similarity.jaccard(null, [1]), gds.similarity.cosine([1, null], [1, 2])"
+
+
 def answers(ask: Ask) -> Iterator[tuple[str, Any]]:
     """Yield each statement with its rows. The last ones change the graph and the projections."""
-    for statement in (*_centralities(), *_communities(), *_paths(), *_similarities(), *_catalog()):
+    for statement in (
+        *_centralities(),
+        *_communities(),
+        *_paths(),
+        *_similarities(),
+        *_catalog(),
+        *_missing_values(),
+    ):
         yield statement, ask(statement, {})
 
 

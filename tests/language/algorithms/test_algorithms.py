@@ -70,6 +70,19 @@ def test_the_answers_are_those_of_gds() -> None:
             assert not differs(ours, theirs), statement
 
 
+def test_a_missing_input_is_an_error_and_not_a_score() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE ()<-[:R]-()-[:R {w: 1}]->()").consume()
+        db.execute("CALL gds.graph.project('g', '*', {R: {properties: 'w'}})").consume()
+        with pytest.raises(SamyamaError, match="a weight is missing"):
+            db.execute(
+                "CALL gds.eigenvector.stream('g', {relationshipWeightProperty: 'w'})"
+            ).consume()
+        for name in ("cosine", "pearson", "euclidean", "overlap"):
+            with pytest.raises(SamyamaError, match="null"):
+                db.execute(f"RETURN gds.similarity.{name}(null, [1])").consume()
+
+
 def test_every_mode_of_every_algorithm_runs() -> None:
     with samyama.open() as db:
         load_planted(asking(db), 4, [[0, 1], [1, 2], [2, 0], [3, 1]])

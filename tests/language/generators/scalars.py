@@ -7,14 +7,19 @@ from tests.language.generators.writer import Writer
 
 __all__ = ["Scalars"]
 
+#: Field names are case-insensitive, so some are spelled unusually.
 _PARTS = {
-    "date": ("year", "month", "day", "week", "quarter", "dayOfWeek", "ordinalDay", "weekYear"),
-    "localdatetime": ("year", "hour", "second", "nanosecond", "millisecond", "dayOfQuarter"),
-    "datetime": ("day", "hour", "epochSeconds", "offsetSeconds", "offsetMinutes"),
+    "date": ("year", "month", "day", "week", "quarter", "DAYOFWEEK", "ordinalDay", "weekYear"),
+    "localdatetime": ("Year", "hour", "second", "nanosecond", "millisecond", "dayOfQuarter"),
+    "datetime": ("day", "hour", "epochseconds", "offsetSeconds", "offsetMinutes"),
     "localtime": ("hour", "minute", "second", "microsecond"),
     "time": ("hour", "offsetMinutes", "nanosecond"),
-    "duration": ("years", "monthsOfYear", "days", "hours", "secondsOfMinute", "nanoseconds"),
+    "duration": ("years", "monthsOfYear", "Days", "hours", "secondsOfMinute", "nanoseconds"),
 }
+
+
+def _not_null(moment: str) -> str:
+    return f"coalesce({moment}, localdatetime('2020-01-01T12:30'))"
 
 
 class Scalars(Writer):
@@ -101,8 +106,9 @@ class Scalars(Writer):
             f"atan2({small}, 2)",
             f"{small} * pi()",
             f"point.distance({self.of('point', scope, 0)}, {self.of('point', scope, 0)})",
-            f"vector.similarity.cosine([1, 2], [coalesce({small}, 1), 3])",
-            f"vector.similarity.euclidean([1, 2], [coalesce({small}, 1), 3])",
+            # Neo4j computes these in single precision.
+            f"round(vector.similarity.cosine([1, 2], [coalesce({small}, 1), 3]), 4)",
+            f"round(vector.similarity.euclidean([1, 2], [coalesce({small}, 1), 3]), 4)",
             f"toFloat({self.of('string', scope, 0)})",
         )
         return self.choices.one(forms)
@@ -147,7 +153,9 @@ class Scalars(Writer):
     def date_of(self, scope: Scope, depth: int) -> str:
         source = self.of(self.choices.one(("date", "localdatetime", "datetime")), scope, depth)
         unit = self.choices.one(("month", "year", "week", "quarter", "weekYear", "decade"))
-        return self.choices.one((f"date({source})", f"date.truncate('{unit}', {source})"))
+        return self.choices.one(
+            (f"date({source})", f"date.truncate('{unit}', {_not_null(source)})")
+        )
 
     def moment_of(self, kind: str, scope: Scope, depth: int) -> str:
         """From another moment, from parts, or cut."""
@@ -159,22 +167,22 @@ class Scalars(Writer):
         unit = self.choices.one(("hour", "minute", "second", "day", "millisecond"))
         if kind in ("localtime", "time"):
             forms = [f"{kind}({dated})", f"{kind}({{hour: {hour}, minute: 30}})"]
-            forms.append(f"{kind}.truncate('{unit}', {dated})")
+            forms.append(f"{kind}.truncate('{unit}', {_not_null(dated)})")
         else:
             unit = self.choices.one((unit, "month", "year", "week", "quarter"))
             forms = [
                 f"{kind}({dated})",
-                f"{kind}({{year: 2020, month: 2, day: {day}, hour: {hour}}})",
+                f"{kind}({{year: 2020, month: 2, DAY: {day}, hour: {hour}}})",
             ]
-            forms.append(f"{kind}.truncate('{unit}', {dated})")
+            forms.append(f"{kind}.truncate('{unit}', {_not_null(dated)})")
             # Neo4j takes null for a number, but not for a whole date or time.
             date = f"coalesce({self.of('date', scope, 0)}, date('2020-02-29'))"
-            time = f"coalesce({dated}, localdatetime('2020-01-01T12:30'))"
+            time = _not_null(dated)
             forms.append(f"{kind}({{date: {date}, time: {time}}})")
         if kind == "datetime":
             zone = self.choices.one(("Europe/Stockholm", "+02:00", "America/New_York"))
             forms.append(f"datetime({{datetime: {time}, timezone: '{zone}'}})")
-            forms.append(f"datetime.fromEpoch({self.of('integer', scope, 0)}, 5)")
+            forms.append(f"datetime.fromEpoch(coalesce({self.of('integer', scope, 0)}, 0), 5)")
         return self.choices.one(forms)
 
     def moment_arithmetic(self, kind: str, scope: Scope, depth: int) -> str:

@@ -106,6 +106,8 @@ _ENDS_WITH_WORD = {"vector": 3, "vector_distance": 3, "vector_norm": 2}
 
 
 def _call(node: ast.Call) -> str:
+    if node.name == "operator ||":
+        return f"({' || '.join(map(_inner, node.arguments))})"
     if node.name == "is ::":
         value, kind = node.arguments
         assert isinstance(kind, ast.Literal), "a type is a text"

@@ -106,11 +106,11 @@ def multiply(a: Any, b: Any) -> Any:
 
 def divide(a: Any, b: Any) -> Any:
     """Of integers: toward zero, and not by zero."""
+    if (a is None or type(a) is int) and type(b) is int and b == 0:
+        fail("ArithmeticError", "DivisionByZero", "/ by zero")
     if a is None or b is None:
         return None
     if type(a) is type(b) is int:
-        if b == 0:
-            fail("ArithmeticError", "DivisionByZero", "/ by zero")
         quotient = abs(a) // abs(b)
         return checked(quotient if (a < 0) == (b < 0) else -quotient)
     if is_number(a) and is_number(b):

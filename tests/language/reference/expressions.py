@@ -110,6 +110,8 @@ def _index(context: Context, node: ast.Index, env: Env) -> Any:
             if not isinstance(index, str):
                 fail("TypeError", "MapElementAccessByNonString", f"map[{kind(index)}]")
             return property_of(container, index)
+    if isinstance(index, str):
+        return property_of(container, index)
     fail("TypeError", "InvalidArgumentType", f"{kind(container)}[{kind(index)}]")
 
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from tests.language.reference.errors import fail
+from tests.language.reference.field_names import canonical_fields
 from tests.language.reference.graph import Node, Relationship
 
 __all__ = ["Point", "component", "construct_point", "distance", "within_box"]
@@ -44,7 +45,9 @@ def construct_point(fields: Any) -> Point | None:
         return None
     if isinstance(fields, Node | Relationship):
         fields = dict(fields.properties)
-    if not isinstance(fields, dict):
+    elif isinstance(fields, dict):
+        fields = canonical_fields(fields)
+    else:
         fail("TypeError", "InvalidArgumentValue", f"a point of {fields!r}")
     if any(value is None for value in fields.values()):
         return None
@@ -80,9 +83,9 @@ def component(point: Point, name: str) -> Any:
         found |= {"longitude": point.x, "latitude": point.y}
         if point.z is not None:
             found["height"] = point.z
-    if name not in found:
-        fail("TypeError", "InvalidArgumentValue", f"a point has no {name}")
-    return found[name]
+    if name.lower() not in found:
+        fail("ArgumentError", "InvalidArgumentValue", f"a point has no {name}")
+    return found[name.lower()]
 
 
 def distance(a: Any, b: Any) -> float | None:

@@ -33,6 +33,8 @@ def storable(properties: Mapping[str, Any]) -> dict[str, Any]:
     for key, value in kept.items():
         if not is_storable(value):
             fail("TypeError", "InvalidPropertyType", f"{key}: {value!r}")
+        if isinstance(value, list) and any(isinstance(item, float) for item in value):
+            kept[key] = [float(item) for item in value]
     return kept
 
 
@@ -146,8 +148,7 @@ def _set(context: Context, entity: Node | Relationship | None, changes: dict[str
     """Null removes."""
     if entity is None:
         return
-    storable(changes)
-    for key, value in changes.items():
+    for key, value in {**changes, **storable(changes)}.items():
         if value is None:
             if entity.properties.pop(key, None) is not None:
                 context.counters.properties_set += 1

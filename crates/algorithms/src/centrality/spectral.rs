@@ -94,6 +94,9 @@ pub fn eigenvector(given: &Operands, job: &Computation<'_>) -> Outputs {
         job.begin_round(round, rounds)?;
         job.fill(&mut next, |node| scores[node] + incoming.weighted_sum(node, &sent))?;
         job.fill(&mut sent, |node| share(next[node], divisors[node]))?;
+        if next.iter().any(|score| score.is_nan()) {
+            return Err(job.failed("a weight is missing. Project the property with a `defaultValue`"));
+        }
         normalize(&mut next);
         std::mem::swap(&mut scores, &mut next);
         if round > 0 && scores.iter().zip(&next).all(|(new, old)| (new - old).abs() <= tolerance) {

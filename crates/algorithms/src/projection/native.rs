@@ -164,7 +164,8 @@ impl ProjectedType<'_> {
                 let (name, key, default) = self.properties[property];
                 let value =
                     key.map_or(Value::Null, |key| self.graph.relationship_property(relationship, key));
-                relationship_weight(name, &value, default)
+                let weight = relationship_weight(name, &value, default)?;
+                Ok::<_, String>(if self.merge.counts(property) && !value.is_null() { 1.0 } else { weight })
             })?;
         }
         Ok(piece)

@@ -14,7 +14,7 @@ type Combine = fn(f64, f64) -> f64;
 /// How parallel relationships become one.
 #[derive(Default)]
 pub struct ParallelMerge {
-    /// For each property, whether it counts the relationships that have a value, and how it combines values. None keeps parallel
+    /// For each property, whether its values are counts of relationships, and how it combines values. None keeps parallel
     /// relationships.
     properties: Option<Vec<(bool, Combine)>>,
 }
@@ -32,6 +32,10 @@ impl ParallelMerge {
             Ok((name.string()? == "COUNT", combine))
         };
         Ok(Self { properties: given["aggregations"].optional(|names| names.each(named))? })
+    }
+
+    pub fn counts(&self, property: usize) -> bool {
+        self.properties.as_ref().is_some_and(|all| all[property].0)
     }
 }
 
@@ -58,12 +62,9 @@ impl RelationshipArrays {
         self.adjacency.targets.extend(runs().map(|run| run[0].0));
         self.adjacency.end_node();
         for (property, values) in self.properties.iter_mut().enumerate() {
-            let (counts, combine) =
-                merge.properties.as_ref().map_or((false, (|first, _| first) as Combine), |all| all[property]);
-            let read = |relationship| {
-                value(property, relationship)
-                    .map(|value| if counts { f64::from(!value.is_nan()) } else { value })
-            };
+            let combine =
+                merge.properties.as_ref().map_or((|first, _| first) as Combine, |all| all[property].1);
+            let read = |relationship| value(property, relationship);
             for run in runs() {
                 let combined = |sum, next: &(u32, R)| Ok(combine(sum, read(next.1)?));
                 values.push(run[1..].iter().try_fold(read(run[0].1)?, combined)?);

@@ -8,8 +8,7 @@ use samyama_graph::{FloatList, Value};
 use super::Result;
 use super::cell::{Cell, NONE, NULL_ID};
 use crate::ExecError;
-use crate::expression::{truth, value_bytes};
-use crate::operators::node_of;
+use crate::expression::{node_of, truth, value_bytes};
 use crate::value_size::has_more_parts;
 
 /// A column has the narrowest form that fits its values. Every form can be read with [`ChunkColumn::cell`].

@@ -23,6 +23,9 @@ pub(super) fn arithmetic(
         return add(a, b, context);
     }
     let result = match (&a, &b) {
+        (Value::Null, Value::Integer(0)) if operator == BinaryOperator::Div => {
+            return Err(ExecError::division_by_zero());
+        }
         (Value::Null, _) | (_, Value::Null) => return Ok(Value::Null),
         (Value::Integer(x), Value::Integer(y)) => return integers(operator, *x, *y),
         (Value::Integer(x), Value::Float(y)) => floats(operator, *x as f64, *y),

@@ -13,6 +13,7 @@ use samyama_graph::{Graph, KeyId, Value};
 use super::membership::Lists;
 use super::memory::Memory;
 use super::pattern::Matching;
+use super::pattern_subject::Subject;
 use super::regex_cache::RegexCache;
 use super::shared_memory::Share;
 use super::statement::Statement;
@@ -272,20 +273,21 @@ impl<'a> Context<'a> {
     /// Returns whether a Java pattern matches a whole string. Nothing can interrupt a compilation or a match, so long ones leave a
     /// thread that others wait for.
     pub fn matches_regex(&mut self, text: &str, pattern: &Arc<str>) -> Result<bool, ExecError> {
-        Ok(self.regex_for(text, pattern, Matching::Whole)?.is_match(text))
+        let subject = Subject::new(text, pattern);
+        Ok(self.regex_for(&subject, pattern, Matching::Whole)?.is_match(&subject.bytes))
     }
 
     pub(crate) fn regex_for(
         &mut self,
-        text: &str,
+        subject: &Subject<'_>,
         pattern: &Arc<str>,
         matching: Matching,
-    ) -> Result<&Arc<regex::Regex>, ExecError> {
+    ) -> Result<&Arc<regex::bytes::Regex>, ExecError> {
         let must_be_quick = self.limits.budget.is_some();
-        if must_be_quick && text.len() > QUICK_OPERAND_LENGTH_MAX {
+        if must_be_quick && subject.text.len() > QUICK_OPERAND_LENGTH_MAX {
             return Err(ExecError::budget_spent());
         }
         self.check()?;
-        self.regexes.get(pattern, matching, must_be_quick, &self.memory)
+        self.regexes.get(pattern, matching, subject.is_marked(), must_be_quick, &self.memory)
     }
 }

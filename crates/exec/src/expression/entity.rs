@@ -16,6 +16,25 @@ pub(crate) fn deleted_relationship(id: RelationshipId) -> ExecError {
     ExecError::deleted_entity("Relationship", id.0)
 }
 
+/// Returns the node that a variable of a pattern is bound to, or None for null.
+#[inline]
+pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
+    match value {
+        Value::Node(id) => Ok(Some(*id)),
+        Value::Null => Ok(None),
+        Value::Copied(copy) if matches!(**copy, samyama_graph::Copied::Node(_)) => {
+            Err(ExecError::type_error(
+                "InvalidArgumentType",
+                "A node in a pattern is not in this graph: it was deleted since a projection, or is of another database",
+            ))
+        }
+        other => Err(ExecError::type_error(
+            "InvalidArgumentType",
+            format!("Expected a Node in a pattern, but there was a {}", other.type_name()),
+        )),
+    }
+}
+
 /// Returns `value.key`.
 pub(super) fn property(value: &Value, key: KeyRef, context: &mut Context<'_>) -> Result<Value, ExecError> {
     let graph = context.access.graph();
@@ -65,7 +84,7 @@ fn property_of_value(value: &Value, name: &str) -> Result<Value, ExecError> {
         Value::Copied(copied) if let Some(properties) = copied.properties() => {
             Ok(properties.get(name).cloned().unwrap_or_default())
         }
-        Value::Point(point) => Ok(crate::expression::functions::point_component(point, name)),
+        Value::Point(point) => crate::expression::functions::point_component(point, name),
         other => match temporal::component(other, name) {
             Some(found) => found,
             None => Err(ExecError::type_error(
@@ -166,14 +185,7 @@ pub(super) fn index(container: &Value, index: &Value, graph: &Graph) -> Result<V
             "InvalidArgumentType",
             format!("Expected an integer as the index of a list, but got {}", other.type_name()),
         )),
-        (
-            Value::Map(_)
-            | Value::Node(_)
-            | Value::Relationship(_)
-            | Value::VirtualRelationship(_)
-            | Value::Copied(_),
-            Value::String(name),
-        ) => property_by_name(container, name, graph),
+        (_, Value::String(name)) => property_by_name(container, name, graph),
         (Value::Map(_) | Value::Node(_) | Value::Relationship(_) | Value::VirtualRelationship(_), other) => {
             Err(ExecError::type_error(
                 "MapElementAccessByNonString",

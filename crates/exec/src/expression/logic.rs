@@ -47,7 +47,7 @@ pub(crate) fn compare(operator: ComparisonOperator, a: &Value, b: &Value) -> Opt
         Comparison::Unordered => Some(false),
         Comparison::Null => None,
     };
-    // Durations, points and entities have no order, but a value is at most itself.
+    // Durations and points have no order, but a value is at most itself.
     let equal = || compare::equals(a, b).filter(|equal| *equal);
     match operator {
         ComparisonOperator::Equal => compare::equals(a, b),

@@ -22,6 +22,7 @@ mod memory;
 mod path;
 pub(crate) mod pattern;
 mod pattern_class;
+pub(crate) mod pattern_subject;
 mod regex_cache;
 pub(crate) mod shared_memory;
 pub(crate) mod statement;
@@ -49,7 +50,9 @@ pub use memory::Memory;
 pub use shared_memory::growth_of;
 pub use tokens::{KeyRef, LabelRef, TokenCache, TypeRef};
 
-pub(crate) use entity::{as_list, deleted_node, deleted_relationship, entity_properties, property_by_name};
+pub(crate) use entity::{
+    as_list, deleted_node, deleted_relationship, entity_properties, node_of, property_by_name,
+};
 
 /// A condition on labels or types, with references instead of names. A name has a reference for both, because
 /// only the entity at run time decides whether it is a label or a type.

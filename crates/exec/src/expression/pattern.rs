@@ -12,7 +12,10 @@
 use std::iter::Peekable;
 use std::str::Chars;
 
+use regex::bytes::{Regex, RegexBuilder};
+
 use super::pattern_class::{ClassItem, named, shorthand};
+use super::pattern_subject::MARKER;
 use crate::limits::{
     QUICK_OPERAND_LENGTH_MAX, QUICK_REGEX_BYTES_MAX, REGEX_BYTES_MAX, REGEX_TEXT_BYTES_MAX,
     REGEX_UNICODE_SETS_MAX,
@@ -67,8 +70,8 @@ pub(crate) enum Matching {
 }
 
 /// Compiles a pattern, or returns a message that says what is wrong.
-pub(crate) fn compile(java: &str, matching: Matching) -> Result<regex::Regex, String> {
-    build(&translate(java, matching)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
+pub(crate) fn compile(java: &str, matching: Matching, is_marked: bool) -> Result<Regex, String> {
+    build(&translate(java, matching, is_marked)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
 }
 
 /// Estimates the most memory that [`compile`] needs: a syntax tree, and an automaton for each direction.
@@ -77,24 +80,24 @@ pub(crate) fn compilation_bytes(java: &str) -> usize {
 }
 
 /// Like [`compile`], but returns None if the pattern is wrong or would take more than a few milliseconds.
-pub(crate) fn compile_quickly(java: &str, matching: Matching) -> Option<regex::Regex> {
+pub(crate) fn compile_quickly(java: &str, matching: Matching, is_marked: bool) -> Option<Regex> {
     if java.len() > QUICK_OPERAND_LENGTH_MAX {
         return None;
     }
-    let translated = translate(java, matching).ok().filter(|one| one.unicode_sets <= 1)?;
+    let translated = translate(java, matching, is_marked).ok().filter(|one| one.unicode_sets <= 1)?;
     build(&translated, QUICK_REGEX_BYTES_MAX).ok()
 }
 
-fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<regex::Regex, regex::Error> {
+fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<Regex, regex::Error> {
     let pattern = match translated.matching {
         Matching::Whole => &format!(r"\A(?:{})\z", translated.out),
         Matching::Search => &translated.out,
     };
-    regex::RegexBuilder::new(pattern).size_limit(bytes_max).build()
+    RegexBuilder::new(pattern).line_terminator(MARKER).size_limit(bytes_max).build()
 }
 
 /// Translates the pattern into the syntax of `regex`, or returns a message that says what is wrong.
-fn translate(java: &str, matching: Matching) -> Result<Translator<'_>, String> {
+fn translate(java: &str, matching: Matching, is_marked: bool) -> Result<Translator<'_>, String> {
     if java.len() > REGEX_TEXT_BYTES_MAX {
         return Err(format!("it is longer than {REGEX_TEXT_BYTES_MAX} bytes"));
     }
@@ -104,6 +107,7 @@ fn translate(java: &str, matching: Matching) -> Result<Translator<'_>, String> {
         depth: 0,
         unicode_sets: 0,
         matching,
+        is_marked,
         out: String::new(),
     };
     // The flags that applied before each open group.
@@ -153,6 +157,8 @@ pub(super) struct Translator<'p> {
     /// The number of parts so far that take long to compile.
     unicode_sets: usize,
     matching: Matching,
+    /// Whether the subject has a [`MARKER`] before its final line break.
+    is_marked: bool,
     out: String,
 }
 
@@ -259,14 +265,32 @@ impl Translator<'_> {
             '.' => format!("[^{LINE_ENDS}]"),
             '^' if self.flags.multi_line => "(?mR:^)".to_owned(),
             '^' => r"\A".to_owned(),
-            '$' if self.flags.multi_line => "(?mR:$)".to_owned(),
-            '$' => r"\z".to_owned(),
+            '$' if self.flags.multi_line => "(?:(?mR:$)|(?m:$))".to_owned(),
+            '$' => self.end_anchor()?,
             '[' => self.class()?,
             '\\' => return self.escape(),
             c => self.folded(&literal(c), c),
         };
-        self.out.push_str(&text);
+        self.push_atom(&text);
         Ok(())
+    }
+
+    fn push_atom(&mut self, atom: &str) {
+        if self.is_marked {
+            self.out.push_str(&format!(r"(?:(?-u:\x{MARKER:X})?{atom})"));
+        } else {
+            self.out.push_str(atom);
+        }
+    }
+
+    /// Translates `$` and `\Z`.
+    fn end_anchor(&self) -> Result<String, String> {
+        if self.is_marked && self.flags.unix_lines {
+            return Err(
+                r"under `(?d)`, `$` is not supported before a final line break: use `\n?\z`".to_owned()
+            );
+        }
+        Ok(if self.is_marked { "(?m:$)" } else { r"\z" }.to_owned())
     }
 
     /// Returns the character in a form that matches both cases, if the flags say so.
@@ -284,9 +308,12 @@ impl Translator<'_> {
     fn escape(&mut self) -> Result<(), String> {
         let c = *self.rest.peek().ok_or("nothing stands behind the last backslash")?;
         let text = match c {
+            // `\B` never matches next to a byte that is not UTF-8.
+            'B' if self.is_marked => r"(?:\B|(?m:$)\b{start-half})".to_owned(),
             'b' | 'B' => format!("\\{c}"),
             'A' | 'G' => r"\A".to_owned(),
-            'z' | 'Z' => r"\z".to_owned(),
+            'z' => r"\z".to_owned(),
+            'Z' => self.end_anchor()?,
             'R' => format!(r"(?:\r\n|[{LINE_ENDS}\x0B\f])"),
             'Q' => {
                 self.rest.next();
@@ -298,12 +325,12 @@ impl Translator<'_> {
                     ClassItem::Character(c) => self.folded(&literal(c), c),
                     ClassItem::Set(set) => format!("[{set}]"),
                 };
-                self.out.push_str(&text);
+                self.push_atom(&text);
                 return Ok(());
             }
         };
         self.rest.next();
-        self.out.push_str(&text);
+        self.push_atom(&text);
         Ok(())
     }
 
@@ -314,7 +341,7 @@ impl Translator<'_> {
                 break;
             }
             let text = self.folded(&literal(c), c);
-            self.out.push_str(&text);
+            self.push_atom(&text);
         }
         Ok(())
     }
@@ -384,11 +411,11 @@ mod tests {
     use super::{Matching, Translator, compile};
 
     fn translate(java: &str) -> Result<Translator<'_>, String> {
-        super::translate(java, Matching::Whole)
+        super::translate(java, Matching::Whole, false)
     }
 
     fn matches(text: &str, java: &str) -> Result<bool, String> {
-        Ok(compile(java, Matching::Whole)?.is_match(text))
+        Ok(compile(java, Matching::Whole, false)?.is_match(text.as_bytes()))
     }
 
     /// The expected results are the answers of Neo4j 5.26.

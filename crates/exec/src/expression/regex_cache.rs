@@ -3,7 +3,7 @@
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
-use regex::Regex;
+use regex::bytes::Regex;
 use rustc_hash::FxHashMap;
 
 use super::Memory;
@@ -17,7 +17,7 @@ const BYTES_MAX: usize = 32 << 20;
 
 #[derive(Default)]
 pub(super) struct RegexCache {
-    compiled: FxHashMap<(Arc<str>, Matching), Arc<Regex>>,
+    compiled: FxHashMap<(Arc<str>, Matching, bool), Arc<Regex>>,
     /// The memory of the execution when the cache was empty. Whatever has come since counts, because a pattern grows while it is used.
     empty_at_bytes: usize,
 }
@@ -31,17 +31,20 @@ impl RegexCache {
         &mut self,
         java: &Arc<str>,
         matching: Matching,
+        is_marked: bool,
         must_be_quick: bool,
         memory: &Memory<'_>,
     ) -> Result<&Arc<Regex>, ExecError> {
         let grown_bytes = memory.used_bytes().saturating_sub(self.empty_at_bytes);
         if self.compiled.len() > PATTERNS_MAX || grown_bytes > BYTES_MAX.min(memory.max_bytes() / 16) {
-            self.compiled.retain(|(known, _), _| known == java);
+            self.compiled.retain(|(known, ..), _| known == java);
             self.empty_at_bytes = memory.used_bytes();
         }
-        Ok(match self.compiled.entry((Arc::clone(java), matching)) {
+        Ok(match self.compiled.entry((Arc::clone(java), matching, is_marked)) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(Arc::new(compile(java, matching, must_be_quick, memory)?)),
+            Entry::Vacant(new) => {
+                new.insert(Arc::new(compile(java, matching, is_marked, must_be_quick, memory)?))
+            }
         })
     }
 }
@@ -49,17 +52,18 @@ impl RegexCache {
 fn compile(
     java: &str,
     matching: Matching,
+    is_marked: bool,
     must_be_quick: bool,
     memory: &Memory<'_>,
 ) -> Result<Regex, ExecError> {
-    if let Some(compiled) = pattern::compile_quickly(java, matching) {
+    if let Some(compiled) = pattern::compile_quickly(java, matching, is_marked) {
         return Ok(compiled);
     }
     if must_be_quick {
         return Err(ExecError::budget_spent());
     }
     memory.ensure_shared(pattern::compilation_bytes(java))?;
-    pattern::compile(java, matching).map_err(|problem| {
+    pattern::compile(java, matching, is_marked).map_err(|problem| {
         ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{java}`"))
     })
 }

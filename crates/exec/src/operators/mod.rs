@@ -45,7 +45,7 @@ pub(crate) use self::scans::id_range::IdRange;
 pub(crate) use build::OperatorBuilder;
 pub(crate) use rows::row_count;
 pub(crate) use sides::{Sides, type_ids};
-pub(crate) use walk::{add_relationships, node_of};
+pub(crate) use walk::add_relationships;
 
 /// An operator that runs. It writes its rows into the shared row.
 pub(crate) trait RowOperator {

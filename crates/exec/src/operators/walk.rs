@@ -6,7 +6,7 @@ use std::sync::Arc;
 use samyama_graph::{Direction, NodeId, RelationshipId, Value};
 
 use super::sides::{Sides, TypeIds, sorted_types};
-use crate::expression::{Context, Expression, TokenCache, TypeRef};
+use crate::expression::{Context, Expression, TokenCache, TypeRef, node_of};
 use crate::plan::PatternDirection;
 use crate::{ExecError, Read, Side};
 
@@ -130,24 +130,6 @@ fn holds(value: &Value, relationship: RelationshipId) -> bool {
 /// The slot holds another value.
 pub(super) fn node_at(slot: usize, row: &[Value]) -> Result<Option<NodeId>, ExecError> {
     node_of(&row[slot])
-}
-
-#[inline]
-pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
-    match value {
-        Value::Node(id) => Ok(Some(*id)),
-        Value::Null => Ok(None),
-        Value::Copied(copy) if matches!(**copy, samyama_graph::Copied::Node(_)) => {
-            Err(ExecError::type_error(
-                "InvalidArgumentType",
-                "A node in a pattern is not in this graph: it was deleted since a projection, or is of another database",
-            ))
-        }
-        other => Err(ExecError::type_error(
-            "InvalidArgumentType",
-            format!("Expected a Node in a pattern, but there was a {}", other.type_name()),
-        )),
-    }
 }
 
 pub(super) fn relationship_list(ids: &[RelationshipId]) -> Value {

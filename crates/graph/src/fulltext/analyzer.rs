@@ -60,6 +60,7 @@ const LANGUAGES: [(&str, &str, Algorithm); 19] = [
 enum Method {
     Whole,
     Whitespace,
+    UnicodeWhitespace,
     Letters,
     Standard,
     Folding,
@@ -83,7 +84,7 @@ static ANALYZERS: LazyLock<Vec<Analyzer>> = LazyLock::new(|| {
         ("standard-folding", ENGLISH_STOP_WORDS, Method::Folding),
         (DEFAULT_ANALYZER, &[], Method::Standard),
         ("stop", ENGLISH_STOP_WORDS, Method::Letters),
-        ("unicode_whitespace", &[], Method::Whitespace),
+        ("unicode_whitespace", &[], Method::UnicodeWhitespace),
         ("whitespace", &[], Method::Whitespace),
     ];
     let languages = LANGUAGES.map(|(name, code, algorithm)| {
@@ -119,7 +120,7 @@ impl Analyzer {
     pub fn description(&self) -> String {
         let words = match self.method {
             Method::Whole => "The whole text as one word".into(),
-            Method::Whitespace => "What stands between blanks, as it is".into(),
+            Method::Whitespace | Method::UnicodeWhitespace => "What stands between blanks, as it is".into(),
             Method::Letters => "Runs of letters, in lower case".into(),
             Method::Bigrams => {
                 "Pairs of Chinese, Japanese and Korean letters, and other words in lower case".into()
@@ -140,7 +141,7 @@ impl Analyzer {
             text.chars().filter_map(|character| character.to_lowercase().next()).collect::<String>()
         };
         match self.method {
-            Method::Whole | Method::Whitespace => text.to_owned(),
+            Method::Whole | Method::Whitespace | Method::UnicodeWhitespace => text.to_owned(),
             Method::Stemming(Algorithm::Turkish) => {
                 lower(&text.nfc().collect::<String>().replace('I', "ı").replace('İ', "i").replace('’', "'"))
             }
@@ -161,7 +162,8 @@ impl Analyzer {
         };
         match self.method {
             Method::Whole => token(&text[..text.floor_char_boundary(TERM_BYTES_MAX)]),
-            Method::Whitespace => text.split_whitespace().for_each(|run| tokenizer::cut(run, token)),
+            Method::Whitespace => text.split(is_java_whitespace).for_each(|run| tokenizer::cut(run, token)),
+            Method::UnicodeWhitespace => text.split_whitespace().for_each(|run| tokenizer::cut(run, token)),
             Method::Letters => text
                 .split(|character: char| !character.is_alphabetic())
                 .for_each(|run| tokenizer::cut(run, token)),
@@ -183,6 +185,15 @@ impl Analyzer {
             _ => &word,
         };
         (!self.stop_set.contains(word)).then(|| stem(language, word))
+    }
+}
+
+/// Java's `Character.isWhitespace`, which excludes non-breaking spaces and includes the separators of ASCII.
+pub fn is_java_whitespace(character: char) -> bool {
+    match character {
+        '\u{85}' | '\u{A0}' | '\u{2007}' | '\u{202F}' => false,
+        '\u{1C}'..='\u{1F}' => true,
+        other => other.is_whitespace(),
     }
 }
 

@@ -10,7 +10,7 @@ mod tokenizer;
 
 use std::sync::Arc;
 
-pub use self::analyzer::{Analyzer, DEFAULT_ANALYZER};
+pub use self::analyzer::{Analyzer, DEFAULT_ANALYZER, is_java_whitespace};
 pub use self::inverted::FieldStatistics;
 pub(crate) use self::inverted::InvertedIndex;
 pub use self::postings::{Posting, length_of_norm};

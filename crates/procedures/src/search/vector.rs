@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
-use samyama_graph::vector::{Vector, VectorSearch};
+use samyama_graph::vector::{Similarity, Vector, VectorSearch};
 use samyama_graph::{IndexKind, Value};
 
 use super::vector_options::Options;
@@ -58,6 +58,11 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
         && wanted as usize != length
     {
         return Err(invalid(format!("the index has {wanted} dimensions, the vector {length}")));
+    }
+    if matches!(index.kind, IndexKind::Vector { similarity: Similarity::Cosine, .. })
+        && query.numbers().iter().all(|number| *number == 0.0)
+    {
+        return Err(invalid("the cosine similarity is not defined for a vector of zeros"));
     }
     let options = Options::read(options, nodes, context.graph_for(Read::Schema))?;
     let graph = graph_for_index(&index, &options.filtered_keys, context);

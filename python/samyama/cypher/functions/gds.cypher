@@ -49,7 +49,7 @@ gds.graph.project(graphName :: STRING, sourceNode :: ANY, targetNode = null :: A
 
 // The sum of the products of two lists of the same length. Null counts as 0.
 `gds.dot product`(one :: ANY, other :: ANY) :: ANY
-    CASE WHEN size(one) <> size(other) OR size(one) = 0 THEN `apoc.fail with`('gds.similarity', 'the vectors must have the same length, and not be empty')
+    CASE WHEN coalesce(size(one) <> size(other) OR size(one) = 0, true) THEN `apoc.fail with`('gds.similarity', 'the vectors must have the same length, and be neither empty nor null')
     ELSE reduce(sum = 0.0, i IN range(0, size(one) - 1) | sum + coalesce(1.0 * one[i] * other[i], 0.0)) END
 
 // The cosine of the angle between two vectors.
@@ -66,7 +66,7 @@ gds.similarity.pearson(vector1 :: LIST<ANY>, vector2 :: LIST<ANY>) :: FLOAT
 
 // The distance between two vectors.
 gds.similarity.euclideanDistance(vector1 :: LIST<ANY>, vector2 :: LIST<ANY>) :: FLOAT
-    CASE WHEN size(vector1) <> size(vector2) OR size(vector1) = 0 THEN `gds.dot product`(vector1, vector2)
+    CASE WHEN coalesce(size(vector1) <> size(vector2) OR size(vector1) = 0, true) THEN `gds.dot product`(vector1, vector2)
     ELSE sqrt(reduce(sum = 0.0, i IN range(0, size(vector1) - 1) | sum + (1.0 * coalesce(vector1[i], 0) - coalesce(vector2[i], 0)) ^ 2)) END
 
 // 1 divided by the sum of 1 and that distance.
@@ -81,8 +81,10 @@ gds.similarity.euclidean(vector1 :: LIST<ANY>, vector2 :: LIST<ANY>) :: FLOAT
 
 // The size of the intersection of two lists, divided by that of their union.
 gds.similarity.jaccard(vector1 :: LIST<ANY>, vector2 :: LIST<ANY>) :: FLOAT
-    [counts IN [`gds.common counts`(vector1, vector2)] | CASE counts[1] + counts[2] WHEN 0 THEN 1.0 ELSE counts[0] / (counts[1] + counts[2] - counts[0]) END][0]
+    CASE WHEN vector1 IS NULL OR vector2 IS NULL THEN 0.0
+    ELSE [counts IN [`gds.common counts`(vector1, vector2)] | CASE counts[1] + counts[2] WHEN 0 THEN 1.0 ELSE counts[0] / (counts[1] + counts[2] - counts[0]) END][0] END
 
 // The size of the intersection of two lists, divided by that of the shorter one.
 gds.similarity.overlap(vector1 :: LIST<ANY>, vector2 :: LIST<ANY>) :: FLOAT
-    [counts IN [`gds.common counts`(vector1, vector2)] | CASE WHEN 0 IN counts[1..] THEN 0.0 ELSE counts[0] / apoc.coll.min(counts[1..]) END][0]
+    CASE WHEN vector1 IS NULL OR vector2 IS NULL THEN `apoc.fail with`('gds.similarity.overlap', 'the vectors must not be null')
+    ELSE [counts IN [`gds.common counts`(vector1, vector2)] | CASE WHEN 0 IN counts[1..] THEN 0.0 ELSE counts[0] / apoc.coll.min(counts[1..]) END][0] END

@@ -23,8 +23,10 @@ from samyama.cypher.parser.patterns import Patterns
 from samyama.cypher.parser.types import Types
 from samyama.cypher.tree import joined
 
-__all__ = ["Atoms"]
+__all__ = ["CONCATENATE", "Atoms"]
 
+#: The function that stands for ``a || b || ...`` in the syntax tree.
+CONCATENATE = "operator ||"
 #: Comparison operators.
 COMPARISONS = ("=", "<>", "<", "<=", ">", ">=")
 QUANTIFIERS = ("ALL", "ANY", "NONE", "SINGLE")
@@ -505,13 +507,16 @@ class Atoms(Patterns, Types):
             length = len(list(run))
             behind = operands[at + 1 : at + length + 1]
             at += length
-            if length > RUN_MAX:
+            if operator == "||":
+                left = ast.Call(left.start, behind[-1].end, CONCATENATE, [left, *behind])
+                links += 1
+            elif length > RUN_MAX:
                 left = self._folded(left, operator, behind)
                 links += 1
-                continue
-            for right in behind:
-                left = ast.Binary(left.start, right.end, operator, left, right)
-            links += length
+            else:
+                for right in behind:
+                    left = ast.Binary(left.start, right.end, operator, left, right)
+                links += length
         self.check_chain(links)
         return left
 

@@ -189,7 +189,7 @@ class Expressions(Atoms):
         operands, operators = [left], list[str]()
         while self.uppers[self.at] in ("+", "-", "||"):
             self.check_sign()
-            operators.append("+" if self.uppers[self.at] == "||" else self.uppers[self.at])
+            operators.append(self.uppers[self.at])
             self.at += 1
             operands.append(self._multiplicative())
         return self.chained(operands, operators)

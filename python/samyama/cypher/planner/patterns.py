@@ -18,7 +18,6 @@ from typing import Any
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
-from samyama.cypher.parser.expressions import IS_TYPE
 from samyama.cypher.planner.access import Access
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.estimates import Estimates
@@ -109,12 +108,12 @@ class Patterns:
         } - bound
         for relationship in graph.relationships:
             reader.defer_hops(relationship, own)
-        # A variable from an earlier clause that stands alone, as in `MATCH (n)`, can hold null or
-        # another value, which matches nothing. So it is tested. With a relationship no test is
-        # needed, because the step from such a value finds nothing.
+        # A variable from an earlier clause that stands alone, as in `MATCH (n)`, can hold null, which
+        # matches nothing, or another value, which is an error. A step along a relationship makes
+        # the same test itself.
         walked = {end for r in graph.relationships for end in (r.left, r.right)}
         for slot in sorted(set(graph.nodes) & bound - walked):
-            is_node = p.Function(IS_TYPE, [p.Slot(slot), p.Literal("NODE NOT NULL")])
+            is_node = p.Function("is pattern node", [p.Slot(slot)])
             graph.predicates.append(Predicate(is_node, set()))
         for predicate in graph.predicates:
             predicate.needs &= own

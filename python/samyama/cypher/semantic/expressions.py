@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.errors import Problem, did_you_mean
+from samyama.cypher.parser.atoms import CONCATENATE
 from samyama.cypher.parser.expressions import IS_NORMALIZED, IS_TYPE, MAP_FROM_PAIRS
 from samyama.cypher.replacements import advice_for
 from samyama.cypher.semantic import aggregation, arithmetic
@@ -40,6 +41,14 @@ if TYPE_CHECKING:
     from samyama.cypher.semantic.queries import Queries
 
 __all__ = ["Expressions"]
+
+#: The result types of the functions that the parser puts in place of operators.
+_OPERATOR_RESULTS = {
+    IS_TYPE: BOOLEAN,
+    IS_NORMALIZED: BOOLEAN,
+    MAP_FROM_PAIRS: MAP,
+    CONCATENATE: ANY,
+}
 
 _ENTITY = of("NODE", "RELATIONSHIP")
 #: What a label or type written as ``$(...)`` can be.
@@ -227,10 +236,10 @@ class Expressions:
     # ------------------------------------------------------------------------------------------------- functions
 
     def _call(self, node: ast.Call, scope: Scope) -> Type:
-        if node.name in (IS_TYPE, IS_NORMALIZED, MAP_FROM_PAIRS):
+        if node.name in _OPERATOR_RESULTS:
             for argument in node.arguments:
                 self.value(argument, scope)
-            return MAP if node.name == MAP_FROM_PAIRS else BOOLEAN
+            return _OPERATOR_RESULTS[node.name]
         own = self.analyser.registry.functions
         declared = own.get(node.name.lower())
         function = function_of(declared) if declared else BY_NAME.get(node.name.lower())

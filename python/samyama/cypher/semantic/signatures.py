@@ -180,7 +180,7 @@ toLower | String | input :: STRING | STRING | In lower case.
 toString | String | input :: ANY | STRING | As String.
 toStringOrNull | String | input :: ANY | STRING | As String, or null.
 toUpper | String | input :: STRING | STRING | In upper case.
-trim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at both ends.
+trim | String | original :: STRING | STRING | Without white space at both ends.
 upper | String | original :: STRING | STRING | In upper case.
 apoc.date.convertFormat | Temporal | temporal :: STRING, currentFormat :: STRING, convertTo = 'yyyy-MM-dd' :: STRING | STRING | Temporal text from one ISO format into another, such as iso_zoned_date_time and iso_offset_date_time.
 apoc.date.format | Temporal | time :: INTEGER, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | STRING | Time since 1970, by a pattern of Java's letters.
@@ -387,7 +387,7 @@ def _clocks() -> list[Function]:
         "time": "ZONED TIME",
     }
     clocks = {
-        "realtime": "Now, by the clock itself.",
+        "realtime": "Now, as of the start of the statement.",
         "statement": "Now, the same for the whole statement.",
         "transaction": "Now, the same for the whole transaction.",
     }

@@ -66,11 +66,12 @@ apoc.nodes.link(nodes :: LIST<NODE>, type :: STRING, config = {} :: MAP) :: VOID
         CREATE (from)-[:$($type)]->(to)
     }
 
-// Add a number to a property, which must have one.
+// Add a number to a property, which must have one. An integer stays an integer: the fraction of the number is dropped.
 apoc.atomic.add(container :: ANY, propertyName :: STRING, number :: ANY, retryAttempts = 5 :: INTEGER) :: (container :: ANY, property :: STRING, oldValue :: ANY, newValue :: ANY) -- WRITE
     WITH $container AS container WITH container, container[$propertyName] AS oldValue
     CALL apoc.util.validate(NOT (oldValue - $number) IS :: INTEGER NOT NULL | FLOAT NOT NULL, 'apoc.atomic.add needs two numbers', [])
-    SET container[$propertyName] = oldValue + $number RETURN container, $propertyName AS property, oldValue, oldValue + $number AS newValue
+    WITH container, oldValue, oldValue + CASE WHEN oldValue IS :: INTEGER THEN coalesce(toInteger($number), 0) ELSE $number END AS newValue
+    SET container[$propertyName] = newValue RETURN container, $propertyName AS property, oldValue, newValue
 
 // Subtract a number from a property, which must have one.
 apoc.atomic.subtract(container :: ANY, propertyName :: STRING, number :: ANY, retryAttempts = 5 :: INTEGER) :: (container :: ANY, property :: STRING, oldValue :: ANY, newValue :: ANY) -- WRITE

@@ -98,6 +98,12 @@ def _bound(action: str, columns: list[str], options: _Options) -> tuple[str, boo
     return f"UNWIND $_batch AS _batch WITH {variables}\n{action}", False
 
 
+def _count_error(errors: Counter[str], error: str) -> None:
+    message = error[:ERROR_CHARACTERS_MAX]
+    if message in errors or len(errors) < ERROR_MESSAGES_MAX:
+        errors[message] += 1
+
+
 @procedure("apoc.periodic.iterate", mode="WRITE", commits=True)
 def iterate(
     context: Context, cypher_iterate: str, cypher_action: str, config: Map = EMPTY
@@ -118,27 +124,31 @@ def iterate(
     parameters = {"_action": action, "_parameters": given} if takes_one_row else given
 
     batches, operations = (Counter(total=0, committed=0, failed=0) for _ in range(2))
-    errors, failed_rows, retries = Counter[str](), dict[str, list[object]](), 0
+    errors, batch_errors = Counter[str](), Counter[str]()
+    failed_rows, retries = dict[str, list[object]](), 0
     rows, updates = context.stream(cypher_iterate, **given), Counter[str]()
     while batch := list(islice(rows, options.batch_size)):
         values = {**parameters, "_batch": batch, "_count": operations["total"]}
-        attempts = 0
-        while (done := context.commit(query, **values)).error and attempts < options.retries:
-            attempts += 1
-        retries += attempts
+        for attempt in range(options.retries + 1):
+            retries += attempt > 0
+            done = context.commit(query, **values)
+            if done.error is None:
+                operations["committed"] += len(batch)
+                break
+            # As in APOC, an operation fails once for each attempt, and its batch only once.
+            operations["failed"] += len(batch)
+            _count_error(errors, done.error)
         updates.update(dict(done.counters))
-        error = done.error and done.error[:ERROR_CHARACTERS_MAX]
-        if error is not None and (error in errors or len(errors) < ERROR_MESSAGES_MAX):
-            errors[error] += 1
+        if (error := done.error) is not None:
+            _count_error(batch_errors, error)
         if (
             error is not None
             and options.failed_params >= 0
             and len(failed_rows) < ERROR_MESSAGES_MAX
         ):
             failed_rows[str(batches["total"])] = batch[: options.failed_params + 1]
-        for outcome in ("total", "committed" if error is None else "failed"):
-            batches[outcome] += 1
-            operations[outcome] += len(batch)
+        batches.update(("total", "committed" if error is None else "failed"))
+        operations["total"] += len(batch)
     yield Iterated(
         batches=batches["total"],
         total=operations["total"],
@@ -148,7 +158,7 @@ def iterate(
         failed_batches=batches["failed"],
         retries=retries,
         error_messages=errors,
-        batch={**batches, "errors": errors},
+        batch={**batches, "errors": batch_errors},
         operations={**operations, "errors": errors},
         was_terminated=False,
         failed_params=failed_rows,

@@ -62,5 +62,7 @@ apoc.refactor.extractNode(rels :: ANY, labels :: LIST<STRING>, outType :: STRING
 apoc.refactor.normalizeAsBoolean(entity :: ANY, propertyKey :: STRING, trueValues :: LIST<ANY>, falseValues :: LIST<ANY>) :: VOID -- WRITE
     CALL samyama.seesEverything() YIELD everything
     CALL apoc.util.validate(NOT everything, 'the user may not see everything, so hidden properties would be lost', [])
-    WITH $entity AS entity WITH entity, entity[$propertyKey] IN $trueValues AS isTrue, entity[$propertyKey] IN $falseValues AS isFalse
+    WITH $entity AS entity WITH entity, entity[$propertyKey] AS value
+    WITH entity, [list IN [$trueValues, $falseValues] | value IN [item IN list WHERE valueType(item) = valueType(value)]] AS found
+    WITH entity, found[0] AS isTrue, found[1] AS isFalse
     SET entity[$propertyKey] = CASE WHEN isTrue XOR isFalse THEN isTrue WHEN isTrue THEN entity[$propertyKey] END

@@ -97,6 +97,14 @@ def range_of_integers(start: Any, end: Any, step: Any = 1) -> list[int]:
     return list(numbers)
 
 
+def concatenate(left: Any, *rest: Any) -> Any:
+    for right in rest:
+        if {kind(left), kind(right)} - {"null"} not in (set(), {"string"}, {"list"}):
+            fail("TypeError", "InvalidArgumentType", f"{kind(left)} || {kind(right)}")
+        left = None if left is None or right is None else left + right
+    return left
+
+
 def coalesce(*values: Any) -> Any:
     return next((value for value in values if value is not None), None)
 
@@ -108,6 +116,8 @@ def null_if(left: Any, right: Any) -> Any:
 def _cosine(a: list[float], b: list[float]) -> float:
     dot = math.fsum(x * y for x, y in zip(a, b, strict=True))
     lengths = math.sqrt(math.fsum(x * x for x in a) * math.fsum(y * y for y in b))
+    if not lengths:
+        fail("ArgumentError", "InvalidArgumentValue", "the cosine of a vector of zeros")
     return (1 + dot / lengths) / 2
 
 
@@ -130,6 +140,7 @@ def _similarity(name: str, measure: Callable[[list[float], list[float]], float])
 #: They see their nulls; all others give null for null.
 NULLS_WELCOME: dict[str, Callable[..., Any]] = {
     "coalesce": coalesce,
+    "operator ||": concatenate,
     "nullif": null_if,
     "valuetype": value_type,
     "exists": lambda value: value is not None,

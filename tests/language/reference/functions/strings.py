@@ -10,6 +10,11 @@ from tests.language.reference.kinds import cut, is_integer, kind
 
 __all__ = ["FUNCTIONS"]
 
+#: As in Java, without the non-breaking spaces.
+_WHITE_SPACE = "".join(
+    set(filter(str.isspace, map(chr, range(0x3001)))) - set("\x85\xa0\u2007\u202f")
+)
+
 
 def _wrong(name: str, *values: Any) -> NoReturn:
     fail("TypeError", "InvalidArgumentValue", f"{name}({', '.join(map(kind, values))})")
@@ -53,7 +58,7 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
     if not text:
         return [""]
     wanted = delimiters if isinstance(delimiters, list) else [delimiters]
-    if any(one is None for one in wanted):
+    if len([_string("split", one) for one in wanted if one is not None]) < len(wanted):
         return None
     if "" in wanted:
         return list(text)
@@ -69,10 +74,9 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
 
 
 def _trimmer(name: str, *, front: bool, back: bool) -> Any:
-    def trim(text: Any, characters: Any = " ") -> str:
+    def trim(text: Any, characters: Any = _WHITE_SPACE) -> str:
         _string(name, text)
-        # Without characters: what Unicode calls white space.
-        chars = None if characters == " " else _string(name, characters)
+        chars = _string(name, characters)
         result: str = text
         if front:
             result = result.lstrip(chars)
@@ -113,7 +117,7 @@ FUNCTIONS = {
     "ltrim": _trimmer("ltrim", front=True, back=False),
     "rtrim": _trimmer("rtrim", front=False, back=True),
     "btrim": _trimmer("btrim", front=True, back=True),
-    "trim": _trimmer("trim", front=True, back=True),
+    "trim": lambda text: _string("trim", text).strip(_WHITE_SPACE),
     "tolower": _lower,
     "lower": _lower,
     "toupper": _upper,

@@ -6,6 +6,7 @@ from typing import Any
 
 from tests.language.reference.context import Context
 from tests.language.reference.errors import fail
+from tests.language.reference.field_names import canonical_fields
 from tests.language.reference.kinds import is_integer, kind
 from tests.language.reference.temporal.between import between
 from tests.language.reference.temporal.construct import construct, construct_duration, convert
@@ -35,9 +36,7 @@ def _now(context: Context, kind_: str, zone: Any) -> Any:
     return construct(kind_, moment)
 
 
-def _epoch(seconds: Any, nanoseconds: Any) -> DateTime | None:
-    if seconds is None or nanoseconds is None:
-        return None
+def _epoch(seconds: Any, nanoseconds: Any) -> DateTime:
     for number in (seconds, nanoseconds):
         if not is_integer(number):
             fail("TypeError", "InvalidArgumentValue", f"an epoch of {kind(number)}")
@@ -46,6 +45,9 @@ def _epoch(seconds: Any, nanoseconds: Any) -> DateTime | None:
 
 def call_temporal(context: Context, name: str, arguments: list[Any]) -> Any:
     base, _, suffix = name.partition(".")
+    arguments = [
+        canonical_fields(value) if isinstance(value, dict) else value for value in arguments
+    ]
     if name in _GROUPS:
         return between(*arguments, _GROUPS[name])
     if name == "duration":
@@ -54,7 +56,7 @@ def call_temporal(context: Context, name: str, arguments: list[Any]) -> Any:
         return _epoch(*arguments)
     if name == "datetime.fromepochmillis":
         (millis,) = arguments
-        return None if millis is None else _epoch(millis // 1000, millis % 1000 * 10**6)
+        return _epoch(0, millis * 10**6 if is_integer(millis) else millis)
     if suffix == "truncate":
         unit, value, fields = [*arguments, *(None,) * (3 - len(arguments))]
         return truncate(base, unit, value, fields)

@@ -285,7 +285,7 @@ _DATED = ("date", "localdatetime", "datetime")
 
 def _check_names(kind: str, fields: Mapping[str, Any]) -> None:
     """What a kind has not cannot be set on it."""
-    allowed = {"timezone"}
+    allowed = {"timezone"} if kind in ("time", "datetime") else set()
     if kind in _DATED:
         allowed |= {"date", "year", *(name for form in _FORMS for name in form)}
     if kind != "date":

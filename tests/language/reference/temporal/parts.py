@@ -49,9 +49,10 @@ def time_of(value: Any) -> int | None:
 
 def part_of(value: Temporal | Duration, name: str) -> Any:
     parts = _duration(value) if isinstance(value, Duration) else _instant(value)
-    if name not in parts:
-        fail("TypeError", "InvalidArgumentValue", f"there is no `{name}` of {value}")
-    return parts[name]
+    for known, part in parts.items():
+        if known.lower() == name.lower():
+            return part
+    fail("TypeError", "InvalidArgumentValue", f"there is no `{name}` of {value}")
 
 
 def _instant(value: Temporal) -> dict[str, Any]:

@@ -75,7 +75,7 @@ def _over(fields: Mapping[str, Any], cut: int, step: int) -> int:
 def truncate(kind: str, unit: Any, value: Any, fields: Mapping[str, Any] | None) -> Any:
     """The value cut to the unit; then ``fields`` sets what lies below it. A timezone replaces the one there is."""
     if unit is None or value is None:
-        return None
+        fail("TypeError", "InvalidArgumentValue", f"{kind}.truncate of null")
     fields = given(fields or {})
     _check_names(kind, fields)
     unit = str(unit).lower()

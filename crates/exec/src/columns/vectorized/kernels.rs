@@ -64,9 +64,7 @@ fn compare(
         (Cell::Null, _) | (_, Cell::Null) => None,
         (Cell::Integer(x), Cell::Integer(y)) => holds(x.cmp(&y)),
         (Cell::Float(x), Cell::Float(y)) if let Some(ordering) = x.partial_cmp(&y) => holds(ordering),
-        (Cell::Node(x), Cell::Node(y)) | (Cell::Relationship(x), Cell::Relationship(y)) if is_equality => {
-            holds(x.cmp(&y))
-        }
+        (Cell::Node(x), Cell::Node(y)) | (Cell::Relationship(x), Cell::Relationship(y)) => holds(x.cmp(&y)),
         (Cell::String(x), Cell::String(y)) if is_equality => Some((x == y) == (operator == C::Equal)),
         (Cell::String(x), Cell::String(y)) => holds(x.cmp(y)),
         _ => compare_values(operator, &a.as_value(), &b.as_value()),

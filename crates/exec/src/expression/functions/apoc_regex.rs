@@ -1,14 +1,16 @@
 //! Functions of APOC that search a string for a regular expression in Java's syntax.
 
+use std::ops::Range;
 use std::sync::Arc;
 
-use regex::{Captures, Regex};
+use regex::bytes::{Captures, Regex};
 use samyama_graph::Value;
 
 use super::{Function, integer_argument, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::Context;
 use crate::expression::pattern::Matching;
+use crate::expression::pattern_subject::Subject;
 
 pub(super) static FUNCTIONS: &[Function] = &[
     strict("apoc.text.replace", 3..=3, replace),
@@ -17,48 +19,54 @@ pub(super) static FUNCTIONS: &[Function] = &[
 ];
 
 /// Returns the first argument, and the second one in compiled form.
-fn text_and_regex<'v>(
+fn subject_and_regex<'v>(
     function: &str,
     arguments: &'v [Value],
     context: &mut Context<'_>,
-) -> Result<(&'v str, Arc<Regex>), ExecError> {
+) -> Result<(Subject<'v>, Arc<Regex>), ExecError> {
     let text = string_argument(function, &arguments[0])?;
     let Value::String(pattern) = &arguments[1] else {
         return Err(wrong_type(function, "a String", &arguments[1]));
     };
-    Ok((text, Arc::clone(context.regex_for(text, pattern, Matching::Search)?)))
+    let subject = Subject::new(text, pattern);
+    let regex = Arc::clone(context.regex_for(&subject, pattern, Matching::Search)?);
+    Ok((subject, regex))
 }
 
 /// Yields all matches. Unlike in the crate `regex`, an empty one can directly follow another, as in Java.
-fn matches_in<'t>(text: &'t str, regex: &Regex) -> impl Iterator<Item = Captures<'t>> {
+fn matches_in<'t>(subject: &'t Subject<'_>, regex: &Regex) -> impl Iterator<Item = Captures<'t>> {
     let mut from = Some(0);
     std::iter::from_fn(move || {
-        let found = regex.captures_at(text, from?)?;
-        let (end, is_empty) = (found.get_match().end(), found.get_match().is_empty());
-        from =
-            if is_empty { text[end..].chars().next().map(|next| end + next.len_utf8()) } else { Some(end) };
+        let found = regex.captures_at(&subject.bytes, subject.offset_in_bytes(from?))?;
+        let Range { start, end } = subject.range_of(found.get_match());
+        from = if start == end {
+            subject.text[end..].chars().next().map(|next| end + next.len_utf8())
+        } else {
+            Some(end)
+        };
         Some(found)
     })
 }
 
 fn replace(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
-    let (text, regex) = text_and_regex("apoc.text.replace", arguments, context)?;
+    let (subject, regex) = subject_and_regex("apoc.text.replace", arguments, context)?;
     let replacement = string_argument("apoc.text.replace", &arguments[2])?;
     let (mut out, mut copied) = (String::new(), 0);
-    for found in matches_in(text, &regex) {
+    for found in matches_in(&subject, &regex) {
         context.check_if_due()?;
-        let whole = found.get_match();
-        out.push_str(&text[copied..whole.start()]);
-        expand(replacement, &found, &regex, &mut out, context)?;
-        copied = whole.end();
+        let whole = subject.range_of(found.get_match());
+        out.push_str(&subject.text[copied..whole.start]);
+        expand(replacement, &subject, &found, &regex, &mut out, context)?;
+        copied = whole.end;
     }
-    out.push_str(&text[copied..]);
+    out.push_str(&subject.text[copied..]);
     Ok(out.into())
 }
 
 /// Appends a replacement, in which `$1` and `${name}` stand for groups, and a backslash escapes the next character.
 fn expand(
     mut rest: &str,
+    subject: &Subject<'_>,
     found: &Captures<'_>,
     regex: &Regex,
     out: &mut String,
@@ -76,7 +84,7 @@ fn expand(
             (&after[..length], length)
         } else {
             let (group, length) = group_at(after, regex).ok_or_else(wrong)?;
-            (found.get(group).map_or("", |one| one.as_str()), length)
+            (found.get(group).map_or("", |group| subject.text_of(group)), length)
         };
         context.memory.ensure_string(out.len() + piece.len())?;
         out.push_str(piece);
@@ -98,19 +106,21 @@ fn group_at(text: &str, regex: &Regex) -> Option<(usize, usize)> {
 
 /// Splits as Java does: a positive limit is the greatest number of parts, and with 0 the empty parts at the end are left out.
 fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
-    let (text, regex) = text_and_regex("apoc.text.split", arguments, context)?;
+    let (subject, regex) = subject_and_regex("apoc.text.split", arguments, context)?;
     let limit = arguments.get(2).map_or(Ok(0), |limit| integer_argument("apoc.text.split", limit))?;
     let cuts_max = usize::try_from(limit.saturating_sub(1)).unwrap_or(usize::MAX);
     let (mut parts, mut start) = (Vec::new(), 0);
-    for found in
-        matches_in(text, &regex).map(|found| found.get_match()).filter(|found| found.end() > 0).take(cuts_max)
+    for found in matches_in(&subject, &regex)
+        .map(|found| subject.range_of(found.get_match()))
+        .filter(|found| found.end > 0)
+        .take(cuts_max)
     {
         context.check_if_due()?;
-        parts.push(&text[start..found.start()]);
-        start = found.end();
+        parts.push(&subject.text[start..found.start]);
+        start = found.end;
     }
-    parts.push(&text[start..]);
-    while limit == 0 && !text.is_empty() && parts.pop_if(|last| last.is_empty()).is_some() {}
+    parts.push(&subject.text[start..]);
+    while limit == 0 && !subject.text.is_empty() && parts.pop_if(|last| last.is_empty()).is_some() {}
     context.memory.ensure_list(2 * parts.len())?;
     Ok(Vec::from_iter(parts.into_iter().map(Value::from)).into())
 }
@@ -118,11 +128,12 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
 fn groups(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
     let mut matches = Vec::new();
     if !arguments.iter().any(Value::is_null) {
-        let (text, regex) = text_and_regex("apoc.text.regexGroups", arguments, context)?;
-        for found in matches_in(text, &regex) {
+        let (subject, regex) = subject_and_regex("apoc.text.regexGroups", arguments, context)?;
+        for found in matches_in(&subject, &regex) {
             context.check_if_due()?;
             context.memory.ensure(found.len().saturating_mul(found.get_match().len()))?;
-            let groups = found.iter().map(|group| group.map_or(Value::Null, |one| one.as_str().into()));
+            let groups =
+                found.iter().map(|group| group.map_or(Value::Null, |group| subject.text_of(group).into()));
             matches.push(Vec::from_iter(groups).into());
         }
     }

@@ -5,6 +5,7 @@ use samyama_graph::compare::order;
 
 use super::{Function, lenient, strict, wrong_type};
 use crate::ExecError;
+use crate::expression::arithmetic::add;
 use crate::expression::{Context, as_list};
 
 pub(super) static FUNCTIONS: &[Function] = &[
@@ -38,6 +39,9 @@ pub(super) static FUNCTIONS: &[Function] = &[
         }
         other => Err(wrong_type("reverse", "a List or String", other)),
     }),
+    lenient("operator ||", 2..=usize::MAX, |a, c| {
+        a[1..].iter().try_fold(a[0].clone(), |left, right| concatenate(left, right, c))
+    }),
     lenient("range", 2..=3, |a, c| range(a, true, c)),
     // The front end replaces `range` by this function if it knows that an argument is a
     // float. That is an error.
@@ -65,6 +69,23 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(Value::from(flat))
     }),
 ];
+
+/// Computes `left || right`. Unlike `+`, it converts no operand.
+fn concatenate(left: Value, right: &Value, context: &mut Context<'_>) -> Result<Value, ExecError> {
+    context.check_if_long(&left)?;
+    match (&left, right) {
+        (Value::String(_) | Value::Null, Value::String(_) | Value::Null)
+        | (Value::List(_) | Value::Null, Value::List(_) | Value::Null) => add(left, right.clone(), context),
+        _ => Err(ExecError::type_error(
+            "InvalidArgumentType",
+            format!(
+                "`||` takes two strings or two lists, got {} and {}",
+                left.type_name(),
+                right.type_name()
+            ),
+        )),
+    }
+}
 
 fn flatten(item: &Value, levels: usize, flat: &mut Vec<Value>) {
     match item {

@@ -12,6 +12,7 @@ mod apoc_regex;
 mod apoc_text;
 mod convert;
 mod entity;
+mod field_names;
 pub mod json;
 mod list;
 mod math;

@@ -1,13 +1,13 @@
 //! Functions that belong to no other family: null checks, `timestamp`, maps, types.
 
 use rustc_hash::FxHashSet;
-use samyama_graph::compare::{equals, equivalent};
+use samyama_graph::compare::{equals, identical};
 use samyama_graph::{Map, Value, ValueType, simple_type};
 
 use super::text::plain;
 use super::{Function, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
-use crate::expression::{Context, value_bytes};
+use crate::expression::{Context, node_of, value_bytes};
 
 pub(super) static FUNCTIONS: &[Function] = &[
     lenient("exists", 1..=1, |a, _| Ok(Value::Boolean(!a[0].is_null()))),
@@ -49,6 +49,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
             )),
         }
     }),
+    // Whether a bound variable matches the pattern `(n)`.
+    strict("is pattern node", 1..=1, |a, _| Ok(Value::Boolean(node_of(&a[0])?.is_some()))),
     // Whether a path has no node twice, for the path mode ACYCLIC.
     strict("is acyclic", 1..=1, |a, _| {
         let Value::Path(path) = &a[0] else { return Err(wrong_type("ACYCLIC", "a Path", &a[0])) };
@@ -70,7 +72,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
             value.is_null()
                 || keys.iter().any(|one| matches!(one, Value::String(one) if **one == *key))
                 || values.iter().any(|one| {
-                    equivalent(one, value) || matches!(one, Value::String(text) if **text == *plain(value))
+                    identical(one, value) || matches!(one, Value::String(text) if **text == *plain(value))
                 })
         };
         let mut clean = Map::new();

@@ -5,16 +5,24 @@ use std::sync::Arc;
 
 use samyama_graph::{Map, Point, Value};
 
+use super::field_names::{lower_case, with_canonical_keys};
 use super::{Function, float_argument, strict, wrong_type};
 use crate::ExecError;
 use crate::expression::entity_properties;
 
 const EARTH_RADIUS_METRES: f64 = 6_378_140.0;
+const KEYS: [&str; 8] = ["x", "y", "z", "longitude", "latitude", "height", "srid", "crs"];
 
 pub(super) static FUNCTIONS: &[Function] = &[
     strict("point", 1..=1, |a, c| match &a[0] {
         Value::Map(map) if map.iter().any(|(_, value)| value.is_null()) => Ok(Value::Null),
-        Value::Map(map) => Ok(Value::Point(Arc::new(point(map)?))),
+        Value::Map(map) => {
+            let map = with_canonical_keys(map, &[&KEYS])?;
+            if map.contains_key("srid") && map.contains_key("crs") {
+                return Err(invalid("a point takes either srid or crs, not both"));
+            }
+            Ok(Value::Point(Arc::new(point(&map)?)))
+        }
         Value::Node(_) | Value::Relationship(_) => {
             let properties = entity_properties(&a[0], c.graph())?.unwrap_or_default();
             Ok(Value::Point(Arc::new(point(&properties)?)))
@@ -139,21 +147,21 @@ fn within(point: &Point, low: &Point, high: &Point) -> bool {
     x_inside && (low.y..=high.y).contains(&point.y) && z_inside
 }
 
-/// Returns a component of a point, such as `x`, `latitude` or `crs`. The result is null if
-/// the point does not have it.
-pub(crate) fn point_component(point: &Point, name: &str) -> Value {
-    let geographic = point.is_geographic();
-    match name {
-        "x" => Value::Float(point.x),
-        "y" => Value::Float(point.y),
-        "z" => point.z.map_or(Value::Null, Value::Float),
-        "longitude" if geographic => Value::Float(point.x),
-        "latitude" if geographic => Value::Float(point.y),
-        "height" if geographic => point.z.map_or(Value::Null, Value::Float),
-        "srid" => Value::Integer(i64::from(point.srid)),
-        "crs" => Value::from(crs_name(point.srid)),
-        _ => Value::Null,
-    }
+/// Returns a component of a point, such as `x`, `latitude` or `crs`, or an error if the point does not have it.
+pub(crate) fn point_component(point: &Point, name: &str) -> Result<Value, ExecError> {
+    Ok(match (&*lower_case(name), point.is_geographic(), point.z) {
+        (b"x", ..) | (b"longitude", true, _) => Value::Float(point.x),
+        (b"y", ..) | (b"latitude", true, _) => Value::Float(point.y),
+        (b"z", _, Some(z)) | (b"height", true, Some(z)) => Value::Float(z),
+        (b"srid", ..) => Value::Integer(i64::from(point.srid)),
+        (b"crs", ..) => Value::from(crs_name(point.srid)),
+        _ => {
+            let crs = crs_name(point.srid);
+            return Err(invalid(format!(
+                "A {crs} point has no field `{name:.80}`. Every point has x, y, crs and srid"
+            )));
+        }
+    })
 }
 
 /// Returns the name of a coordinate reference system.

@@ -1,10 +1,10 @@
-//! Functions on strings. Lengths and positions count code points. Neo4j counts UTF-16 units, which only
-//! differ for characters outside the Basic Multilingual Plane.
+//! Functions on strings. Lengths and positions count code points.
 
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 use samyama_graph::Value;
+use samyama_graph::fulltext::is_java_whitespace;
 use smallvec::{SmallVec, smallvec};
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
@@ -30,7 +30,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let (text, count) = (string_argument("right", &a[0])?, count("right", &a[1])?);
         Ok(Value::from(&text[byte_at(text, text.chars().count().saturating_sub(count))..]))
     }),
-    strict("trim", 1..=2, |a, _| trim("trim", a, true, true)),
+    strict("trim", 1..=1, |a, _| trim("trim", a, true, true)),
     strict("btrim", 1..=2, |a, _| trim("btrim", a, true, true)),
     strict("ltrim", 1..=2, |a, _| trim("ltrim", a, true, false)),
     strict("rtrim", 1..=2, |a, _| trim("rtrim", a, false, true)),
@@ -126,7 +126,8 @@ fn trim(function: &str, arguments: &[Value], start: bool, end: bool) -> Result<V
     let mut text = string_argument(function, &arguments[0])?;
     let unwanted = arguments.get(1).map(|characters| string_argument(function, characters)).transpose()?;
     let unwanted: Option<FxHashSet<char>> = unwanted.map(|text| text.chars().collect());
-    let is_unwanted = |c: char| unwanted.as_ref().map_or(c.is_whitespace(), |unwanted| unwanted.contains(&c));
+    let is_unwanted =
+        |c: char| unwanted.as_ref().map_or(is_java_whitespace(c), |unwanted| unwanted.contains(&c));
     if start {
         text = text.trim_start_matches(is_unwanted);
     }
@@ -189,9 +190,14 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     }
     let delimiters: SmallVec<[&str; 1]> = match &arguments[1] {
         Value::String(delimiter) => smallvec![&**delimiter],
-        Value::List(items) if items.iter().any(Value::is_null) => return Ok(Value::Null),
         Value::List(items) => {
-            items.iter().map(|item| string_argument("split", item)).collect::<Result<_, ExecError>>()?
+            let present = items.iter().filter(|item| !item.is_null());
+            let strings: SmallVec<_> =
+                present.map(|item| string_argument("split", item)).collect::<Result<_, ExecError>>()?;
+            if strings.len() < items.len() {
+                return Ok(Value::Null);
+            }
+            strings
         }
         other => return Err(wrong_type("split", "a String or a List of them", other)),
     };

@@ -101,5 +101,7 @@ fn similarity(name: &str, a: &[Value], kind: vector::Similarity) -> Result<Value
     };
     let (one, other) = (read(&a[0])?, read(&a[1])?);
     check_dimensions(name, one.len(), other.len())?;
-    Ok(kind.score(&one, &other).map_or(Value::Null, Value::Float))
+    kind.score(&one, &other)
+        .map(Value::Float)
+        .ok_or_else(|| invalid(format!("{name}() is not defined for a vector of zeros")))
 }

@@ -163,7 +163,7 @@ fn fulfils(values: &[Value], range: &IndexRange) -> bool {
     let side = |bound: &Bound, wanted: Ordering| match bound {
         Bound::Unbounded => true,
         Bound::Included(limit) => {
-            matches!(compare(value, limit), Comparison::Ordered(o) if o == wanted || o == Ordering::Equal)
+            compare(value, limit) == Comparison::Ordered(wanted) || equals(value, limit) == Some(true)
         }
         Bound::Excluded(limit) => compare(value, limit) == Comparison::Ordered(wanted),
     };

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use samyama_graph::{Effect, KeyId, Map, NodeId, RelationshipId, Value};
 
-use super::effects::check_storable;
+use super::effects::make_storable;
 use super::names::DynamicNames;
 use crate::expression::{Context, Expression, ExpressionNode, entity_properties};
 use crate::operators::walk::node_at;
@@ -46,7 +46,7 @@ fn properties_of(
         for ((_, value), (_, node)) in properties.iter_mut().zip(entries) {
             *value = node.evaluate(row, context)?;
         }
-        properties.iter().try_for_each(|(_, value)| check_storable(value))?;
+        properties.iter_mut().try_for_each(|(_, value)| make_storable(value))?;
         properties.retain(|(_, value)| !value.is_null());
         properties.sort_unstable_by_key(|(key, _)| *key);
         return Ok(properties);
@@ -83,8 +83,9 @@ pub(crate) fn map_of(value: &Value, context: &Context<'_>) -> Result<Arc<Map>, E
 pub(crate) fn storable(map: &Map, context: &mut Context<'_>) -> Result<Vec<(KeyId, Value)>, ExecError> {
     let mut properties = Vec::with_capacity(map.len());
     for (key, value) in map.iter().filter(|(_, value)| !value.is_null()) {
-        check_storable(value)?;
-        properties.push((context.key_or_new(key)?, value.clone()));
+        let mut value = value.clone();
+        make_storable(&mut value)?;
+        properties.push((context.key_or_new(key)?, value));
     }
     properties.sort_by_key(|(key, _)| *key);
     Ok(properties)

@@ -229,8 +229,8 @@ impl Context<'_> {
 }
 
 /// Returns an error if the value cannot be stored as a property. Null is accepted,
-/// because it removes a property.
-pub(crate) fn check_storable(value: &Value) -> Result<(), ExecError> {
+/// because it removes a property. A stored list has one type, so integers among floats are converted.
+pub(crate) fn make_storable(value: &mut Value) -> Result<(), ExecError> {
     let refuse = |what: String| Err(ExecError::type_error("InvalidPropertyType", what));
     match value {
         Value::Null => Ok(()),
@@ -247,6 +247,16 @@ pub(crate) fn check_storable(value: &Value) -> Result<(), ExecError> {
                 |a: &Value, b: &Value| a.type_name() == b.type_name() || (is_number(a) && is_number(b));
             if items.windows(2).any(|pair| !same(&pair[0], &pair[1])) {
                 return refuse("Property values can only be of primitive types or arrays thereof: the elements of a list must be of one type".into());
+            }
+            if items
+                .windows(2)
+                .any(|pair| std::mem::discriminant(&pair[0]) != std::mem::discriminant(&pair[1]))
+            {
+                for item in Arc::make_mut(items) {
+                    if let Value::Integer(integer) = *item {
+                        *item = Value::Float(integer as f64);
+                    }
+                }
             }
             Ok(())
         }

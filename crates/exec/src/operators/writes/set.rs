@@ -10,7 +10,7 @@ use samyama_graph::{Effect, Map, NodeId, RelationshipId, Value};
 use smallvec::SmallVec;
 
 use super::create::map_of;
-use super::effects::check_storable;
+use super::effects::make_storable;
 use super::names::DynamicNames;
 use crate::expression::{Context, Expression, deleted_node, deleted_relationship};
 use crate::operators::{PerRowOperator, Source};
@@ -105,12 +105,12 @@ fn node_of(
 fn set_property(
     entity: Entity,
     key: &Arc<str>,
-    value: Value,
+    mut value: Value,
     context: &mut Context<'_>,
 ) -> Result<(), ExecError> {
     // One row can set any number of properties.
     context.step()?;
-    check_storable(&value)?;
+    make_storable(&mut value)?;
     let is_removal = value.is_null();
     let before = match context.graph().property_key(key) {
         None if is_removal => return Ok(()),

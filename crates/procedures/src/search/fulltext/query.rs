@@ -255,7 +255,10 @@ impl<'a> Parser<'a> {
             (Some(self.range(opening)?), self.boost()?)
         } else if let Some(text) = self.enclosed('"')? {
             let (slop, boost) = self.suffixes()?;
-            (self.phrase(text, slop.and_then(|slop| slop.parse::<f32>().ok()).unwrap_or(0.0) as u32)?, boost)
+            let slop = slop.and_then(|slop| slop.parse::<f32>().ok()).unwrap_or(0.0) as i32;
+            let slop =
+                u32::try_from(slop).map_err(|_| refused("the distance of a phrase cannot be negative"))?;
+            (self.phrase(text, slop)?, boost)
         } else if let Some(text) = self.enclosed('/')? {
             (
                 Some(FieldQuery::Pattern(TermPattern::of_regex(&self.analyzer.normalize(text))?)),

@@ -9,6 +9,7 @@ use super::parts::{TemporalFields, TemporalKind, assemble, at_instant, split};
 use super::zone::{self, ZoneName};
 use crate::ExecError;
 use crate::expression::Context;
+use crate::expression::functions::field_names::with_canonical_keys;
 use crate::expression::functions::{integer_argument, string_argument, wrong_type};
 
 /// Evaluates the constructor of a type, for example `date()`, `date('...')`, `date({...})` or `date(value)`.
@@ -28,11 +29,13 @@ pub(super) fn construct(
         {
             at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, &ZoneName::Offset(0))
         }
-        Some(Value::Map(map)) if map.get("year").is_some_and(Value::is_null) => Ok(Value::Null),
         Some(Value::Map(map)) if map.is_empty() => {
             Err(invalid("at least one part of the value must be given"))
         }
-        Some(Value::Map(map)) => from_map(kind, &with_defaults(map), now_ns),
+        Some(Value::Map(map)) => match with_canonical_keys(map, &KEYS)? {
+            map if map.get("year").is_some_and(Value::is_null) => Ok(Value::Null),
+            map => from_map(kind, &with_defaults(&map), now_ns),
+        },
         Some(other) => {
             let parts = TemporalFields::of(other)
                 .ok_or_else(|| wrong_type(kind.name(), "a temporal value, String or Map", other))?;
@@ -138,6 +141,8 @@ pub(super) fn from_text_in(
 const DATE_KEYS: [&str; 9] =
     ["date", "year", "month", "day", "week", "dayOfWeek", "quarter", "dayOfQuarter", "ordinalDay"];
 const TIME_KEYS: [&str; 7] = ["time", "hour", "minute", "second", "millisecond", "microsecond", "nanosecond"];
+pub(super) const KEYS: [&[&str]; 3] =
+    [&DATE_KEYS, &TIME_KEYS, &["datetime", "epochSeconds", "epochMillis", "timezone"]];
 
 /// Checks that every key belongs to the type. Ignoring a key would silently give another
 /// value than the user meant.
@@ -148,7 +153,7 @@ pub(super) fn check_keys(kind: TemporalKind, map: &Map) -> Result<(), ExecError>
             || (kind.has_time() && TIME_KEYS.contains(&key))
             || (kind.has_date() && kind.has_time() && key == "datetime")
             || (kind == TemporalKind::DateTime && matches!(key, "epochSeconds" | "epochMillis"))
-            || key == "timezone";
+            || (kind.has_zone() && key == "timezone");
         if !fits {
             return Err(invalid(format!("`{key}` is no part of a {}", kind.name())));
         }
@@ -203,12 +208,12 @@ fn epoch(map: &Map) -> Result<Option<TemporalFields>, ExecError> {
 
 /// Creates a value from the components in a map.
 fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecError> {
-    check_keys(kind, map)?;
     let wanted =
         map.get("timezone").map(|name| zone::parse(string_argument("timezone", name)?)).transpose()?;
     if let (Some(zone), 1) = (&wanted, map.len()) {
         return at(kind, now_ns, zone);
     }
+    check_keys(kind, map)?;
     let Base { date, time } = Base::of(map)?;
     let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
     let days = if kind.has_date() { date_of(map, date.as_ref().and_then(|parts| parts.days))? } else { 0 };
@@ -239,7 +244,9 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
             if kind == TemporalKind::DateTime {
                 return at_instant(instant, ns, &zone);
             }
-            let offset = zone::offset_seconds(&zone::at_instant(&zone, instant)?);
+            // A Time has no date, so it gets the offset that the new zone has now.
+            let now = (now_ns / i128::from(NS_PER_SECOND)) as i64;
+            let offset = zone::offset_seconds(&zone::at_instant(&zone, now)?);
             let (_, local) = split(instant + i64::from(offset), ns);
             assemble(kind, zone_day, local, &ZoneName::Offset(offset))
         }

@@ -8,64 +8,80 @@ use super::duration;
 use super::parts::TemporalFields;
 use super::zone::{offset_seconds, offset_text};
 use crate::ExecError;
+use crate::expression::functions::field_names::lower_case;
 
-/// Returns the component with this name, or null if the value does not have it. Returns None if
+/// Returns the component with this name, or an error if the value does not have it. Returns None if
 /// the value is not temporal.
 pub(crate) fn component(value: &Value, name: &str) -> Option<Result<Value, ExecError>> {
-    if let Value::Duration(d) = value {
-        return Some(duration::component(d, name).unwrap_or(Ok(Value::Null)));
-    }
-    let parts = TemporalFields::of(value)?;
-    let found = parts.days.and_then(|days| of_date(days, name));
-    let found = found.or_else(|| parts.nanoseconds.and_then(|ns| of_time(ns, name)));
-    if let Some(integer) = found {
-        return Some(Ok(Value::Integer(integer)));
-    }
-    let of_zone = parts.zone.as_ref().map(|zone| of_zone(zone, &parts, name));
-    Some(of_zone.unwrap_or(Ok(Value::Null)))
+    let (found, example) = if let Value::Duration(duration) = value {
+        (duration::component(duration, &lower_case(name)), "days")
+    } else {
+        let parts = TemporalFields::of(value)?;
+        (of_instant(&parts, &lower_case(name)), if parts.days.is_some() { "day" } else { "hour" })
+    };
+    Some(found.unwrap_or_else(|| {
+        let message = format!(
+            "A {} has no field `{name:.80}`. Use one of its fields, such as `{example}`",
+            value.type_name()
+        );
+        Err(ExecError::type_error("InvalidArgumentValue", message))
+    }))
 }
 
-fn of_date(days: i64, name: &str) -> Option<i64> {
+fn of_instant(parts: &TemporalFields, name: &[u8]) -> Option<Result<Value, ExecError>> {
+    let found = parts.days.and_then(|days| of_date(days, name));
+    match found.or_else(|| of_time(parts.nanoseconds?, name)) {
+        Some(integer) => Some(Ok(Value::Integer(integer))),
+        None => of_zone(parts.zone.as_ref()?, parts, name).transpose(),
+    }
+}
+
+fn of_date(days: i64, name: &[u8]) -> Option<i64> {
     let civil = civil_of(days);
     Some(match name {
-        "year" => civil.year,
-        "quarter" => quarter_of(civil.month),
-        "month" => civil.month,
-        "week" => week_of(days).1,
-        "weekYear" => week_of(days).0,
-        "day" => civil.day,
-        "ordinalDay" => day_of_year(days),
-        "weekDay" | "dayOfWeek" => day_of_week(days),
-        "dayOfQuarter" | "quarterDay" => days - first_of_quarter(civil.year, quarter_of(civil.month)) + 1,
+        b"year" => civil.year,
+        b"quarter" => quarter_of(civil.month),
+        b"month" => civil.month,
+        b"week" => week_of(days).1,
+        b"weekyear" => week_of(days).0,
+        b"day" => civil.day,
+        b"ordinalday" => day_of_year(days),
+        b"weekday" | b"dayofweek" => day_of_week(days),
+        b"dayofquarter" | b"quarterday" => days - first_of_quarter(civil.year, quarter_of(civil.month)) + 1,
         _ => return None,
     })
 }
 
-fn of_time(nanoseconds: u64, name: &str) -> Option<i64> {
+fn of_time(nanoseconds: u64, name: &[u8]) -> Option<i64> {
     let (second, ns) = (nanoseconds / NS_PER_SECOND, nanoseconds % NS_PER_SECOND);
     Some(match name {
-        "hour" => second / 3600,
-        "minute" => second / 60 % 60,
-        "second" => second % 60,
-        "millisecond" => ns / 1_000_000,
-        "microsecond" => ns / 1_000,
-        "nanosecond" => ns,
+        b"hour" => second / 3600,
+        b"minute" => second / 60 % 60,
+        b"second" => second % 60,
+        b"millisecond" => ns / 1_000_000,
+        b"microsecond" => ns / 1_000,
+        b"nanosecond" => ns,
         _ => return None,
     } as i64)
 }
 
-fn of_zone(zone: &Zone, parts: &TemporalFields, name: &str) -> Result<Value, ExecError> {
+fn of_zone(zone: &Zone, parts: &TemporalFields, name: &[u8]) -> Result<Option<Value>, ExecError> {
     let offset = offset_seconds(zone);
-    Ok(match (name, zone) {
-        ("timezone", Zone::Named { name, .. }) => Value::String(name.clone()),
-        ("timezone" | "offset", _) => Value::from(offset_text(offset)),
-        ("offsetMinutes", _) => Value::Integer(i64::from(offset / 60)),
-        ("offsetSeconds", _) => Value::Integer(i64::from(offset)),
-        ("epochSeconds", _) if parts.days.is_some() => Value::Integer(parts.instant()?),
-        ("epochMillis", _) if parts.days.is_some() => {
-            let millisecond = (parts.nanoseconds.unwrap_or(0) % NS_PER_SECOND / 1_000_000) as i64;
-            Value::Integer(parts.instant()? * 1000 + millisecond)
+    Ok(Some(match (name, zone) {
+        (b"timezone", Zone::Named { name, .. }) => Value::String(name.clone()),
+        (b"timezone" | b"offset", _) => Value::from(offset_text(offset)),
+        (b"offsetminutes", _) => Value::Integer(i64::from(offset / 60)),
+        (b"offsetseconds", _) => Value::Integer(i64::from(offset)),
+        (b"epochseconds", _) if parts.days.is_some() => Value::Integer(parts.instant()?),
+        (b"epochmillis", _) if parts.days.is_some() => {
+            let millisecond = parts.nanoseconds.unwrap_or(0) % NS_PER_SECOND / 1_000_000;
+            let total_ms = i128::from(parts.instant()?) * 1000 + i128::from(millisecond);
+            Value::Integer(i64::try_from(total_ms).map_err(|_| {
+                ExecError::integer_overflow(
+                    "epochMillis cannot be represented as an integer: use epochSeconds",
+                )
+            })?)
         }
-        _ => Value::Null,
-    })
+        _ => return Ok(None),
+    }))
 }

@@ -12,6 +12,7 @@ use samyama_graph::{Duration, Map, Value};
 
 use super::invalid;
 use crate::ExecError;
+use crate::expression::functions::field_names::with_canonical_keys;
 use crate::expression::functions::wrong_type;
 
 const NS: i128 = 1_000_000_000;
@@ -151,13 +152,27 @@ pub(super) fn value(duration: Duration) -> Value {
     Value::Duration(Arc::new(duration))
 }
 
+const UNITS: [&str; 11] = [
+    "years",
+    "quarters",
+    "months",
+    "weeks",
+    "days",
+    "hours",
+    "minutes",
+    "seconds",
+    "milliseconds",
+    "microseconds",
+    "nanoseconds",
+];
+
 /// Creates a duration from a map such as `{days: 1, hours: 12.5}`.
 pub(super) fn from_map(map: &Map) -> Result<Value, ExecError> {
     if map.is_empty() {
         return Err(invalid("a duration needs at least one part, such as {days: 1}"));
     }
     let mut amounts = Amounts::default();
-    for (unit, amount) in map.iter() {
+    for (unit, amount) in with_canonical_keys(map, &[&UNITS])?.iter() {
         if !amounts.add(unit, Amount::of(amount)?) {
             return Err(invalid(format!("`{unit}` is no part of a duration")));
         }
@@ -201,9 +216,9 @@ pub(super) fn scaled(duration: &Duration, by: &Value, is_division: bool) -> Resu
     scaled.duration().map(value)
 }
 
-/// Returns a component of a duration, such as `months` or `minutesOfHour`. Returns None if
+/// Returns a component of a duration by its name in lower case. Returns None if
 /// there is no such component.
-pub(super) fn component(duration: &Duration, name: &str) -> Option<Result<Value, ExecError>> {
+pub(super) fn component(duration: &Duration, name: &[u8]) -> Option<Result<Value, ExecError>> {
     let Duration { months, days, seconds, nanoseconds } = *duration;
     let ns = i64::from(nanoseconds);
     let in_units = |per_second: i64| {
@@ -211,26 +226,26 @@ pub(super) fn component(duration: &Duration, name: &str) -> Option<Result<Value,
         i64::try_from(total).map(Value::Integer).map_err(|_| too_long())
     };
     let found = match name {
-        "years" => months / 12,
-        "quarters" => months / 3,
-        "months" => months,
-        "weeks" => days / 7,
-        "days" => days,
-        "hours" => seconds / 3600,
-        "minutes" => seconds / 60,
-        "seconds" => seconds,
-        "milliseconds" => return Some(in_units(1_000)),
-        "microseconds" => return Some(in_units(1_000_000)),
-        "nanoseconds" => return Some(in_units(NS as i64)),
-        "quartersOfYear" => months / 3 % 4,
-        "monthsOfQuarter" => months % 3,
-        "monthsOfYear" => months % 12,
-        "daysOfWeek" => days % 7,
-        "minutesOfHour" => seconds / 60 % 60,
-        "secondsOfMinute" => seconds % 60,
-        "millisecondsOfSecond" => ns / 1_000_000,
-        "microsecondsOfSecond" => ns / 1_000,
-        "nanosecondsOfSecond" => ns,
+        b"years" => months / 12,
+        b"quarters" => months / 3,
+        b"months" => months,
+        b"weeks" => days / 7,
+        b"days" => days,
+        b"hours" => seconds / 3600,
+        b"minutes" => seconds / 60,
+        b"seconds" => seconds,
+        b"milliseconds" => return Some(in_units(1_000)),
+        b"microseconds" => return Some(in_units(1_000_000)),
+        b"nanoseconds" => return Some(in_units(NS as i64)),
+        b"quartersofyear" => months / 3 % 4,
+        b"monthsofquarter" => months % 3,
+        b"monthsofyear" => months % 12,
+        b"daysofweek" => days % 7,
+        b"minutesofhour" => seconds / 60 % 60,
+        b"secondsofminute" => seconds % 60,
+        b"millisecondsofsecond" => ns / 1_000_000,
+        b"microsecondsofsecond" => ns / 1_000,
+        b"nanosecondsofsecond" => ns,
         _ => return None,
     };
     Some(Ok(Value::Integer(found)))

@@ -27,6 +27,7 @@ use samyama_graph::{Duration, Value};
 
 use self::arithmetic::Group;
 use self::parts::TemporalKind;
+use super::field_names::with_canonical_keys;
 use super::{Function, integer_argument, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::Context;
@@ -90,13 +91,13 @@ macro_rules! instants {
             strict($realtime, 0..=1, |a, c| build::from_clock($kind, c.clock_and_seed.statement_ns, a)),
             lenient($truncate, 1..=3, |a, c| truncate_function($kind, a, c)),
         )*
-            strict("datetime.fromepoch", 2..=2, |a, _| {
+            lenient("datetime.fromepoch", 2..=2, |a, _| {
                 build::from_epoch_seconds(
                     integer_argument("datetime.fromEpoch", &a[0])?,
                     integer_argument("datetime.fromEpoch", &a[1])?,
                 )
             }),
-            strict("datetime.fromepochmillis", 1..=1, |a, _| {
+            lenient("datetime.fromepochmillis", 1..=1, |a, _| {
                 let millis = integer_argument("datetime.fromEpochMillis", &a[0])?;
                 build::from_epoch_seconds(millis.div_euclid(1000), millis.rem_euclid(1000) * 1_000_000)
             }),
@@ -111,10 +112,11 @@ macro_rules! instants {
                 let ms = integer_argument("apoc.date.format", &a[0])?.saturating_mul(pattern::unit_ms(unit)?);
                 Ok(pattern::format(ms, format, &zone)?.into())
             }),
-            strict("apoc.date.parse", 1..=4, |a, _| {
+            strict("apoc.date.parse", 1..=4, |a, c| {
                 let (unit, format, zone) = pattern_arguments("apoc.date.parse", a)?;
                 let (text, unit) = (string_argument("apoc.date.parse", &a[0])?, pattern::unit_ms(unit)?);
-                let read = || pattern::parse(text, format, &zone).map(|ms| Value::Integer(ms / unit));
+                let now_ms = (c.clock_and_seed.statement_ns / 1_000_000) as i64;
+                let read = || pattern::parse(text, format, &zone, now_ms).map(|ms| Value::Integer(ms / unit));
                 if text.is_empty() { Ok(Value::Null) } else { read() }
             }),
             strict("apoc.format temporal", 2..=2, |a, _| {
@@ -192,16 +194,13 @@ fn truncate_function(
     arguments: &[Value],
     context: &Context<'_>,
 ) -> Result<Value, ExecError> {
-    if arguments.iter().take(2).any(Value::is_null) {
-        return Ok(Value::Null);
-    }
     let unit = string_argument("truncate", &arguments[0])?;
     let now = build::construct(TemporalKind::DateTime, &[], context)?;
     let today = parts::TemporalFields::of(&now).and_then(|parts| parts.days).unwrap_or(0);
     let value = arguments.get(1).unwrap_or(&now);
     let map = match arguments.get(2) {
         None | Some(Value::Null) => None,
-        Some(Value::Map(map)) => Some(build::without_nulls(map)),
+        Some(Value::Map(map)) => Some(build::without_nulls(&*with_canonical_keys(map, &build::KEYS)?)),
         Some(other) => return Err(wrong_type("truncate", "a Map", other)),
     };
     truncate::truncate(kind, unit, value, map.as_ref(), today)

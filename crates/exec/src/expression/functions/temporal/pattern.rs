@@ -8,7 +8,7 @@ use super::civil::{
 };
 use super::invalid;
 use super::parts::{self, TemporalFields};
-use super::zone::{ZoneName, instant_of, offset_seconds, offset_text, parse_offset};
+use super::zone::{ZoneName, abbreviation, instants_of, offset_seconds, offset_text, parse_offset};
 use crate::ExecError;
 use crate::limits::DATE_PATTERN_BYTES_MAX;
 
@@ -129,6 +129,7 @@ pub(super) fn offset(letter: char, count: usize, seconds: i32) -> String {
 /// # Errors
 /// The pattern contains a letter without a meaning, or the instant is out of range.
 pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, ExecError> {
+    check_gregorian(ms)?;
     let value = parts::at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, zone)?;
     write(&value, pattern, true)
 }
@@ -159,6 +160,7 @@ fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<St
             'S' if is_simple_date_format => {
                 fields.nanoseconds.map(|ns| format!("{:0count$}", ns % NS_PER_SECOND / 1_000_000))
             }
+            'z' if fields.zone.is_some() => Some(zone_name(&fields, count, is_simple_date_format)?),
             'z' | 'Z' | 'X' | 'x' | 'V' => fields.zone.as_ref().map(|zone| zone_field(letter, count, zone)),
             'H' | 'h' | 'k' | 'K' | 'm' | 's' | 'S' | 'a' => {
                 fields.nanoseconds.map(|ns| time_field(letter, count, ns))
@@ -210,9 +212,36 @@ fn zone_field(letter: char, count: usize, zone: &Zone) -> String {
     match (letter, zone) {
         ('Z' | 'X' | 'x', _) => offset(letter, count, offset_seconds(zone)),
         (_, Zone::Named { name, .. }) => name.to_string(),
-        (_, Zone::Offset(0)) => "UTC".to_owned(),
         (_, Zone::Offset(seconds)) => offset_text(*seconds),
     }
+}
+
+/// Writes the letter `z`.
+fn zone_name(
+    fields: &TemporalFields,
+    count: usize,
+    is_simple_date_format: bool,
+) -> Result<String, ExecError> {
+    let name = match &fields.zone {
+        Some(Zone::Offset(seconds)) if !is_simple_date_format => Some(offset_text(*seconds)),
+        Some(Zone::Offset(0)) if count < 4 => Some("UTC".to_owned()),
+        Some(Zone::Named { name, .. }) if count < 4 => abbreviation(name, fields.instant()?),
+        _ => None,
+    };
+    name.ok_or_else(|| {
+        invalid("the letter `z` supports only common abbreviations of time zones: use `XXX` for the offset")
+    })
+}
+
+/// APOC switches to the Julian calendar before 1582-10-15, which is not implemented.
+fn check_gregorian(ms: i64) -> Result<i64, ExecError> {
+    const GREGORIAN_START_MS: i64 = -12_219_292_800_000;
+    if ms < GREGORIAN_START_MS {
+        return Err(invalid(
+            "apoc.date does not support dates before 1582-10-15: use datetime() and format()",
+        ));
+    }
+    Ok(ms)
 }
 
 /// The values that have been read from a text so far.
@@ -224,7 +253,9 @@ struct ParsedFields {
     ms: i64,
     /// The day is the day of the year, not of the month.
     is_day_of_year: bool,
-    is_afternoon: Option<bool>,
+    has_two_digit_year: bool,
+    has_24_hour_clock: bool,
+    is_afternoon: bool,
     offset: Option<i32>,
 }
 
@@ -246,6 +277,7 @@ fn named<'t>(text: &'t str, names: &[&str]) -> Option<(i64, &'t str)> {
 
 /// Reads an offset from UTC from the start of a text.
 fn offset_of(text: &str) -> Option<(i32, &str)> {
+    let text = text.strip_prefix("GMT").filter(|rest| rest.starts_with(['+', '-'])).unwrap_or(text);
     if let Some(rest) =
         text.strip_prefix('Z').or_else(|| text.strip_prefix("UTC")).or_else(|| text.strip_prefix("GMT"))
     {
@@ -269,8 +301,9 @@ impl ParsedFields {
             return Some(rest);
         }
         if letter == 'a' {
-            self.is_afternoon = Some(text.get(..2)?.eq_ignore_ascii_case("pm"));
-            return text.get(2..);
+            let (half, rest) = text.split_at_checked(2)?;
+            self.is_afternoon = half.eq_ignore_ascii_case("pm");
+            return (self.is_afternoon || half.eq_ignore_ascii_case("am")).then_some(rest);
         }
         if "ZXxzV".contains(letter) {
             let (offset, rest) = offset_of(text)?;
@@ -279,11 +312,10 @@ impl ParsedFields {
         }
         let (value, rest) = number(text, width)?;
         match letter {
-            // A year of two digits is between 1950 and 2049.
-            'y' if count == 2 && text.len() - rest.len() == 2 => {
-                self.civil.year = value + if value < 50 { 2000 } else { 1900 }
+            'y' => {
+                self.civil.year = value;
+                self.has_two_digit_year = count <= 2 && text.len() - rest.len() == 2;
             }
-            'y' => self.civil.year = value,
             'u' => {}
             'M' | 'L' => self.civil.month = value,
             'd' => self.civil.day = value,
@@ -291,7 +323,10 @@ impl ParsedFields {
                 self.civil = Civil { year: self.civil.year, month: 1, day: value };
                 self.is_day_of_year = true;
             }
-            'H' | 'K' | 'h' | 'k' => self.hour = value % if matches!(letter, 'K' | 'h') { 12 } else { 24 },
+            'H' | 'K' | 'h' | 'k' => {
+                self.hour = if matches!((letter, value), ('h', 12) | ('k', 24)) { 0 } else { value };
+                self.has_24_hour_clock = matches!(letter, 'H' | 'k');
+            }
             'm' => self.minute = value,
             's' => self.second = value,
             _ => self.ms = value,
@@ -305,8 +340,22 @@ impl ParsedFields {
         year <= YEAR_MAX
             && (1..=12).contains(&month)
             && (1..=if self.is_day_of_year { 366 } else { days_in_month(year, month) }).contains(&day)
+            && self.hour < 24
             && self.minute < 60
             && self.second < 60
+    }
+
+    /// Moves a year of two digits into the century that began 80 years ago.
+    fn choose_century(&mut self, now_ms: i64) {
+        let (today, second) =
+            (civil_of(now_ms.div_euclid(86_400_000)), now_ms.rem_euclid(86_400_000) / 1_000);
+        let first_year = today.year - 80;
+        self.civil.year = first_year + (self.civil.year - first_year).rem_euclid(100);
+        let Civil { year, month, day } = self.civil;
+        let (hour, minute) = (second / 3600, second / 60 % 60);
+        if (year, month, day, self.hour, self.minute) < (first_year, today.month, today.day, hour, minute) {
+            self.civil.year += 100;
+        }
     }
 }
 
@@ -314,7 +363,7 @@ impl ParsedFields {
 ///
 /// # Errors
 /// The text does not match the pattern.
-pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName) -> Result<i64, ExecError> {
+pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> Result<i64, ExecError> {
     let wrong = || invalid(format!("Unparseable date: \"{text}\" does not fit `{pattern}`"));
     let civil = Civil { year: 1970, month: 1, day: 1 };
     let mut read = ParsedFields {
@@ -324,7 +373,9 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName) -> Result<i64, E
         second: 0,
         ms: 0,
         is_day_of_year: false,
-        is_afternoon: None,
+        has_two_digit_year: false,
+        has_24_hour_clock: false,
+        is_afternoon: false,
         offset: None,
     };
     let (pieces, mut rest) = (pieces(pattern, LETTERS)?, text);
@@ -338,15 +389,24 @@ pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName) -> Result<i64, E
         }
         .ok_or_else(wrong)?;
     }
+    if read.is_afternoon && !read.has_24_hour_clock {
+        read.hour += 12;
+    }
+    if read.has_two_digit_year {
+        read.choose_century(now_ms);
+    }
     if !read.is_possible() {
         return Err(wrong());
     }
-    let hour = read.hour + if read.is_afternoon == Some(true) { 12 } else { 0 };
-    let second = hour * 3600 + read.minute * 60 + read.second;
+    let second = read.hour * 3600 + read.minute * 60 + read.second;
     let zone = read.offset.map_or_else(|| zone.clone(), ZoneName::Offset);
     let first = Civil { day: 1, ..read.civil };
-    let instant = instant_of(&zone, days_of(first) + read.civil.day - 1, second)?;
-    instant.checked_mul(1_000).and_then(|ms| ms.checked_add(read.ms)).ok_or_else(wrong)
+    let [_, instant] = instants_of(&zone, days_of(first) + read.civil.day - 1, second)?;
+    instant
+        .checked_mul(1_000)
+        .and_then(|ms| ms.checked_add(read.ms))
+        .ok_or_else(wrong)
+        .and_then(check_gregorian)
 }
 
 #[cfg(test)]
@@ -364,7 +424,7 @@ mod tests {
             ("EEEE MMMM d yy HH:mm:ss.SSS xxx", "Thursday January 2 20 03:04:05.123 +00:00"),
         ] {
             assert_eq!(format(at, pattern, &utc).unwrap(), text);
-            assert_eq!(parse(text, pattern, &utc).unwrap(), at, "{pattern}");
+            assert_eq!(parse(text, pattern, &utc, at).unwrap(), at, "{pattern}");
         }
     }
 
@@ -372,10 +432,13 @@ mod tests {
     fn what_does_not_fit_is_refused() {
         let utc = ZoneName::Offset(0);
         for text in ["nope", "2020-13-01 00:00:00", "2020-01-02", "2020-02-30 00:00:00", "é"] {
-            assert!(parse(text, DEFAULT, &utc).is_err(), "{text}");
+            assert!(parse(text, DEFAULT, &utc, 0).is_err(), "{text}");
         }
         for year in ["999999999", "1577934245123"] {
-            assert!(parse(year, "yyyy", &utc).is_err(), "the milliseconds of the year {year} are no Integer");
+            assert!(
+                parse(year, "yyyy", &utc, 0).is_err(),
+                "the milliseconds of the year {year} are no Integer"
+            );
         }
         assert!(format(0, "foo", &utc).is_err());
     }

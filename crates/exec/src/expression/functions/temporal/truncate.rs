@@ -22,13 +22,13 @@ pub(super) fn truncate(
     if kind.has_date() && parts.days.is_none() {
         return Err(wrong_type("truncate", "a value with a date", value));
     }
+    if !kind.has_date() && parts.nanoseconds.is_none() {
+        return Err(wrong_type("truncate", "a value with a time", value));
+    }
     if !kind.has_time() && clock_step(unit).is_some_and(|step| step < NS_PER_DAY) {
         return Err(invalid(format!("'{unit}' is too small a unit for a {}", kind.name())));
     }
-    if kind.has_date()
-        && parts.nanoseconds.is_none()
-        && clock_step(unit).is_some_and(|step| step < NS_PER_DAY)
-    {
+    if parts.nanoseconds.is_none() && clock_step(unit).is_some_and(|step| step < NS_PER_DAY) {
         return Err(invalid(format!("a date has no '{unit}' to truncate to")));
     }
     let (mut days, mut nanoseconds) = truncated(unit, parts.days, parts.nanoseconds.unwrap_or(0))?;

@@ -88,22 +88,36 @@ pub(super) fn at_instant(zone: &ZoneName, utc_seconds: i64) -> Result<Zone, Exec
 /// forward and skipped this time, it is moved forward by the length of the gap. If the time occurred
 /// twice, the first one is used.
 pub(super) fn instant_of(zone: &ZoneName, days: i64, second_of_day: i64) -> Result<i64, ExecError> {
+    instants_of(zone, days, second_of_day).map(|[first, _]| first)
+}
+
+/// Like [`instant_of`], but returns both the first and the last occurrence of the local time.
+pub(super) fn instants_of(zone: &ZoneName, days: i64, second_of_day: i64) -> Result<[i64; 2], ExecError> {
     let local = days * 86_400 + second_of_day;
     match zone {
-        ZoneName::Offset(seconds) => Ok(local - i64::from(*seconds)),
+        ZoneName::Offset(seconds) => Ok([local - i64::from(*seconds); 2]),
         ZoneName::Named(name) => {
             let Civil { year, month, day } = civil_of(within_data(days));
             let time =
                 [second_of_day / 3600, second_of_day / 60 % 60, second_of_day % 60].map(|part| part as i8);
             let civil = CivilDateTime::new(year as i16, month as i8, day as i8, time[0], time[1], time[2], 0)
                 .map_err(|error| invalid(error.to_string()))?;
-            let offset = match find(name)?.to_ambiguous_timestamp(civil).offset() {
-                AmbiguousOffset::Unambiguous { offset } => offset,
-                AmbiguousOffset::Gap { before, .. } | AmbiguousOffset::Fold { before, .. } => before,
+            let offsets = match find(name)?.to_ambiguous_timestamp(civil).offset() {
+                AmbiguousOffset::Unambiguous { offset } | AmbiguousOffset::Gap { before: offset, .. } => {
+                    [offset; 2]
+                }
+                AmbiguousOffset::Fold { before, after } => [before, after],
             };
-            Ok(local - i64::from(offset.seconds()))
+            Ok(offsets.map(|offset| local - i64::from(offset.seconds())))
         }
     }
+}
+
+/// Returns the abbreviation of a named zone at an instant, such as `CET`, if the IANA data has one.
+pub(super) fn abbreviation(name: &str, utc_seconds: i64) -> Option<String> {
+    let zone = find(name).ok()?;
+    let info = zone.to_offset_info(Timestamp::from_second(utc_seconds).ok()?);
+    Some(info.abbreviation().to_owned()).filter(|text| text.starts_with(char::is_alphabetic))
 }
 
 /// Returns the offset of a named zone at an instant, in seconds east of UTC. Returns
