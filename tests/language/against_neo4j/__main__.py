@@ -1,6 +1,6 @@
 """``python -m tests.language.against_neo4j``: the same statements to Samyama and a real Neo4j, and where they differ.
 
-Exit code: 0 no difference that ``docs/cypher/differences.md`` does not name, 1 differences, 2 Neo4j cannot run here.
+Exit code: 0 no difference that ``known.toml`` does not name, 1 differences, 2 Neo4j cannot run here.
 """
 
 from __future__ import annotations

@@ -6,6 +6,7 @@ A place is written as a parameter: ``left($a, $b)``. A text that begins with CRE
 from __future__ import annotations
 
 import itertools
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
@@ -41,9 +42,10 @@ NOT_COMPARED = {
 _OF_CYPHER_25 = {
     *("format", "uuid", "uuid.leastSignificantBits", "uuid.mostSignificantBits"),
     *("vector", "vector_dimension_count", "vector_distance", "vector_norm"),
+    *("sinh", "cosh", "tanh", "coth"),
 }
-#: Neo4j 5 takes fewer arguments.
-_ARGUMENTS_MAX = {"replace": 3}
+#: Neo4j 5 takes fewer arguments, or only a keyword as the last one.
+_ARGUMENTS_MAX = {"replace": 3, "normalize": 1}
 _CLOCKS = (".realtime", ".statement", ".transaction")
 _TEMPORAL = {"date", "time", "datetime", "localtime", "localdatetime", "duration"}
 
@@ -54,6 +56,8 @@ class Form:
 
     text: str
     places: tuple[tuple[str, ...], ...]
+    #: Whether ``make test`` compares all combinations, and not a sample.
+    is_always_compared: bool = False
 
     def combinations(self) -> Iterator[tuple[str, ...]]:
         """Of two places for any value: values of one type each with each, others with the first of each type."""
@@ -72,8 +76,9 @@ def all_forms() -> list[Form]:
         if function.name not in NOT_COMPARED | SYNTAX | _OF_CYPHER_25 and not (
             function.body or function.name.startswith(("apoc.", "gds."))
         ):
-            forms += _calls(function)
-    return [*forms, _STORED, *_temporal_fields(), *_selections()]
+            calls = list(_calls(function))
+            forms += [*calls, *(_in_upper_case(function, call) for call in calls[:1])]
+    return [*forms, _STORED, *_temporal_fields(), *_selections(), *_respelled_arguments()]
 
 
 #: What may be a property, also in the place of another value.
@@ -138,6 +143,12 @@ def _calls(function: Function) -> Iterator[Form]:
         yield Form(f"{function.name}({places})", tuple(wanted))
 
 
+def _in_upper_case(function: Function, call: Form) -> Form:
+    """The call with the function's name in upper case, and a sample of its arguments."""
+    text = call.text.replace(f"{function.name}(", f"{function.name.upper()}(")
+    return Form(text, tuple(values[1::7] for values in call.places))
+
+
 def _tried(argument: Argument, count: int) -> tuple[str, ...]:
     """All values of the types that it takes, and one of every other type; fewer where there are many places."""
     if argument.wanted == ANY or count == 1:
@@ -197,6 +208,72 @@ def _temporal_fields() -> Iterator[Form]:
     values = tuple(value for name in (*kinds, "POINT") for value in BY_TYPE[name])
     for component in _COMPONENTS:
         yield Form(f"$a.{component}", (values,))
+    respelled = {spelling for name in _COMPONENTS for spelling in _spellings(name)}
+    for name in sorted(respelled - set(_COMPONENTS)):
+        yield Form(f"$a.{name}", (_WITH_ALL_FIELDS,), is_always_compared=True)
+
+
+def _spellings(name: str) -> list[str]:
+    """The name in upper and lower case, and with a plural `s` added or removed."""
+    misspelled = name.removesuffix("s") if name.endswith("s") else f"{name}s"
+    return sorted({name.upper(), name.lower(), misspelled} - {name})
+
+
+_WITH_ALL_FIELDS = (
+    BY_TYPE["ZONED_DATETIME"][0],
+    BY_TYPE["DURATION"][0],
+    "point({longitude: 1, latitude: 2, height: 3})",
+)
+_INSTANT = "datetime('2024-05-17T12:34:56.123456789Z')"
+#: For each call, arguments that together contain every key and option name that it accepts.
+_NAMES_IN_ARGUMENTS = {
+    "date($a)": (
+        "{year: 2024, month: 2, day: 3}",
+        "{year: 2024, week: 2, dayOfWeek: 3}",
+        "{year: 2024, quarter: 2, dayOfQuarter: 3}",
+        "{year: 2024, ordinalDay: 33}",
+    ),
+    "time($a)": (
+        "{hour: 1, minute: 2, second: 3, millisecond: 4, microsecond: 5, nanosecond: 6, timezone: '+01:00'}",
+    ),
+    "datetime($a)": (
+        "{epochSeconds: 1}",
+        "{epochMillis: 1}",
+        f"{{datetime: {_INSTANT}}}",
+        f"{{date: {_INSTANT}, time: {_INSTANT}}}",
+    ),
+    "duration($a)": (
+        "{years: 1, months: 1, weeks: 1, days: 1}",
+        "{hours: 1, minutes: 1, seconds: 1, milliseconds: 1, microseconds: 1, nanoseconds: 1}",
+    ),
+    "point($a)": (
+        "{x: 1, y: 2, z: 3}",
+        "{longitude: 1, latitude: 2, height: 3}",
+        "{x: 1, y: 2, srid: 4326}",
+        "{x: 1, y: 2, crs: 'wgs-84'}",
+    ),
+    f"datetime.truncate($a, {_INSTANT})": tuple(f"'{unit}'" for unit in _UNITS),
+    f"datetime.truncate('year', {_INSTANT}, $a)": ("{day: 2, hour: 3, timezone: '+01:00'}",),
+    "round(2.5, 0, $a)": tuple(
+        f"'{mode}'" for mode in "UP DOWN CEILING FLOOR HALF_UP HALF_DOWN HALF_EVEN".split()
+    ),
+    "toBoolean($a)": ("'true'", "'false'"),
+    "toFloat($a)": ("'NaN'", "'Infinity'"),
+}
+_KEY_OR_OPTION = re.compile(r"[A-Za-z]+(?=: )|(?<=')[A-Za-z][\w-]+(?=')")
+
+
+def _respelled_arguments() -> Iterator[Form]:
+    """Calls in whose argument one map key or option name is spelled differently."""
+    for call, arguments in _NAMES_IN_ARGUMENTS.items():
+        values = tuple(
+            argument[: name.start()] + spelling + argument[name.end() :]
+            for argument in arguments
+            for name in _KEY_OR_OPTION.finditer(argument)
+            for spelling in _spellings(name[0])
+        )
+        # The parentheses make the text unique: answers are stored under it.
+        yield Form(f"({call})", (values,), is_always_compared=True)
 
 
 def _selections() -> Iterator[Form]:
@@ -214,12 +291,12 @@ def _selections() -> Iterator[Form]:
         "hour: 2",
         "second: 7",
         "nanosecond: 1",
-        "timezone: 'America/New_York'",
-        "timezone: '+02:00'",
     )
     for name in sorted(_TEMPORAL - {"duration"}):
+        # A time of day gets the zone's current offset, so its zone must not have daylight saving time.
+        zone = "Asia/Almaty" if name == "time" else "America/New_York"
         for key in ("date", "time", "datetime"):
             yield Form(f"{name}({{{key}: $a}})", (_TEMPORAL_VALUES,))
-            for change in changes:
+            for change in (*changes, f"timezone: '{zone}'", "timezone: '+02:00'"):
                 yield Form(f"{name}({{{key}: $a, {change}}})", (_TEMPORAL_VALUES,))
         yield Form(f"{name}({{date: $a, time: $b}})", (_TEMPORAL_VALUES, _TEMPORAL_VALUES))

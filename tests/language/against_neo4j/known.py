@@ -1,28 +1,31 @@
-"""What is known to differ from Neo4j: the tables of ``docs/cypher/differences.md`` whose rows have names.
+"""The allow-list of differences from Neo4j, ``known.toml``.
 
-A row names the statements, our answer and Neo4j's, each as one or more patterns in code spans, with ``*`` for anything.
-The statement of a combination is written with values, ``abs(1)``, and with their types, ``abs(INTEGER)``: a pattern
-may have either form. A difference is excused by the first row that fits in all three.
+The outcome of a statement decides which section may excuse it:
+
+- ``both_fail``, ``only_samyama_fails`` and ``only_neo4j_fails`` have patterns, in which ``*`` matches anything. An
+  expression is matched with its values, ``abs(1)``, and with their types, ``abs(INTEGER)``.
+- ``different`` is the only section for two different values, and for a null where Neo4j reports a mistake. It has no
+  patterns, and each entry needs one of three justifications.
 """
 
 from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Mapping
 from dataclasses import dataclass
+from pathlib import Path
 
-from tests.paths import ROOT
+import msgspec
 
-__all__ = ["Difference", "Known", "KnownDifferences"]
+__all__ = ["Difference", "KnownDifferences"]
 
-PAGE = ROOT / "docs/cypher/differences.md"
-_ROW = re.compile(r"^\| `([a-z0-9-]+)` \|(.*)\|$", re.MULTILINE)
-_SPAN = re.compile(r"(`+) ?(.+?) ?\1")
+ALLOW_LIST = Path(__file__).with_name("known.toml")
 
 
 @dataclass(frozen=True)
 class Difference:
-    """``kind``: differences of one kind most likely have one reason. ``excuse``: the row that names it, or None."""
+    """``kind``: differences of one kind most likely have one reason. ``excuse``: the entry that names it, or None."""
 
     statement: str
     kind: str
@@ -31,56 +34,110 @@ class Difference:
     excuse: str | None
 
 
-@dataclass(frozen=True)
-class Known:
-    name: str
-    statements: tuple[re.Pattern[str], ...]
-    ours: tuple[re.Pattern[str], ...]
-    theirs: tuple[re.Pattern[str], ...]
+class _Failure(msgspec.Struct, forbid_unknown_fields=True):
+    """Statements on which at least one database fails."""
+
+    why: str
+    statements: tuple[str, ...]
+    here: tuple[str, ...] = ("*",)
+    neo4j: tuple[str, ...] = ("*",)
+
+    def matches(self, statement: str, ours: str, theirs: str) -> bool:
+        return (
+            _matches(self.statements, statement)
+            and _matches(self.here, ours)
+            and _matches(self.neo4j, theirs)
+        )
+
+
+class _Extension(_Failure):
+    """Statements that only Samyama can run.
+
+    An error code alone does not tell a limitation of Neo4j from a mistake of the user. So only an entry that quotes
+    Neo4j's message may cover every statement, or an answer that contains null.
+    """
+
+    def __post_init__(self) -> None:
+        if not self._quotes_messages() and "*" in self.statements:
+            raise ValueError("name the statements, or quote Neo4j's message")
+
+    def _quotes_messages(self) -> bool:
+        return all(re.match(r"error \w+: .*\w+ \w+", pattern) for pattern in self.neo4j)
+
+    def matches(self, statement: str, ours: str, theirs: str) -> bool:
+        return ("null" not in ours or self._quotes_messages()) and super().matches(
+            statement, ours, theirs
+        )
+
+
+class _DifferentValue(msgspec.Struct, forbid_unknown_fields=True):
+    """Exact statements that succeed here with another result than in Neo4j."""
+
+    #: A statement, our answer and Neo4j's. Unspecified answers of a feature script can vary between runs and may be
+    #: omitted, because the script itself pins ours.
+    cases: frozenset[tuple[str, ...]]
+    #: The feature file and the name of the scenario that requires our answer.
+    tck: str = ""
+    #: What is unspecified or approximate.
+    unspecified: str = ""
+    #: The evidence that Neo4j is wrong.
+    neo4j_bug: str = ""
+
+    def __post_init__(self) -> None:
+        if sum(map(bool, (self.tck, self.unspecified, self.neo4j_bug))) != 1:
+            raise ValueError("give exactly one of `tck`, `unspecified` and `neo4j_bug`")
+        for statement, *answers in self.cases:
+            may_omit = self.unspecified and re.match(r"\w+\.md ", statement)
+            if len(answers) != 2 and (answers or not may_omit):
+                raise ValueError(f"give both answers of `{statement}`")
+
+    def matches(self, statement: str, ours: str, theirs: str) -> bool:
+        both_succeed = not (_is_error(ours) or _is_error(theirs))
+        return (statement, ours, theirs) in self.cases or (
+            both_succeed and (statement,) in self.cases
+        )
+
+
+class _Entries(msgspec.Struct, forbid_unknown_fields=True):
+    different: dict[str, _DifferentValue] = {}
+    both_fail: dict[str, _Failure] = {}
+    only_samyama_fails: dict[str, _Failure] = {}
+    only_neo4j_fails: dict[str, _Extension] = {}
+
+    def for_outcome(self, ours: str, theirs: str) -> Mapping[str, _Failure | _DifferentValue]:
+        if _is_error(ours):
+            return self.both_fail if _is_error(theirs) else self.only_samyama_fails
+        return {**self.different, **self.only_neo4j_fails} if _is_error(theirs) else self.different
 
 
 class KnownDifferences:
-    """``used``: how often each row has excused a difference."""
+    """``used``: how often each entry has excused a difference."""
 
-    def __init__(self, page: str | None = None) -> None:
-        text = PAGE.read_text("utf-8") if page is None else page
-        self.rows = [_row(match[1], match[2]) for match in _ROW.finditer(text)]
+    def __init__(self, toml: str | None = None) -> None:
+        self.entries = msgspec.toml.decode(toml or ALLOW_LIST.read_bytes(), type=_Entries)
         self.used: Counter[str] = Counter()
 
     def excuse(self, statements: tuple[str, ...], ours: str, theirs: str) -> str | None:
-        """The name of the row that excuses this difference."""
-        for row in self.rows:
-            if (
-                any(_fits(row.statements, statement) for statement in statements)
-                and _fits(row.ours, ours)
-                and _fits(row.theirs, theirs)
-            ):
-                self.used[row.name] += 1
-                return row.name
+        """The name of the entry that excuses this difference. ``statements`` are notations of one statement."""
+        for name, entry in self.entries.for_outcome(ours, theirs).items():
+            if any(entry.matches(statement, ours, theirs) for statement in statements):
+                self.used[name] += 1
+                return name
         return None
 
     @property
     def unused(self) -> list[str]:
-        """Rows that excused nothing: after a whole run they can go."""
-        return [row.name for row in self.rows if not self.used[row.name]]
+        """Entries that excused nothing: after a whole run they can go."""
+        sections = msgspec.structs.astuple(self.entries)
+        return [name for section in sections for name in section if not self.used[name]]
 
 
-def _row(name: str, rest: str) -> Known:
-    cells = [cell.replace(r"\|", "|") for cell in re.split(r"(?<!\\)\|", rest)]
-    assert len(cells) >= 4, f"differences.md, {name}: name, statements, here, in Neo4j 5, why"
-    statements, ours, theirs = (_patterns(cell) for cell in cells[:3])
-    assert statements, f"differences.md, {name}: which statements?"
-    return Known(name, statements, ours, theirs)
+def _is_error(answer: str) -> bool:
+    return re.match("error [A-Z]", answer) is not None
 
 
-def _patterns(cell: str) -> tuple[re.Pattern[str], ...]:
-    return tuple(_pattern(match[2]) for match in _SPAN.finditer(cell))
-
-
-def _pattern(text: str) -> re.Pattern[str]:
-    return re.compile(".*".join(map(re.escape, text.split("*"))), re.DOTALL)
-
-
-def _fits(patterns: tuple[re.Pattern[str], ...], text: str) -> bool:
-    """A cell without code spans says nothing of the answer, so all fit."""
-    return not patterns or any(pattern.fullmatch(text) for pattern in patterns)
+def _matches(patterns: tuple[str, ...], text: str) -> bool:
+    return any(
+        re.fullmatch(".*".join(map(re.escape, pattern.split("*"))), text, re.DOTALL)
+        for pattern in patterns
+    )

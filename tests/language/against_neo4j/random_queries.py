@@ -28,6 +28,13 @@ _NO_VERDICT = (
     "error TransactionOutOfMemoryError",
     "error MemoryPoolOutOfMemoryError",
 )
+#: Expressions on which Neo4j is wrong, and harmless ones in their place. The allow-list has a minimal case of each;
+#: accepting every query that contains one would hide other differences.
+_DEFECT_TRIGGERS = {
+    "(0.0 / 0.0)": "0.25",
+    "rtrim(": "rtrim('x' + ",
+    **{f"range({start}, {start - 1}, 2)": f"range({start}, {start - 2}, 2)" for start in range(3)},
+}
 
 
 def compare_on_graph(
@@ -41,7 +48,7 @@ def compare_on_graph(
     """One graph, and queries on it: how many there was a verdict on, and where the answers differ."""
     first = seed * 1_000_003 + graph * (QUERIES_PER_GRAPH + 1)
     spec = generate_graph(Choices(Seeded(first)), NODES_MAX)
-    samyama.create = neo4j.create = _without_nan(spec.create(ids=True))
+    samyama.create = neo4j.create = _without_defects(spec.create(ids=True))
     compared, differences = 0, []
     for number in range(1, QUERIES_PER_GRAPH + 1):
         query = _query(Choices(Seeded(first + number)), cypher)
@@ -68,12 +75,13 @@ def _query(choices: Choices, cypher: int) -> Query:
         query = generate_write(choices)
     else:
         query = generate_query(choices, risky=choices.chance(10))
-    return dataclasses.replace(query, clauses=[_without_nan(query.text)])
+    return dataclasses.replace(query, clauses=[_without_defects(query.text)])
 
 
-def _without_nan(text: str) -> str:
-    """In groups NaN is one value here, and each is of its own in Neo4j: the matrix of values shows it often enough."""
-    return text.replace("(0.0 / 0.0)", "0.25")
+def _without_defects(text: str) -> str:
+    for trigger, replacement in _DEFECT_TRIGGERS.items():
+        text = text.replace(trigger, replacement)
+    return text
 
 
 def _difference(
@@ -98,10 +106,12 @@ def _difference(
 
 
 def _shown(answer: Answer, other: Answer) -> str:
-    """The error, or the rows that the other answer has not."""
+    """The error, or the counters and the rows that differ from the other answer."""
     if answer.error is not None:
         return f"{answer.error[0]}: {answer.message}"
     own = list((Counter(answer.rows) - Counter(other.rows)).elements())
-    answer = dataclasses.replace(answer, rows=own or answer.rows)
+    # If the rows differ only in their order, all of them are shown.
+    if own or answer.counters != other.counters:
+        answer = dataclasses.replace(answer, rows=own)
     counters = (f"{name}: {count}" for name, count in sorted(answer.counters.items()))
     return table(answer) + " ".join(counters)

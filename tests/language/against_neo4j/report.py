@@ -59,7 +59,7 @@ class DifferenceReport:
             click.echo(f"{count:6} x {' '.join(kind.split())[:100]}: {ours}, in Neo4j {theirs}")
         if whole and self.known.unused:
             gone = ", ".join(self.known.unused)
-            click.echo(f"docs/cypher/differences.md names what no longer differs: {gone}")
+            click.echo(f"known.toml names what no longer differs: {gone}")
         click.echo(self.line())
 
     def document(self) -> dict[str, Any]:

@@ -40,7 +40,7 @@ def compare(
                 yield None
                 continue
             place = f"{script.path.name} {number}"
-            excuse = known.excuse((place, " ".join(statement.split())), ours, theirs)
+            excuse = known.excuse((" ".join([script.path.name, *statement.split()]),), ours, theirs)
             yield Difference(f"{place}\n{statement}", place, ours, theirs, excuse)
             if _state(samyama) != _state(neo4j):
                 # One of the two has refused a write, so the answers that follow say nothing.
@@ -86,3 +86,5 @@ def empty_with_schema(side: BoltConnection) -> None:
         names = side.run(f"SHOW {kinds} YIELD name, type WHERE type <> 'LOOKUP' RETURN name").rows
         for (name,) in names:
             side.run(f"DROP {kind} `{name}`")
+    # One script drops this index in Neo4j.
+    side.run("CREATE LOOKUP INDEX IF NOT EXISTS FOR (n) ON EACH labels(n)")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 
+import msgspec
 import pytest
 from tests.language.against_neo4j.answers import EXPRESSIONS, read_answers
 from tests.language.against_neo4j.cases import case_files
@@ -11,7 +12,11 @@ from tests.language.against_neo4j.forms import all_forms
 from tests.language.against_neo4j.known import Difference, KnownDifferences
 from tests.language.against_neo4j.matrix import differences
 from tests.language.against_neo4j.sides import Side, prepare
+from tests.language.tck.suite import find_suite
 
+import samyama
+from samyama.cypher.semantic.signatures import FUNCTIONS, SYNTAX
+from samyama.errors import ClientError
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 
@@ -26,11 +31,12 @@ def test_a_slice_of_neo4js_answers() -> None:
     known, wrong = KnownDifferences(), []
     with Cluster(1) as cluster:
         prepare(cluster.nodes[0].bolt)
-        samyama = Side(cluster.nodes[0].bolt)
+        side = Side(cluster.nodes[0].bolt)
         for number, form in enumerate(FORMS):
-            first = number % min(EVERY, len(kept[form.text]))
-            slice = dict(itertools.islice(kept[form.text].items(), first, None, EVERY))
-            ours = samyama.answers(form.text, list(slice), slice)
+            step = 1 if form.is_always_compared else EVERY
+            first = number % min(step, len(kept[form.text]))
+            slice = dict(itertools.islice(kept[form.text].items(), first, None, step))
+            ours = side.answers(form.text, list(slice), slice)
             found = differences(form, ours, slice, known)
             wrong += found
     assert_excused(wrong)
@@ -39,17 +45,31 @@ def test_a_slice_of_neo4js_answers() -> None:
 @pytest.mark.cluster
 def test_the_cases_have_neo4js_answers() -> None:
     known = KnownDifferences()
-    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=120) as samyama:
-        assert_excused(
-            [one for file in case_files() for one in file.compare(samyama, known) if one]
-        )
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=120) as ours:
+        assert_excused([one for file in case_files() for one in file.compare(ours, known) if one])
+
+
+def test_function_names_ignore_case_but_not_spelling() -> None:
+    names = {function.name.lower() for function in FUNCTIONS}
+    with samyama.open() as db:
+
+        def is_known(name: str) -> bool:
+            try:
+                db.execute(f"EXPLAIN RETURN {name}()").consume()
+            except ClientError as error:
+                return "Unknown function" not in str(error)
+            return True
+
+        for name in sorted(names - SYNTAX):
+            assert is_known(name.upper()), name
+            assert is_known(f"{name}s") == (f"{name}s" in names), name
 
 
 def assert_excused(found: list[Difference]) -> None:
     wrong = (one for one in found if one.excuse is None)
     shown = [f"{one.statement} is {one.ours}, in Neo4j {one.theirs}" for one in wrong]
     assert not shown, (
-        "answers differ from Neo4j's: mend them, or name them in docs/cypher/differences.md\n"
+        "answers differ from Neo4j's: fix them (known.py says which exceptions are allowed)\n"
         + "\n".join(shown[:40])
     )
 
@@ -60,13 +80,68 @@ def test_answers_are_kept_of_every_expression() -> None:
     assert not missing, f"run `make against-neo4j KEEP=1`: no answers are kept of {missing}"
 
 
-def test_a_row_excuses_what_it_names_and_nothing_else() -> None:
-    known = KnownDifferences(
-        "| `text-of-points` | `toString(POINT)` `'a' \\| *` | `error *` | `'*'` | because |\n"
-    )
-    assert known.excuse(("toString(p)", "toString(POINT)"), "error TypeError", "'x'")
-    assert known.excuse(("'a' | 1",), "error TypeError", "'a1'")
-    assert known.excuse(("toString(p)", "toString(POINT)"), "'y'", "'x'") is None
-    assert known.excuse(("toString(MAP)",), "error TypeError", "'x'") is None
-    assert known.used == {"text-of-points": 2}
-    assert known.unused == []
+PATTERNS = """
+[both_fail.codes]
+why = "because"
+statements = ["*"]
+here = ["error TypeError"]
+neo4j = ["error *"]
+
+[only_samyama_fails.points]
+why = "because"
+statements = ["toString(POINT)"]
+here = ["error *"]
+
+[only_neo4j_fails.fields]
+why = "because"
+statements = ["DURATION.*"]
+neo4j = ["error *"]
+
+[different.product]
+neo4j_bug = "because"
+cases = [["2 * 3", "6", "7"]]
+"""
+
+
+@pytest.mark.parametrize(
+    ("statement", "ours", "theirs", "excuse"),
+    [
+        ("x", "error TypeError", "error SyntaxError", "codes"),
+        ("x", "error TypeError", "1", None),
+        ("toString(POINT)", "error TypeError", "'x'", "points"),
+        ("toString(POINT)", "'y'", "'x'", None),
+        ("DURATION.day", "3", "error TypeError", "fields"),
+        ("DURATION.day", "null", "error TypeError", None),
+        ("DURATION.day", "[1, null]", "error TypeError: no such field", None),
+        ("DURATION.day", "3", "4", None),
+        ("2 * 3", "6", "7", "product"),
+        ("2 + 3", "6", "7", None),
+        ("2 * 3", "5", "7", None),
+        ("2 * 3", "6", "8", None),
+    ],
+)
+def test_an_entry_excuses_only_what_it_names(
+    statement: str, ours: str, theirs: str, excuse: str | None
+) -> None:
+    assert KnownDifferences(PATTERNS).excuse((statement,), ours, theirs) == excuse
+
+
+@pytest.mark.parametrize(
+    ("entry", "message"),
+    [
+        ('different.x = {cases = [["a", "1", "2"]]}', "exactly one"),
+        ('different.x = {neo4j_bug = "b", cases = [["a"]]}', "both answers"),
+        ('different.x = {unspecified = "b", cases = [["a"]]}', "both answers"),
+        ('different.x = {unspecified = "b", statements = ["*"]}', "unknown field"),
+        ('only_neo4j_fails.x = {why = "b", statements = ["*"], neo4j = ["error *"]}', "message"),
+    ],
+)
+def test_a_broad_or_unjustified_entry_is_rejected(entry: str, message: str) -> None:
+    with pytest.raises(msgspec.ValidationError, match=message):
+        KnownDifferences(entry)
+
+
+def test_the_cited_tck_scenarios_exist() -> None:
+    for entry in KnownDifferences().entries.different.values():
+        if entry.tck:
+            assert any(find_suite().scenarios(*entry.tck.split(" ", 1))), entry.tck

@@ -13,7 +13,7 @@ from collections import Counter
 from typing import Any
 
 from tests.language.against_neo4j.neo4j import CURRENT, Neo4j
-from tests.language.fulltext.searches import ANSWERS, SEARCH, digest, queries, setup
+from tests.language.fulltext.searches import ANSWERS, SEARCH, digest, is_fuzzy, queries, setup
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -54,10 +54,12 @@ def main() -> int:
         ours, theirs = (
             _answers(address, seed) for address in (cluster.nodes[0].bolt, neo4j.address)
         )
+    wrong = 0
     for text, rows in theirs.items():
         agreement = _agreement(ours[text], rows)
         same.update(name for name, agrees in agreement.items() if agrees)
-        if not all(agreement.values()):
+        if not (agreement["nodes"] if is_fuzzy(text) else all(agreement.values())):
+            wrong += 1
             print(f"{text}\n  here {digest(ours[text])}, in Neo4j {digest(rows)}")
     if seed == 0:
         lines = [
@@ -70,7 +72,7 @@ def main() -> int:
         f"{len(answers)} searches; Neo4j refuses {answers.count(None)}, and finds nothing for {answers.count([])}"
     )
     print(f"The same: {dict(same)}")
-    return int(same["nodes"] < 0.99 * len(answers) or same["first hit"] < 0.95 * len(answers))
+    return int(wrong > 0 or same["first hit"] < 0.95 * len(answers))
 
 
 if __name__ == "__main__":

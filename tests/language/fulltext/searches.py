@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterator
 from itertools import islice
 from pathlib import Path
 from random import Random
 from typing import Any
 
-__all__ = ["ANSWERS", "SEARCH", "digest", "queries", "setup"]
+__all__ = ["ANSWERS", "SEARCH", "digest", "is_fuzzy", "queries", "setup"]
 
 #: What Neo4j has answered for the seed 0.
 ANSWERS = Path(__file__).with_name("neo4j.jsonl")
@@ -106,6 +107,11 @@ def queries(seed: int, count: int) -> list[str]:
         )
 
     return [*islice(dict.fromkeys(query() for _ in range(2 * count)), count)]
+
+
+def is_fuzzy(query: str) -> bool:
+    """Only the scores of such queries may differ from Neo4j's: see docs/cypher/differences.md."""
+    return re.search(r'[^"]~', query) is not None
 
 
 def digest(rows: list[Any] | None) -> list[float] | None:

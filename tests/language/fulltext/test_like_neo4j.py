@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import json
-import re
 
 import pytest
-from tests.language.fulltext.searches import ANSWERS, SEARCH, digest, setup
+from tests.language.fulltext.searches import ANSWERS, SEARCH, digest, is_fuzzy, setup
 
 import samyama
 from samyama.errors import ClientError
@@ -22,8 +21,7 @@ def test_hits_and_scores_are_those_of_neo4j() -> None:
                     database.execute(SEARCH, text=text).fetch_all()
             else:
                 found = digest([tuple(row) for row in database.execute(SEARCH, text=text)])
-                # Fuzzy words have Lucene's scores and not Neo4j's: see docs/cypher/differences.md.
-                compared = 2 if re.search(r'[^"]~', text) else None
+                compared = 2 if is_fuzzy(text) else None
                 assert found is not None
                 assert found[:compared] == pytest.approx(expected[:compared], abs=2e-3), text
 
