@@ -229,7 +229,7 @@ fn zone_name(
         _ => None,
     };
     name.ok_or_else(|| {
-        invalid("the letter `z` supports only common abbreviations of time zones: use `XXX` for the offset")
+        invalid("the letter `z` supports only common abbreviations of time zones: use `Z` for the offset")
     })
 }
 
