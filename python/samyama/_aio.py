@@ -21,6 +21,7 @@ from samyama._database import Database, LogLevel
 from samyama._parameters import merge_parameters
 from samyama._results import FETCH_ROWS, EagerResult
 from samyama._session import AccessMode, Backoff, Query, Session, Transaction, access_mode_of
+from samyama.config.paths import with_absolute_paths
 from samyama.config.schema import Settings
 from samyama.errors import TransientError
 from samyama.procedures.user_code import UserCode
@@ -65,6 +66,9 @@ class AsyncDatabase:
         settings: Settings | None = None,
         log_level: LogLevel = "off",
     ) -> None:
+        # The database opens later, perhaps in another working directory.
+        path = path and Path(path).expanduser().absolute()
+        settings = settings and with_absolute_paths(settings)
         self._make = lambda: Database(path, settings=settings, log_level=log_level)
         #: None after closing, which stands for the event loop's own pool. Calls then return or fail at once.
         self._threads: ThreadPoolExecutor | None = ThreadPoolExecutor(

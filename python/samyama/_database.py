@@ -23,6 +23,7 @@ from samyama._directory import check_not_foreign, node_id_of
 from samyama._parameters import merge_parameters
 from samyama._results import FETCH_ROWS, EagerResult, Result
 from samyama._session import AccessMode, Query, Session, Transaction, access_mode_of, retried
+from samyama.config.paths import with_absolute_paths
 from samyama.config.schema import Cluster, Listen, Log, Reads, Settings
 from samyama.procedures import defined, host
 from samyama.procedures.own import OwnProcedures
@@ -111,6 +112,7 @@ class Database:
             listen=Listen(bolt="", peer="127.0.0.1:0", http=""),
             log=Log(level=log_level, format=base.log.format),
         )
+        settings = with_absolute_paths(settings)
         # The engine would import these itself, but the program cannot exit while Python code runs below the engine.
         host.library()
         self._thread_state = ThreadState()

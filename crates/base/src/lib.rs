@@ -2,6 +2,7 @@
 
 pub mod allocator;
 pub mod clock;
+pub mod directory;
 pub mod failpoints;
 pub mod fatal_signals;
 pub mod histogram;

@@ -1,7 +1,9 @@
 //! What the operating system says about this process and its disk. [`measure`] works on Linux only; elsewhere
 //! it returns 0 for everything.
 
-use std::path::Path;
+use rustix::fs::{AtFlags, statat};
+
+use crate::directory::Directory;
 
 /// The number of ticks per second in `/proc/self/stat`. Linux uses this value for everybody who reads the
 /// file.
@@ -49,18 +51,18 @@ pub struct FileSystem {
 
 /// Returns the size of the file system that contains this directory. Returns None if the operating system
 /// does not tell it.
-pub fn file_system(directory: &Path) -> Option<FileSystem> {
-    let found = rustix::fs::statvfs(directory).ok()?;
+pub fn file_system(directory: &Directory) -> Option<FileSystem> {
+    let found = rustix::fs::fstatvfs(directory).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
     Some(FileSystem { total_bytes: bytes(found.f_blocks), free_bytes: bytes(found.f_bavail) })
 }
 
 /// Returns the disk space that the files of a directory take, with what is reserved for them.
-pub fn directory_bytes(directory: &Path) -> Option<u64> {
-    use std::os::unix::fs::MetadataExt;
-    let files = std::fs::read_dir(directory).ok()?;
+pub fn directory_bytes(directory: &Directory) -> Option<u64> {
     // A file may be removed in the meantime.
-    Some(files.filter_map(|file| Some(file.ok()?.metadata().ok()?.blocks() * 512)).sum())
+    let files =
+        directory.list().ok()?.into_iter().filter_map(|name| statat(directory, name, AtFlags::empty()).ok());
+    Some(files.map(|file| file.st_blocks.cast_unsigned() * 512).sum())
 }
 
 #[cfg(all(test, target_os = "linux"))]

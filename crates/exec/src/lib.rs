@@ -38,7 +38,7 @@ pub use interface::resources::{
     SpillSpace,
 };
 pub use interface::security::{Authorization, ExternalUser, SecurityContext};
-pub use interface::waits::{CompletedWaits, Downloads};
+pub use interface::waits::{CompletedWaits, Downloads, PureCall};
 pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, WaitLimits};
 pub use operators::csv::Reader as CsvReader;
 pub use operators::schema::{analyzer_named, names as schema_names};

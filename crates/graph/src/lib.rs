@@ -45,7 +45,7 @@ pub use schema::{
     Bound, ConstraintDefinition, ConstraintKind, EntityKind, IndexDefinition, IndexKind, IndexRange,
     Similarity,
 };
-pub use security::{Action, Privilege, Requirement, Resource, Rights, Segment};
+pub use security::{Action, Privilege, ReadScope, Requirement, Resource, Rights, Segment};
 pub use store::record::{Adjacent, RelationshipEnds};
 pub use value::borrowed::ValueRef;
 pub use value::copied::{Copied, CopiedNode, CopiedRelationship};

@@ -5,7 +5,7 @@ use std::time::Duration;
 use samyama_exec::expression::functions::validate::validate;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
-use samyama_graph::{Action, Requirement, Value};
+use samyama_graph::{Action, ReadScope, Requirement, Value};
 
 use crate::native::{Native, Opened, rows};
 
@@ -36,8 +36,8 @@ pub const PROCEDURES: &[Native] = &[
         ..Native::dbms(|_, _| rows(vec![vec![true.into()]]))
     },
     Native {
-        signature: "samyama.seesEverything() :: (everything :: BOOLEAN)",
-        description: "Whether the user's privileges hide no node, relationship or property of this database, and hid none from earlier statements of this read transaction.",
+        signature: "samyama.seesEverything() :: (everything :: BOOLEAN, readScope :: STRING)",
+        description: "Whether the user's privileges hide no node, relationship or property of this database, and hid none from earlier statements of this read transaction. `readScope` identifies the privileges to read, and is null if they have changed during the transaction.",
         ..Native::read(sees_everything)
     },
 ];
@@ -63,8 +63,14 @@ fn fail_if(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 }
 
 fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let was_restricted = context.caller().security.was_restricted;
-    rows(vec![vec![Value::Boolean(!was_restricted && !context.graph_for(Read::Schema).is_restricted())]])
+    let security = context.caller().security;
+    let everything = !security.was_restricted && !context.graph_for(Read::Schema).is_restricted();
+    let scope = match security.read_scope() {
+        _ if security.has_scope_changed => Value::Null,
+        ReadScope::Everything => "everything".into(),
+        ReadScope::Restricted(hash) => format!("{hash:032x}").into(),
+    };
+    rows(vec![vec![everything.into(), scope]])
 }
 
 /// Returns the name of a function or procedure, or no row if the user may not call it.

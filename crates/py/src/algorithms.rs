@@ -11,8 +11,8 @@ use pyo3::types::{PyDict, PyList, PyTuple};
 use samyama_algorithms::rows::{self, TableRows};
 use samyama_algorithms::{Array, Computation, Operand, Operands, TaskProgress};
 use samyama_base::allocator::untracked;
+use samyama_exec::ExecError;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
-use samyama_exec::{ExecError, Read};
 use samyama_graph::{NodeId, Value};
 use samyama_session::procedures::may_terminate;
 use samyama_session::resources::SessionState;
@@ -81,6 +81,17 @@ impl ProgressGauge {
     }
 }
 
+/// What a user may read. A projection keeps that of its creator.
+#[pyclass(frozen, module = "samyama._core")]
+pub struct ReadScope(samyama_graph::ReadScope);
+
+#[pymethods]
+impl ReadScope {
+    fn covers(&self, earlier: &Self) -> bool {
+        self.0.covers(earlier.0)
+    }
+}
+
 /// Frees a Python object at once, and not when some thread next enters the interpreter.
 struct OwnedObject(Option<Py<PyAny>>);
 
@@ -120,6 +131,7 @@ pub enum AlgorithmReply {
     Value(Value),
     Array(EngineArray),
     Opaque(Opaque),
+    Scope(ReadScope),
     Shared(Arc<dyn Any + Send + Sync>),
     List(Vec<AlgorithmReply>),
 }
@@ -224,27 +236,27 @@ impl AlgorithmRequest {
     }
 }
 
-/// Returns the catalog, the name of the database, the id and the name of the user, a text that stands for the privileges to read,
-/// whether these hide nothing, and the memory limit of the node.
+/// Returns the catalog, the user's read scope, the name of the database, the id and the name of the user, and the memory limit of
+/// the node.
 fn caller(catalog: Py<PyAny>, context: &dyn ProcedureContext) -> Result<AlgorithmReply, ExecError> {
     let (security, state) = (context.caller().security, SessionState::of(context.caller().resources)?);
     if security.is_on_system || state.database.is_composite() {
         let why = "it needs a database with a graph. Choose one, for example with `USE neo4j`";
         return Err(ExecError::call_failed("procedure", &context.declaration().name, why));
     }
-    let privileges =
-        security.rights.as_ref().map(|rights| format!("{:?}", Vec::from_iter(rights.read_privileges())));
+    let scope = AlgorithmReply::Scope(ReadScope(security.read_scope()));
     let facts = [
         Value::String(Arc::clone(&state.database.name)),
         Value::String(security.user_id.clone().unwrap_or_default()),
         Value::String(security.user.clone().unwrap_or_default()),
-        privileges.unwrap_or_default().into(),
-        (!context.graph_for(Read::Schema).is_restricted()).into(),
         Value::Integer(state.node_context.memory.bytes_max.min(i64::MAX as u64).cast_signed()),
     ];
     let catalog = leader_state(context, || Arc::new(OwnedObject(Some(catalog))))?;
     Ok(AlgorithmReply::List(
-        [AlgorithmReply::Shared(catalog)].into_iter().chain(facts.map(AlgorithmReply::Value)).collect(),
+        [AlgorithmReply::Shared(catalog), scope]
+            .into_iter()
+            .chain(facts.map(AlgorithmReply::Value))
+            .collect(),
     ))
 }
 
@@ -277,6 +289,7 @@ impl AlgorithmReply {
             Self::Value(value) => plain_to_python(py, &value),
             Self::Array(array) => array.into_bound_py_any(py),
             Self::Opaque(opaque) => opaque.into_bound_py_any(py),
+            Self::Scope(scope) => scope.into_bound_py_any(py),
             Self::Shared(shared) => {
                 shared.downcast_ref().and_then(|OwnedObject(object)| object.as_ref()).into_bound_py_any(py)
             }

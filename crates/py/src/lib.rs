@@ -96,10 +96,16 @@ fn move_log(py: Python<'_>, directory: PathBuf, to: &str) -> PyResult<Option<u64
     py.detach(|| Ok(samyama_raft::move_log(&directory, to)?))
 }
 
+/// Opens `/dev/null` in place of each closed standard stream, so that no file or socket gets its descriptor.
+#[pyfunction]
+fn reserve_standard_streams() {
+    samyama_base::directory::reserve_standard_streams();
+}
+
 #[pymodule]
 mod _core {
     #[pymodule_export]
-    use super::algorithms::{EngineArray, ProgressGauge};
+    use super::algorithms::{EngineArray, ProgressGauge, ReadScope};
     #[pymodule_export]
     use super::arrow::ArrowEncoder;
     #[pymodule_export]
@@ -130,6 +136,8 @@ mod _core {
     use super::move_log;
     #[pymodule_export]
     use super::node::Node;
+    #[pymodule_export]
+    use super::reserve_standard_streams;
     #[pymodule_export]
     use super::session::Session;
     #[pymodule_export]

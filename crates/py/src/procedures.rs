@@ -14,7 +14,7 @@ use samyama_api::RecordSink;
 use samyama_exec::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
 };
-use samyama_exec::{CompiledText, ExecError, InnerOutcome, Read};
+use samyama_exec::{CompiledText, ExecError, InnerOutcome, PureCall, Read};
 use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
@@ -100,7 +100,7 @@ struct PythonCall {
     /// The size of the rows of streams that are alive in Python.
     held_bytes: Arc<AtomicUsize>,
     /// The name and the arguments, as long as the rows can depend on nothing else.
-    pure_call: Option<String>,
+    pure_call: Option<PureCall>,
     _permit: Option<Box<dyn Any + Send + Sync>>,
 }
 
@@ -172,8 +172,10 @@ impl Procedure for PythonProcedure {
             }
         }
         context.ensure_copy(std::slice::from_ref(&arguments))?;
-        let pure_call =
-            self.declaration.is_deterministic.then(|| format!("{}{arguments:?}", self.declaration.name));
+        // Only commands call such a procedure, with constants. Any other may be passed entities, whose content changes.
+        let pure_call = (self.declaration.is_internal && self.declaration.is_deterministic).then(|| {
+            PureCall { procedure: self.declaration.name.clone(), arguments: arguments.clone().into() }
+        });
         if let Some((earlier, rows)) = &*context.caller().waits.pure_call.lock()
             && Some(earlier) == pure_call.as_ref()
         {

@@ -21,11 +21,11 @@ use std::path::Path;
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
+use samyama_base::directory::Directory;
 use samyama_bytes::{SealError, WriteBytes, open_sealed, sealed, to_borsh};
 use uuid::Uuid;
 
 use crate::config::ROCKSDB_FILE;
-use crate::disk::real::{create_private_directory, open_private};
 use crate::disk::{Disk, Disks, read_whole, write_atomically};
 use crate::{ClusterId, MemberId, NodeConfig};
 
@@ -223,6 +223,7 @@ fn refuse(what: String) -> io::Error {
 
 /// The lock on a data directory. A process holds it for as long as it uses the directory.
 pub(crate) struct DirectoryLock {
+    pub(crate) directory: std::sync::Arc<Directory>,
     file: File,
     /// The id of the process that took the lock.
     owner: u32,
@@ -245,15 +246,15 @@ impl DirectoryLock {
     pub(crate) fn take(directory: &Path) -> io::Result<DirectoryLock> {
         let path = directory.join("LOCK");
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
-        create_private_directory(directory).map_err(|error| {
-            let why = if error.kind() == io::ErrorKind::AlreadyExists {
+        let opened = Directory::create(directory).map_err(|error| {
+            let why = if directory.symlink_metadata().is_ok() && !directory.is_dir() {
                 "there is something that is no directory".to_owned()
             } else {
                 format!("the directory cannot be made: {error}")
             };
             io::Error::new(error.kind(), format!("{}: {why}", directory.display()))
         })?;
-        let file = open_private(&path).map_err(named)?;
+        let file = opened.open_or_create("LOCK").map_err(named)?;
         rustix::fs::flock(&file, rustix::fs::FlockOperation::NonBlockingLockExclusive).map_err(|_| {
             io::Error::new(
                 io::ErrorKind::AlreadyExists,
@@ -263,7 +264,7 @@ impl DirectoryLock {
                 ),
             )
         })?;
-        Ok(DirectoryLock { file, owner: std::process::id() })
+        Ok(DirectoryLock { directory: opened.into(), file, owner: std::process::id() })
     }
 }
 

@@ -9,13 +9,14 @@
 
 use std::future::Future;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use samyama_base::directory::Directory;
 use samyama_base::histogram::{BOUNDS_US, Histogram};
 use samyama_base::panics::Fatal;
 use tokio::net::TcpListener;
@@ -71,6 +72,7 @@ impl Members {
 struct ProcessState {
     config: NodeConfig,
     /// None if nothing is kept on disk.
+    directory: Option<Arc<Directory>>,
     disks: Option<Disks>,
     /// The membership of the system group. It tells which nodes may connect.
     cluster_membership: Arc<ClusterMembership>,
@@ -100,34 +102,32 @@ struct ProcessState {
 
 /// The directory `groups`, which has a directory for each group but the system group.
 struct GroupDirectories {
-    path: PathBuf,
+    data: Arc<Directory>,
     starting: Arc<StartProgress>,
 }
 
 impl GroupDisks for GroupDirectories {
     fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>> {
-        let own = self.path.join(group.to_string());
-        // Opening a directory makes its name durable in its parent.
-        open_disk(&self.path)?;
-        open_disk(&own)?;
+        let own = open_disk(&open_disk(&self.data, "groups")?.0, &group.to_string())?;
         let meters = Meters { starting: Arc::clone(&self.starting), ..Meters::default() };
-        Ok(Arc::new(MeasuredDisk::new(open_disk(&own.join("snapshots"))?, meters)))
+        Ok(Arc::new(MeasuredDisk::new(open_disk(&own.0, "snapshots")?, meters)))
     }
 
     fn remove(&self, group: GroupId) -> io::Result<()> {
-        match std::fs::remove_dir_all(self.path.join(group.to_string())) {
+        let remove =
+            |groups: Directory| groups.remove_all(Path::new(&group.to_string())).and_then(|()| groups.sync());
+        match self.data.open_directory("groups").and_then(remove) {
             // The state machine may have saved a cache there just now.
             Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty => self.remove(group),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.and_then(|()| open_disk(&self.path)?.sync_directory()),
+            removed => removed,
         }
     }
 }
 
-/// Opens the directories of the process and of the system group, and creates them if they do not exist. Returns
-/// None if nothing is kept on disk.
-fn open_disks(config: &NodeConfig, meters: &Meters) -> io::Result<Option<Disks>> {
-    let Some(data) = &config.directory else { return Ok(None) };
+/// Opens the directories of the process and of the system group, and creates them if they do not exist.
+fn open_disks(directory: &Arc<Directory>, meters: &Meters) -> io::Result<Disks> {
+    let data = directory.path();
     // Later changes of the permissions are the operator's choice. A volume may belong to another user, as with `fsGroup`
     // in Kubernetes.
     if !data.join("IDENTITY").exists()
@@ -135,11 +135,11 @@ fn open_disks(config: &NodeConfig, meters: &Meters) -> io::Result<Option<Disks>>
     {
         tracing::warn!("{}: its permissions stay as they are: {error}", data.display());
     }
-    let log: Arc<dyn Disk> = Arc::new(MeasuredDisk::new(open_disk(&data.join("log"))?, meters.clone()));
+    let log: Arc<dyn Disk> = Arc::new(MeasuredDisk::new(open_disk(directory, "log")?, meters.clone()));
     // The histogram is about the log alone, so the syncs of snapshots go to one that nobody reads.
     let meters = Meters { starting: Arc::clone(&meters.starting), ..Meters::default() };
-    let snapshots = Arc::new(MeasuredDisk::new(open_disk(&data.join("snapshots"))?, meters));
-    Ok(Some(Disks { root: Arc::new(open_disk(data)?), log, snapshots }))
+    let snapshots = Arc::new(MeasuredDisk::new(open_disk(directory, "snapshots")?, meters));
+    Ok(Disks { root: Arc::new(RealDisk(Arc::clone(directory))), log, snapshots })
 }
 
 /// Returns the size of all files of a directory.
@@ -147,8 +147,11 @@ fn bytes_in(disk: &dyn Disk) -> io::Result<u64> {
     disk.list()?.iter().map(|name| disk.open(name)?.len()).sum()
 }
 
-fn open_disk(path: &Path) -> io::Result<RealDisk> {
-    RealDisk::new(path).map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
+fn open_disk(parent: &Directory, name: &str) -> io::Result<RealDisk> {
+    let named = |error: io::Error| {
+        io::Error::new(error.kind(), format!("{}: {error}", parent.path().join(name).display()))
+    };
+    Ok(RealDisk(Arc::new(parent.create_directory(name).map_err(named)?)))
 }
 
 /// Returns whether the configuration or the data directory tells this node of other nodes. A secret does too:
@@ -171,7 +174,8 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     }
     let lock = config.directory.as_deref().map(DirectoryLock::take).transpose()?;
     let meters = Meters::default();
-    let disks = open_disks(&config, &meters)?;
+    let directory = lock.as_ref().map(|lock| Arc::clone(&lock.directory));
+    let disks = directory.as_ref().map(|directory| open_disks(directory, &meters)).transpose()?;
     let incarnation = rand::random::<u64>() | 1;
     let identity = match &disks {
         Some(disks) => Identity::load_or_create(disks, &config, incarnation)?,
@@ -195,6 +199,7 @@ async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Resul
     transport.keep(GroupId::SYSTEM, &config.members);
     let inner = ProcessState {
         config,
+        directory,
         disks,
         cluster_membership,
         credentials,
@@ -360,8 +365,8 @@ impl RaftProcess {
     /// is kept on disk.
     pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) -> Option<Replicas<Tokio>> {
         let inner = &self.inner;
-        let path = inner.config.directory.as_ref()?.join("groups");
-        let disks = Arc::new(GroupDirectories { path, starting: Arc::clone(&inner.meters.starting) });
+        let data = self.directory()?;
+        let disks = Arc::new(GroupDirectories { data, starting: Arc::clone(&inner.meters.starting) });
         let (system, environment) = inner.members.lock().system.clone()?;
         let _runtime = inner.runtime.enter();
         let replicas = Replicas::start(system, environment, inner.groups.clone(), disks, host);
@@ -379,6 +384,11 @@ impl RaftProcess {
     pub fn has_crashed_since(&self, node: MemberId, since: Instant) -> bool {
         let members = self.inner.members.lock();
         members.system.as_ref().is_some_and(|(system, _)| system.inner.has_crashed_since(node, since))
+    }
+
+    /// Returns the data directory, or None if nothing is kept on disk.
+    pub fn directory(&self) -> Option<Arc<Directory>> {
+        self.inner.directory.clone()
     }
 
     /// Returns whether this node belongs to its cluster.

@@ -11,7 +11,7 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 use samyama_exec::expression::value_bytes;
 use samyama_exec::{Batch, Counters, entity_bytes};
 use samyama_graph::entity_records::{Entities, EntityRecords, NodeRecord, RelationshipRecord};
-use samyama_graph::{Graph, NodeId, RelationshipId, Value, View, decode_value, encode_value};
+use samyama_graph::{Graph, NodeId, ReadScope, RelationshipId, Value, View, decode_value, encode_value};
 
 use crate::engine::WriteResult;
 use crate::entities::GraphEntities;
@@ -31,6 +31,8 @@ pub struct StoredResult {
     pub counters: Counters,
     /// None if the rows were too large to be kept.
     pub rows: Option<Batch>,
+    /// The privileges with which the rows were read.
+    pub scope: ReadScope,
     /// The nodes and relationships to which the rows refer.
     pub recalled: StoredEntities,
 }
@@ -65,21 +67,27 @@ impl StoredEntities {
 }
 
 /// Appends the answer of a statement to those of the earlier statements of its transaction.
-pub fn record(digest: u128, result: &WriteResult, answers: &mut Vec<u8>) {
+pub fn record(digest: u128, scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) {
     answers.put_borsh(&digest);
     let mut counters = result.counters;
     counters.by_name().into_iter().for_each(|(_, count)| answers.put_uint(*count));
     let start = answers.len();
-    if !record_rows(result, answers) {
+    if !record_rows(scope, result, answers) {
         answers.truncate(start);
         answers.push(0);
     }
 }
 
 /// Appends the rows and the entities to which they refer. Returns false if they do not fit.
-fn record_rows(result: &WriteResult, answers: &mut Vec<u8>) -> bool {
+fn record_rows(scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) -> bool {
     let width = result.rows.first().map_or(0, |batch| batch.width);
-    answers.push(1);
+    match scope {
+        ReadScope::Everything => answers.push(1),
+        ReadScope::Restricted(hash) => {
+            answers.push(2);
+            answers.put_borsh(&hash);
+        }
+    }
     answers.put_u32(width as u32);
     answers.put_u32(result.rows.iter().map(|batch| batch.rows as u32).sum());
     let nothing = View::default();
@@ -123,9 +131,11 @@ fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
     for (_, count) in counters.by_name() {
         *count = bytes.take_uint()?;
     }
-    let (rows, records) = match bytes.take_u8()? {
+    let tag = bytes.take_u8()?;
+    let scope = if tag == 2 { ReadScope::Restricted(bytes.take_borsh()?) } else { ReadScope::Everything };
+    let (rows, records) = match tag {
         0 => (None, EntityRecords::default()),
-        1 => {
+        1 | 2 => {
             let (width, rows) = (bytes.take_u32()? as usize, bytes.take_u32()? as usize);
             // Every value takes at least one byte, so a count that is larger than the number of bytes is
             // damaged. It must not lead to an allocation.
@@ -137,7 +147,13 @@ fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
         }
         tag => return malformed(format!("unknown tag of rows {tag}")),
     };
-    Ok(StoredResult { digest, counters, rows, recalled: StoredEntities { records, uuid: Arc::default() } })
+    Ok(StoredResult {
+        digest,
+        counters,
+        rows,
+        scope,
+        recalled: StoredEntities { records, uuid: Arc::default() },
+    })
 }
 
 fn is_deeper_than(value: &Value, most: usize) -> bool {
@@ -185,12 +201,13 @@ mod tests {
     #[test]
     fn answers_read_back_with_the_entities_as_they_were() {
         let mut bytes = Vec::new();
-        record(5, &result(vec![Value::Node(NodeId(3)), "text".into()]), &mut bytes);
-        record(u128::MAX - 1, &WriteResult::default(), &mut bytes);
+        record(5, ReadScope::Restricted(9), &result(vec![Value::Node(NodeId(3)), "text".into()]), &mut bytes);
+        record(u128::MAX - 1, ReadScope::Everything, &WriteResult::default(), &mut bytes);
         let all = read(&bytes).expect("it is whole");
         assert_eq!(all.iter().map(|answered| answered.digest).collect::<Vec<_>>(), [5, u128::MAX - 1]);
         assert_eq!(all[0].counters.properties_set, 300);
         assert_eq!(all[0].rows.as_ref().map(|rows| rows.rows), Some(2));
+        assert_eq!([all[0].scope, all[1].scope], [ReadScope::Restricted(9), ReadScope::Everything]);
         let node = all[0].recalled.node(NodeId(3));
         assert_eq!(node.labels, [Arc::from("L")]);
         assert!(matches!(node.properties.as_slice(), [(key, Value::Integer(7))] if key.as_ref() == "k"));
@@ -207,7 +224,7 @@ mod tests {
         let deep = (0..100).fold(Value::Null, |inner, _| Value::from(vec![inner]));
         for value in [large, deep] {
             let mut bytes = Vec::new();
-            record(1, &result(vec![value]), &mut bytes);
+            record(1, ReadScope::Restricted(9), &result(vec![value]), &mut bytes);
             assert!(bytes.len() <= BYTES_WITHOUT_ROWS_MAX);
             let all = read(&bytes).expect("it is whole");
             assert_eq!((all[0].counters.nodes_created, all[0].rows.is_none()), (1, true));

@@ -44,7 +44,7 @@ pub fn snapshot(mut bytes: &[u8]) {
 fn keyed() -> Keyed {
     let forward = ForwardKey { node: 1, incarnation: 2, sequence: 3, resolved_below: 1 };
     let mut answers = Vec::new();
-    answer::record(7, &WriteResult::default(), &mut answers);
+    answer::record(7, samyama_graph::ReadScope::Restricted(9), &WriteResult::default(), &mut answers);
     let keys = TransactionKeys { forward: Some(forward), client: Some(Arc::from("key")) };
     Keyed { keys, is_abandoned: false, stamp_ms: 1, table_bytes_max: 1 << 20, answers: answers.into() }
 }

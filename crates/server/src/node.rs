@@ -18,6 +18,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use parking_lot::Mutex;
+use samyama_base::directory::reserve_standard_streams;
 use samyama_base::failpoints;
 use samyama_base::panics::{self, EndNode, Fatal};
 use samyama_base::polling::Poller;
@@ -110,6 +111,7 @@ impl Node {
         procedures: Arc<ProcedureRegistry>,
         lifecycle: Arc<Lifecycle>,
     ) -> io::Result<Node> {
+        reserve_standard_streams();
         let memory = MemoryManager::new(config.limits.memory_bytes_max);
         // An embedded database leaves the settings of its process alone.
         if !config.listen.bolt.is_empty() {

@@ -235,7 +235,8 @@ pub fn rows_not_kept(index: LogIndex) -> Failure {
         "50N42",
         format!(
             "The statement was committed before, under the same key, at log index {index}. Its rows are not kept: they take more \
-             than {ANSWERS_ROWS_BYTES_MAX} bytes, or nest too deeply. Its counters can be had by discarding the rows."
+             than {ANSWERS_ROWS_BYTES_MAX} bytes, or nest too deeply, or the user's privileges to read have changed since. \
+             Its counters can be had by discarding the rows."
         ),
     )
     .reporting_commit()

@@ -3,11 +3,11 @@
 //! The files are in the data directory and have no names, so nothing is left of them after a crash. Only the
 //! process that wrote a file reads it. It keeps the place and the checksum of each block in memory.
 
-use std::fs::{File, Permissions};
-use std::os::unix::fs::{FileExt, PermissionsExt};
-use std::path::Path;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 
+use samyama_base::directory::Directory;
 use samyama_base::os_usage::file_system;
 use samyama_exec::{ExecError, SpillFile, SpillSpace};
 
@@ -20,16 +20,14 @@ const RESERVED_BYTES: u64 = 1 << 30;
 /// The space that the queries of one session may use.
 #[derive(Clone)]
 pub struct Space {
-    pub directory: Arc<Path>,
+    pub directory: Arc<Directory>,
     pub quota: Arc<Quota>,
     pub tenant: Arc<Tenant>,
 }
 
 impl SpillSpace for Space {
     fn create(&self) -> Result<Box<dyn SpillFile>, ExecError> {
-        let file = tempfile::tempfile_in(&self.directory).map_err(refusal)?;
-        // The file has no name, so it is still out of reach on a file system that refuses this.
-        drop(file.set_permissions(Permissions::from_mode(0o600)));
+        let file = self.directory.temporary_file().map_err(refusal)?;
         Ok(Box::new(Blocks { file, space: self.clone(), bytes: 0, blocks: Vec::new(), permits: Vec::new() }))
     }
 }

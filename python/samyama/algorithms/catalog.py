@@ -8,6 +8,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
+from samyama._core import ReadScope
 from samyama.algorithms.configuration import JobKeys
 from samyama.algorithms.engine import Engine, ProgressGauge
 from samyama.algorithms.projection import Projection
@@ -26,7 +27,7 @@ class Entry:
     projection: Projection
     user: str
     #: The privileges to read that the user had when the projection was made.
-    privileges: str
+    scope: ReadScope
 
 
 @dataclass(frozen=True)
@@ -51,16 +52,10 @@ class Caller:
 
     def __init__(self, context: Context) -> None:
         self.engine = Engine(context)
-        catalog, *facts = context.request("caller", "", _Catalog())
+        catalog, scope, *facts = context.request("caller", "", _Catalog())
         self._catalog: _Catalog = catalog
-        (
-            self.database,
-            self._user_id,
-            self.user,
-            self._privileges,
-            self._sees_all,
-            self.memory_bytes_max,
-        ) = facts
+        self._scope: ReadScope = scope
+        self.database, self._user_id, self.user, self.memory_bytes_max = facts
 
     def find(self, name: str) -> Entry | None:
         return self._catalog.entries.get((self._user_id, name))
@@ -77,7 +72,7 @@ class Caller:
         return entry.projection
 
     def may_read(self, entry: Entry) -> bool:
-        return bool(self._sees_all or entry.privileges == self._privileges)
+        return self._scope.covers(entry.scope)
 
     def missing(self, name: str) -> ProcedureError:
         # Clients look for the first sentence, which is that of GDS.
@@ -114,7 +109,7 @@ class Caller:
                 f"`{name}` would have nodes that this statement has created. Create them in one statement,"
                 " and project them in the next"
             )
-        entry = Entry(name, projection, self.user, self._privileges)
+        entry = Entry(name, projection, self.user, self._scope)
         if self._catalog.entries.setdefault((self._user_id, name), entry) is not entry:
             raise ProcedureError(f"A graph with name '{name}' already exists.")
 

@@ -19,7 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
-from samyama.archive import layout
+from samyama.archive import layout, retention
 from samyama.archive.follower import Diverged, Follower, Policy, check_snapshot
 from samyama.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
 from samyama.archive.sources import Report, Source, ask
@@ -76,6 +76,7 @@ class Archiver:
         #: The id of the cluster, and its clock when the archiver began.
         self._id, self._began_us = first.cluster, first.now_us
         layout.claim(store, self._id)
+        self._keep_s = retention.establish(store, policy.keep_s)
         self._followers: dict[Database, Follower] = {}
         self._list()
         #: When each database was stopped, in microseconds, or None. It is as of this transaction of ``system``.
@@ -328,11 +329,13 @@ class Archiver:
     def _maintain(self, now_us: int) -> None:
         """Write ``STATUS``. From time to time, delete what has expired."""
         if (
-            self._is_due("list", min(LIST_EVERY_S, self._policy.keep_s / 4))
+            self._is_due("list", min(LIST_EVERY_S, self._keep_s / 4))
             or "expire" not in self._done_at
         ):
             self._done_at["expire"] = time.monotonic()
-            self._expire(now_us - int(self._policy.keep_s * 1e6))
+            # Another archiver may have been given a new retention.
+            self._keep_s = retention.read(self._store)
+            self._expire(now_us - int(self._keep_s * 1e6))
         status = {
             database: one.progress for database, one in self._followers.items() if one.progress
         }

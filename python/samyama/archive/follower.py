@@ -25,8 +25,8 @@ log = logging.getLogger("samyama.archive")
 
 @dataclass(frozen=True)
 class Policy:
-    #: Every moment of this period can be restored.
-    keep_s: float = 7 * 86_400
+    #: Every moment of this period can be restored. It is stored in the archive; None leaves that as it is.
+    keep_s: float | None = None
     #: A database that changes gets a new snapshot at least this often.
     snapshot_every_s: float = 86_400
     #: The pause between two rounds.

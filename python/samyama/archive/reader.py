@@ -12,7 +12,7 @@ from typing import Any
 
 from samyama import __version__
 from samyama._directory import create_private
-from samyama.archive import layout
+from samyama.archive import layout, retention
 from samyama.archive.layout import SYSTEM, Database, Progress, Timeline, time_of, time_text
 from samyama.archive.replay import Replay, State, Until
 from samyama.archive.store import Store
@@ -233,6 +233,10 @@ class Archive:
     def verify(self) -> Verdict:
         """Load every snapshot and apply every transaction. This needs the memory of the largest database, twice."""
         verdict = Verdict(problems=list(self.notes))
+        try:
+            retention.read(self._store)
+        except BackupDamaged as damage:
+            verdict.problems.append(str(damage))
         for database in sorted(self._timelines):
             self._verify_one(self._replay(database), verdict)
         # If `system` is damaged, that is among the problems already.

@@ -66,7 +66,7 @@ class DirectoryStore:
     """Only its owner can read the files, because they have the hashes of passwords."""
 
     def __init__(self, path: Path) -> None:
-        self._path = path
+        self._path = Path(os.path.realpath(path))
 
     def __str__(self) -> str:
         return str(self._path)

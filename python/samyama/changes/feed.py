@@ -146,7 +146,6 @@ class ChangeFeed:
 
     def _copy_batches(self, at: CopyPosition) -> Iterator[list[Change]]:
         with self._transaction({"samyama.as_of": at.tx_id}) as transaction:
-            transaction.run(_QUERY, {"after": at.cursor, "selectors": [], "limit": 1}).values()
             changes = read_copy(transaction, at)
             while batch := list(itertools.islice(changes, BATCH_CHANGES_MAX)):
                 self.position, self._failing = batch[-1].id, None

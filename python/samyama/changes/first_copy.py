@@ -14,9 +14,13 @@ __all__ = ["CopyPosition", "read_copy"]
 
 _KEYS = """SHOW CONSTRAINTS YIELD type, entityType, labelsOrTypes, properties WHERE type ENDS WITH 'KEY'
     RETURN entityType, labelsOrTypes[0], properties"""
-_NODES = """MATCH (n) WHERE id(n) > $after WITH n ORDER BY id(n)
+#: Each statement has the privileges of its own moment. This fails if they hide a part of the graph.
+_GUARD = "CALL db.cdc.query($cursor) YIELD id WITH count(id) AS changes"
+_NODES = f"""{_GUARD}
+    MATCH (n) WHERE id(n) > $after WITH n ORDER BY id(n)
     RETURN id(n), elementId(n), labels(n), properties(n)"""
-_RELATIONSHIPS = """MATCH (a)-[r]->(b) WHERE id(r) > $after WITH a, r, b ORDER BY id(r)
+_RELATIONSHIPS = f"""{_GUARD}
+    MATCH (a)-[r]->(b) WHERE id(r) > $after WITH a, r, b ORDER BY id(r)
     RETURN id(r), elementId(r), type(r), properties(r),
         [n IN [a, b] | [elementId(n), labels(n), [key IN $keys | n[key]]]]"""
 
@@ -80,14 +84,19 @@ def read_copy(transaction: Any, at: CopyPosition) -> Iterator[Change]:
         return Change(str(at), at.tx_id, at.seq - 1, {}, event)
 
     if at.kind == "n":
-        for id, element_id, labels, properties in transaction.run(_NODES, {"after": at.last}):
+        nodes = transaction.run(_NODES, {"cursor": at.cursor, "after": at.last})
+        for id, element_id, labels, properties in nodes:
             yield change(
                 "n",
                 id,
                 node(element_id, labels, properties),
                 {"labels": labels, "properties": properties},
             )
-    parameters = {"after": at.last if at.kind == "r" else -1, "keys": node_keys}
+    parameters = {
+        "cursor": at.cursor,
+        "after": at.last if at.kind == "r" else -1,
+        "keys": node_keys,
+    }
     for id, element_id, name, properties, ends in transaction.run(_RELATIONSHIPS, parameters):
         start, end = (
             node(one, labels, dict(zip(node_keys, values, strict=True)))

@@ -23,7 +23,9 @@ __all__ = ["command"]
 _SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3_600, "d": 86_400}
 
 
-def _seconds(_: click.Context, __: click.Parameter, text: str) -> float:
+def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float | None:
+    if text is None:
+        return None
     if not (match := re.fullmatch(r"([1-9][0-9]{0,8})(ms|s|m|h|d)", text)):
         raise click.BadParameter("write a number with its unit, such as 500ms, 90s, 15m, 12h or 7d")
     return int(match[1]) * _SECONDS[match[2]]
@@ -39,10 +41,8 @@ def _seconds(_: click.Context, __: click.Parameter, text: str) -> float:
 )
 @click.option(
     "--keep",
-    default="7d",
-    show_default=True,
     callback=_seconds,
-    help="Every moment of this period can be restored.",
+    help="Every moment of this period can be restored. The archive stores it for later runs. A new archive keeps 7d.",
 )
 @click.option(
     "--snapshot-every",
@@ -61,7 +61,12 @@ def _seconds(_: click.Context, __: click.Parameter, text: str) -> float:
 @click.option("--once", is_flag=True, help="End when everything from before the start is archived.")
 @ca_option
 def command(
-    uri: str | None, target: str, keep: float, snapshot_every: float, interval: float, once: bool
+    uri: str | None,
+    target: str,
+    keep: float | None,
+    snapshot_every: float,
+    interval: float,
+    once: bool,
 ) -> None:
     """Copy all databases of a cluster and then all their transactions, until it is stopped.
 

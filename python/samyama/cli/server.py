@@ -19,6 +19,7 @@ from samyama._directory import check_not_foreign
 from samyama.cli.output import echo
 from samyama.cluster.joining import CannotJoin, resolve_join
 from samyama.config import ConfigError, load
+from samyama.config.paths import with_absolute_paths
 from samyama.exits import Exit
 from samyama.procedures.defined import Definitions
 from samyama.procedures.own import OwnProcedures
@@ -118,6 +119,7 @@ def command(
     except CannotJoin as error:
         echo(f"samyama server: {error}", err=True)
         sys.exit(Exit.REFUSED)
+    settings = with_absolute_paths(settings)
     # Importing this loads the engine, which most commands do not need.
     from samyama.cli.queued_stderr import queued_stderr
 

@@ -34,8 +34,8 @@ class StrippedLiterals:
     """What the compilation of one statement found out about the literals that the plan cache stripped.
 
     ``is_value_used``: the plan is wrong for other values of them.
-    This is so if one is the dimension in a type, or if two were
-    taken for the same expression because their values are equal, as in ``RETURN sum(x * 2), sum(x * 2)``.
+    This is so if one is no expression (the dimension in a type), if it is in a column name that is compared,
+    or if two were taken for the same expression because their values are equal, as in ``RETURN sum(x * 2), sum(x * 2)``.
     """
 
     is_value_used: bool = False
@@ -438,16 +438,11 @@ class Create(Clause):
 
 @dataclass(slots=True)
 class SetProperty(Node):
-    """``entity.key = value``.
-
-    ``auto`` is set if the key was written as a text (``n['key']``) that the plan cache stripped; it
-    is the number of that literal.
-    """
+    """``entity.key = value``."""
 
     entity: Expr
     key: str
     value: Expr
-    auto: int | None = None
 
 
 @dataclass(slots=True)

@@ -5,6 +5,8 @@ The engine sends it as MessagePack with each compilation (``crates/session/src/c
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 import msgspec
 
 __all__ = ["Catalog", "IndexInfo", "decode"]
@@ -33,9 +35,6 @@ class IndexInfo(msgspec.Struct, frozen=True):
 class Catalog(msgspec.Struct, frozen=True):
     """Exact counts of one graph, by name."""
 
-    #: Changes when cached plans may have become wrong or slow, for example because an index was
-    #: created.
-    epoch: int = 0
     nodes: int = 0
     relationships: int = 0
     #: The number of nodes for each label; ``types`` has the number of relationships for each type.
@@ -54,12 +53,9 @@ class Catalog(msgspec.Struct, frozen=True):
 
 
 _decoder = msgspec.msgpack.Decoder(Catalog)
-_last: tuple[bytes, Catalog] = (b"", Catalog())
 
 
+@lru_cache(maxsize=1)
 def decode(data: bytes) -> Catalog:
     """Decodes the catalogue. The last one is kept, because it seldom changes between two statements."""
-    global _last
-    if data != _last[0]:
-        _last = (data, _decoder.decode(data))
-    return _last[1]
+    return _decoder.decode(data)

@@ -62,5 +62,6 @@ def _raised_limit() -> Iterator[None]:
     finally:
         with _lock:
             _users -= 1
-            if not _users:
+            # A limit that the host program has set meanwhile stays.
+            if not _users and sys.getrecursionlimit() == max(_usual, CALLS_MAX):
                 sys.setrecursionlimit(_usual)

@@ -114,7 +114,8 @@ def procedure(
         commits: Whether the procedure writes with :meth:`ProcedureContext.commit`, and not in the transaction of
             its caller.
         is_internal: Whether only commands and other procedures can call it, and CALL cannot. Only for built-in ones.
-        is_deterministic: Whether its rows depend only on its arguments and the graph.
+        is_deterministic: Whether its rows depend only on its arguments and the graph. The planner may then skip
+            calls whose rows are not needed. Rows are never cached.
 
     Returns:
         The decorator. Pass its result to :meth:`Database.register`, or put it into a module of a server.

@@ -27,6 +27,7 @@ T = TypeVar("T")
 
 _BOUNDS = {"first_id", "end_id"}
 _DATABASE_ID = "CALL db.info() YIELD id"
+_READ_SCOPE = "CALL samyama.seesEverything() YIELD readScope"
 #: Another member may still have the database, or a longer history.
 _OF_ONE_MEMBER = ("HistoryNotKept", "DatabaseNotFound")
 
@@ -88,7 +89,7 @@ class TableReader:
         #: The entities whose ids are cut into ranges. None for a query that is read at once.
         self._entities = _entities(label, type, query, parameters or {})
         self._is_query = query is not None
-        self._members, self._database_id, latest = server._retried(self._locate)
+        self._members, self._database_id, self._scope, latest = server._retried(self._locate)
         #: The number of the transaction that all partitions see.
         self.as_of: int = latest if as_of is None else as_of
         if query is None:
@@ -186,12 +187,13 @@ class TableReader:
                 return column
         raise ValueError(f"there is no column `{name}`; there are {self.schema.names}")
 
-    def _locate(self) -> tuple[tuple[str, ...], str, int]:
+    def _locate(self) -> tuple[tuple[str, ...], str, str, int]:
         with self._server._session("READ") as session:
             members = self._server._members(session)
             with session.begin_transaction({"samyama.read": "linearizable"}) as transaction:
+                [scope] = transaction.run(_READ_SCOPE).value()
                 latest = transaction.run("CALL samyama.history.range() YIELD latest").value()[0]
-                return members, transaction.run(_DATABASE_ID).value()[0], latest
+                return members, transaction.run(_DATABASE_ID).value()[0], scope, latest
 
     def _ask(self, step: Callable[[Transaction], T]) -> T:
         [result] = self._results([step], 0)
@@ -215,6 +217,10 @@ class TableReader:
                         raise ValueError("the name now stands for another database; read it anew")
                     while waiting:
                         result = waiting[0](transaction)
+                        if transaction.run(_READ_SCOPE).value() != [self._scope]:
+                            raise ValueError(
+                                "the user's privileges have changed; read the table again"
+                            )
                         waiting.popleft()
                         has_advanced, deadline = True, None
                         yield result

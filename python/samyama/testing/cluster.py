@@ -77,7 +77,7 @@ class Cluster:
         self._owns_directory = directory is None
         self.directory = (
             Path(tempfile.mkdtemp(prefix="samyama-")) if directory is None else directory
-        )
+        ).absolute()
         self.settings = {section: dict(values) for section, values in (settings or {}).items()}
         #: The file with the secret by which the nodes recognise each other.
         self.directory.mkdir(parents=True, exist_ok=True)

@@ -18,7 +18,13 @@ from typing import Any
 from samyama import __version__
 from samyama.cypher import CypherError, compile
 from samyama.workers.channel import Channel
-from samyama.workers.process import WorkerProcess, connect_to_node, data_bytes, limit_memory
+from samyama.workers.process import (
+    WorkerProcess,
+    connect_to_node,
+    data_bytes,
+    limit_memory,
+    worker_environment,
+)
 
 __all__ = ["CompilerPool"]
 
@@ -106,7 +112,7 @@ class CompilerPool:
                     return worker
                 worker.kill()
         try:
-            worker = WorkerProcess(__name__)
+            worker = WorkerProcess(__name__, worker_environment())
         except OSError as error:
             raise _unavailable(f"no worker process could be started ({error})") from None
         self._on_start(worker.pid)

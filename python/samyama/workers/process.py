@@ -13,13 +13,25 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
-__all__ = ["WorkerProcess", "connect_to_node", "data_bytes", "limit_memory"]
+from samyama._core import reserve_standard_streams
+
+__all__ = ["WorkerProcess", "connect_to_node", "data_bytes", "limit_memory", "worker_environment"]
+
+
+def worker_environment() -> dict[str, str]:
+    """Returns the variables for all workers of a pool, so that a host program's later changes do not reach them."""
+    # The variables of the node may have passwords.
+    variables = {key: value for key, value in os.environ.items() if not key.startswith("SAMYAMA_")}
+    if path := variables.get("PYTHONPATH"):
+        variables["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, path.split(os.pathsep)))
+    return variables
 
 
 class WorkerProcess:
     """Runs a module as a program, which gets the other end of ``control`` from :func:`connect_to_node`."""
 
-    def __init__(self, module: str) -> None:
+    def __init__(self, module: str, environment: dict[str, str]) -> None:
+        reserve_standard_streams()
         self.control, theirs = socket.socketpair()
         output, their_output = os.pipe()
         self._relay = threading.Thread(target=_relay_output, args=(output,), daemon=True)
@@ -31,12 +43,7 @@ class WorkerProcess:
                 stdout=stdout,
                 stderr=stdout,
                 pass_fds=[theirs.fileno()],
-                # The variables of the node may have passwords.
-                env={
-                    key: value
-                    for key, value in os.environ.items()
-                    if not key.startswith("SAMYAMA_")
-                },
+                env=environment,
                 start_new_session=True,
             )
         self.pid = self._process.pid

@@ -18,7 +18,6 @@ PLANS = QUERIES.with_suffix(".plans")
 
 #: What the graph of the test has, as far as plans depend on it.
 CATALOG = Catalog(
-    epoch=1,
     nodes=5000,
     relationships=9000,
     labels={"Person": 4000, "Secret": 1000},

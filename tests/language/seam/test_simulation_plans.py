@@ -20,7 +20,6 @@ PLANS = ROOT / "crates/sim/plans"
 
 #: What the simulated graphs have: the index behind the constraint that every run begins with.
 CATALOG = Catalog(
-    epoch=1,
     labels={"Register": 8},
     keys=["key", "value"],
     indexes=[

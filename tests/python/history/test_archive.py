@@ -207,6 +207,36 @@ def test_it_outlasts_an_outage_merges_runs_and_expires_old_ones(
     assert source.fingerprint(Until()) == source.fingerprints[number]
 
 
+def test_a_run_without_keep_has_the_retention_of_the_archive(source: Source) -> None:
+    once = ("archive", source.cluster.uri, "--to", source.store, "--once")
+    source.archive(keep_s=30 * 86_400)
+    source.write()
+    wait_until(
+        "a second snapshot",
+        lambda: source.archive(snapshot_every_s=0.001) or len(source.files("graph")) == 2,
+        60,
+    )
+    ten_days_us = 10 * 86_400 * 10**6
+    for file in source.files("graph"):
+        number, time_us, rest = file.name.split("-")
+        file.rename(file.with_name(f"{number}-{max(0, int(time_us) - ten_days_us)}-{rest}"))
+    oldest = source.files("graph")[0]
+    run(*once)
+    assert oldest.exists()
+
+    running = source.archiver(keep_s=86_400)
+    source.archive(keep_s=30 * 86_400)
+    assert running.run(threading.Event(), 60)
+    source.store.delete("RETENTION")
+    with pytest.raises(BackupDamaged, match=r"RETENTION is missing.*--keep"):
+        source.archive()
+    assert "RETENTION is missing" in source.problems()
+    assert oldest.exists()
+
+    run(*once, "--keep", "7d")
+    assert not oldest.exists()
+
+
 def test_stopped_and_dropped_databases_come_back(source: Source) -> None:
     source.archive()
     number = source.write()

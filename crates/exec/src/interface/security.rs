@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-use samyama_graph::{Graph, Requirement, Rights, View};
+use samyama_graph::{Graph, ReadScope, Requirement, Rights, View};
 use serde::{Deserialize, Serialize};
 
 use crate::{ExecError, Plan};
@@ -53,6 +53,8 @@ pub struct SecurityContext {
     pub is_on_system: bool,
     /// Whether an earlier statement of the same read transaction has run with rights that hid a part of the graph.
     pub was_restricted: bool,
+    /// Whether the statements of the read transaction, up to this one, have had more than one read scope.
+    pub has_scope_changed: bool,
 }
 
 impl SecurityContext {
@@ -68,6 +70,11 @@ impl SecurityContext {
     /// Returns whether the user may see all of a graph.
     pub fn sees_all_of(&self, graph: &Graph) -> bool {
         self.rights.as_ref().is_none_or(|rights| rights.show_all_of(graph))
+    }
+
+    /// Returns what to keep with a result that outlives its statement, and to compare when it is used again.
+    pub fn read_scope(&self) -> ReadScope {
+        self.rights.as_ref().map_or(ReadScope::Everything, |rights| rights.read_scope())
     }
 
     /// Checks that the user still has these rights.

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use samyama_graph::compare::identical;
 use samyama_graph::{Map, Value};
 
 use super::WaitLimits;
@@ -28,6 +29,19 @@ pub type Downloads = Mutex<BTreeMap<String, Arc<File>>>;
 /// A query with the names and the types of its parameters, on which its plan depends too.
 type PlanKey = (Arc<str>, Vec<(Arc<str>, &'static str)>);
 
+/// A call of a procedure whose rows depend on nothing but its arguments, which contain no entities.
+pub struct PureCall {
+    pub procedure: String,
+    /// A list.
+    pub arguments: Value,
+}
+
+impl PartialEq for PureCall {
+    fn eq(&self, other: &Self) -> bool {
+        self.procedure == other.procedure && identical(&self.arguments, &other.arguments)
+    }
+}
+
 /// What all runs of one statement have waited for.
 #[derive(Default)]
 pub struct CompletedWaits {
@@ -37,8 +51,8 @@ pub struct CompletedWaits {
     slept_ms: AtomicU64,
     pub(crate) downloads: Downloads,
     plans: Mutex<BTreeMap<PlanKey, CompiledText>>,
-    /// The last call of a Python procedure whose rows depend only on its arguments, with these rows.
-    pub pure_call: Mutex<Option<(String, Vec<Vec<Value>>)>>,
+    /// The last pure call of a Python procedure, with its rows.
+    pub pure_call: Mutex<Option<(PureCall, Vec<Vec<Value>>)>>,
 }
 
 impl CompletedWaits {

@@ -5,10 +5,12 @@
 
 mod actions;
 mod privilege;
+mod read_scope;
 pub(crate) mod resolved;
 pub(crate) mod rights;
 mod scope;
 
 pub use actions::Action;
 pub use privilege::{Privilege, Requirement, Resource, Segment};
+pub use read_scope::ReadScope;
 pub use rights::Rights;

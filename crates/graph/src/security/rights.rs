@@ -1,10 +1,10 @@
 //! What one user may do with one database.
 
-use super::actions::Action;
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use super::privilege::{Privilege, Requirement, Segment};
+use super::read_scope::ReadScope;
 use super::resolved::ResolvedPrivileges;
 use crate::tokens::Tokens;
 
@@ -22,18 +22,23 @@ pub struct Rights {
     privileges: Vec<Privilege>,
     /// The resolved privileges for the graph that was read last. Most statements run on graphs with the same names.
     resolved: Mutex<Option<Arc<ResolvedPrivileges>>>,
+    read_scope: OnceLock<ReadScope>,
 }
 
 impl Rights {
-    /// Returns the privileges that decide what the user sees.
-    pub fn read_privileges(&self) -> impl Iterator<Item = &Privilege> {
-        let decides =
-            |action| matches!(action, Action::Traverse | Action::Read | Action::Match | Action::GraphActions);
-        self.privileges.iter().filter(move |privilege| decides(privilege.action))
+    pub fn read_scope(&self) -> ReadScope {
+        *self.read_scope.get_or_init(|| ReadScope::of(self))
     }
 
     pub fn new(user: &str, database: &str, roles: Vec<Arc<str>>, privileges: Vec<Privilege>) -> Self {
-        Self { user: user.into(), database: database.into(), roles, privileges, resolved: Mutex::default() }
+        Self {
+            user: user.into(),
+            database: database.into(),
+            roles,
+            privileges,
+            resolved: Mutex::default(),
+            read_scope: OnceLock::new(),
+        }
     }
 
     pub(crate) fn privileges(&self) -> &[Privilege] {

@@ -1,30 +1,21 @@
 //! A disk in the operating system's file system.
 
-use std::fs::{self, DirBuilder, File, Permissions};
+use std::fs::{self, File, Permissions};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt, PermissionsExt};
-use std::path::{Path, PathBuf};
+use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
+use std::path::Path;
 use std::sync::Arc;
+
+use samyama_base::directory::Directory;
 
 use super::{Disk, DiskFile};
 
 const PRIVATE_DIRECTORY: u32 = 0o700;
-const PRIVATE_FILE: u32 = 0o600;
-
-/// Creates a directory and its missing parents, for their owner alone.
-pub(crate) fn create_private_directory(path: &Path) -> io::Result<()> {
-    DirBuilder::new().recursive(true).mode(PRIVATE_DIRECTORY).create(path)
-}
 
 /// Restricts an existing directory to its owner. A shared directory, which has the sticky bit, is left as it is.
 pub(crate) fn make_private(directory: &Path) -> io::Result<()> {
     let is_shared = directory.metadata()?.mode() & 0o1000 != 0;
     if is_shared { Ok(()) } else { fs::set_permissions(directory, Permissions::from_mode(PRIVATE_DIRECTORY)) }
-}
-
-/// Opens a file for reading and writing. Creates it for its owner alone if it does not exist.
-pub(crate) fn open_private(path: &Path) -> io::Result<File> {
-    File::options().read(true).write(true).create(true).truncate(false).mode(PRIVATE_FILE).open(path)
 }
 
 fn link_count(file: &File) -> io::Result<u64> {
@@ -50,11 +41,7 @@ pub(crate) fn check_not_deleted(file: &File) -> io::Result<()> {
 }
 
 /// A directory in the operating system's file system.
-pub struct RealDisk {
-    path: PathBuf,
-    /// The directory itself. It stays open, so that it can be synced when no further file can be opened.
-    directory: File,
-}
+pub struct RealDisk(pub(crate) Arc<Directory>);
 
 /// The error when the process, or the machine, has as many files and sockets open as it may. Its kind is
 /// `QuotaExceeded`, so that whoever can wait until a disk has room also waits until a file can be opened.
@@ -89,43 +76,35 @@ impl RealDisk {
     /// # Errors
     /// When the directory cannot be created.
     pub fn new(directory: &Path) -> io::Result<Self> {
-        create_private_directory(directory)?;
-        if let Some(parent) = directory.parent().filter(|parent| !parent.as_os_str().is_empty()) {
-            File::open(parent)?.sync_all()?;
-        }
-        Ok(RealDisk { path: directory.to_owned(), directory: File::open(directory)? })
+        Ok(Self(Arc::new(Directory::create(directory)?)))
     }
 }
 
 impl Disk for RealDisk {
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        let file = open_private(&self.path.join(name)).map_err(OutOfFiles::recognise)?;
+        let file = self.0.open_or_create(name).map_err(OutOfFiles::recognise)?;
         Ok(Arc::new(RealFile(file)))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        fs::rename(self.path.join(from), self.path.join(to))
+        self.0.rename(from, to)
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        fs::remove_file(self.path.join(name))
+        self.0.remove(name)
     }
 
     fn sync_directory(&self) -> io::Result<()> {
-        self.directory.sync_all()
+        self.0.sync()
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        let mut names = Vec::new();
-        for entry in fs::read_dir(&self.path).map_err(OutOfFiles::recognise)? {
-            names.extend(entry?.file_name().into_string());
-        }
-        names.sort();
-        Ok(names)
+        let names = self.0.list().map_err(OutOfFiles::recognise)?;
+        Ok(names.into_iter().filter_map(|name| name.into_os_string().into_string().ok()).collect())
     }
 
     fn describe(&self, name: &str) -> String {
-        self.path.join(name).display().to_string()
+        self.0.path().join(name).display().to_string()
     }
 }
 

@@ -27,7 +27,6 @@ use super::format::LogRecord;
 use super::rocks_room::FreeSpace;
 use super::rocks_witness::Witness;
 use super::types::{LogEntry, LogId, Vote};
-use crate::disk::real::create_private_directory;
 use crate::{GroupId, LogIndex};
 
 type Db = DBWithThreadMode<MultiThreaded>;
@@ -111,7 +110,7 @@ impl RocksLog {
         memory_bytes_max: usize,
     ) -> io::Result<(Recovered, RocksLog)> {
         // RocksDB chooses the permissions of its files, so only the directory keeps others out.
-        create_private_directory(path)?;
+        samyama_base::directory::Directory::create(path)?;
         // RocksDB writes files when it opens a database.
         let (room, gauges) = (FreeSpace(path.to_owned()), Arc::<Gauges>::default());
         if let Err(WriteError::NoRoom(why) | WriteError::Failed(why)) = room.check(0, &gauges) {

@@ -14,7 +14,7 @@ use std::path::Path;
 
 use samyama_bytes::{ReadBytes, WriteBytes};
 
-use crate::disk::real::{check_not_deleted, open_private};
+use crate::disk::real::check_not_deleted;
 
 pub(super) const NAME: &str = "SYNCED";
 const FORMAT: &[u8] = b"SAMYSYNC\x01";
@@ -25,7 +25,7 @@ pub(super) struct Witness(File);
 impl Witness {
     /// Opens or creates the file. Also returns the sequence number in it, or 0 if it was never written completely.
     pub(super) fn open(directory: &Path) -> io::Result<(Witness, u64)> {
-        let mut file = open_private(&directory.join(NAME))?;
+        let mut file = samyama_base::directory::Directory::create(directory)?.open_or_create(NAME)?;
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
         let sequence = bytes.strip_prefix(FORMAT).and_then(|mut rest| rest.take_u64().ok());

@@ -16,6 +16,7 @@ use std::time::Duration;
 use arc_swap::ArcSwap;
 use borsh::{BorshDeserialize, BorshSerialize};
 use parking_lot::Mutex;
+use samyama_base::directory::Directory;
 use samyama_base::watch;
 use samyama_graph::View;
 use samyama_raft::{Leadership, LogIndex};
@@ -240,8 +241,8 @@ impl ReplicaState {
     }
 
     /// Keeps the HNSW graphs of vector indexes in a directory. Its parent has to exist.
-    pub fn keep_vector_indexes_in(&self, directory: PathBuf) {
-        self.vector_files.get_or_init(|| Arc::new(VectorFiles::new(directory)));
+    pub fn keep_vector_indexes_in(&self, data: Arc<Directory>, directory: PathBuf) {
+        self.vector_files.get_or_init(|| Arc::new(VectorFiles::new(data, directory)));
     }
 
     pub fn published(&self) -> Arc<Published> {

@@ -2,13 +2,13 @@
 //!
 //! The files are a cache. One that is missing, damaged or old costs only time, so errors are logged and nothing is flushed.
 
-use std::fs::{self, DirBuilder, File};
-use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::io::{self, Read, Write};
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use samyama_base::directory::Directory;
 use samyama_base::os_usage::file_system;
 use samyama_bytes::{ReadBytes, open_sealed, sealed};
 use samyama_graph::vector::HnswBuilder;
@@ -23,14 +23,16 @@ const REPLAY_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 pub(super) struct VectorFiles {
+    data: Arc<Directory>,
+    /// Relative to `data`.
     directory: PathBuf,
     /// The fingerprint of the schema for which the files of dropped indexes were removed.
     cleaned_for: Mutex<Option<u128>>,
 }
 
 impl VectorFiles {
-    pub(super) fn new(directory: PathBuf) -> Self {
-        Self { directory, cleaned_for: Mutex::default() }
+    pub(super) fn new(data: Arc<Directory>, directory: PathBuf) -> Self {
+        Self { data, directory, cleaned_for: Mutex::default() }
     }
 
     fn path(&self, builder: &HnswBuilder) -> PathBuf {
@@ -49,7 +51,8 @@ impl VectorFiles {
     }
 
     fn read(&self, builder: &mut HnswBuilder) -> io::Result<()> {
-        let bytes = fs::read(self.path(builder))?;
+        let mut bytes = Vec::new();
+        self.data.open(self.path(builder))?.read_to_end(&mut bytes)?;
         let mut content = open_sealed(MAGIC, VERSION, &bytes)
             .map_err(|error| io::Error::other(format!("wrong {error:?}")))?;
         let (saved_at, mut progress) = (content.take_u64()?, (0, Instant::now()));
@@ -71,26 +74,18 @@ impl VectorFiles {
         let (path, unfinished) = (self.path(builder), self.path(builder).with_extension("tmp"));
         let write = || {
             // The directory of a dropped database is not created again.
-            DirBuilder::new()
-                .mode(0o700)
-                .create(&self.directory)
-                .or_else(|error| self.directory.exists().then_some(()).ok_or(error))?;
-            if file_system(&self.directory)
+            if file_system(&self.data.create_directory(&self.directory)?)
                 .is_some_and(|disk| disk.free_bytes < RESERVED_BYTES + bytes.len() as u64)
             {
                 return Err(io::Error::other("the disk is nearly full"));
             }
-            File::options()
-                .write(true)
-                .create(true)
-                .truncate(true)
-                .mode(0o600)
-                .open(&unfinished)?
-                .write_all(&bytes)?;
-            fs::rename(&unfinished, &path)
+            let mut file = self.data.open_or_create(&unfinished)?;
+            file.set_len(0)?;
+            file.write_all(&bytes)?;
+            self.data.rename(&unfinished, &path)
         };
         if let Err(error) = write() {
-            drop(fs::remove_file(&unfinished));
+            drop(self.data.remove(&unfinished));
             tracing::warn!(%error, file = %path.display(), "a vector index was not saved; the next start builds more of it");
         }
     }
@@ -102,13 +97,13 @@ impl VectorFiles {
         {
             return;
         }
-        for file in fs::read_dir(&self.directory).into_iter().flatten().flatten() {
-            let number =
-                file.file_name().to_str().and_then(|name| name.split('-').next()?.parse::<u32>().ok());
+        let Ok(directory) = self.data.open_directory(&self.directory) else { return };
+        for file in directory.list().unwrap_or_default() {
+            let number = file.to_str().and_then(|name| name.split('-').next()?.parse::<u32>().ok());
             if number.is_some_and(|number| {
                 number < view.next_index_id().0 && view.indexes().all(|index| index.id.0 != number)
             }) {
-                drop(fs::remove_file(file.path()));
+                drop(directory.remove(file));
             }
         }
     }

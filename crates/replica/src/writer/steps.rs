@@ -189,7 +189,12 @@ impl Core {
             && let Some(statement) = job.statement()
         {
             transaction.takes_key |= statement.takes_key;
-            answer::record(statement.digest, &result, &mut transaction.answers);
+            answer::record(
+                statement.digest,
+                statement.security.read_scope(),
+                &result,
+                &mut transaction.answers,
+            );
         }
         open.answer(Waiter { transaction: Some(transaction), ..Waiter::new(job, Ok(result)) });
     }

@@ -31,7 +31,7 @@ const AUDIT_INTERVAL: Duration = Duration::from_secs(600);
 const AUDITED_MAX: usize = 4_096;
 
 /// The user, the address, and the route with its database.
-type RequestKey = (String, Option<IpAddr>, String);
+type RequestKey = (String, Option<IpAddr>, Option<PostRoute>, String);
 
 /// When the audit log last got each request.
 #[derive(Default)]
@@ -46,7 +46,7 @@ impl RepeatedRequests {
         (route, variable): (Option<PostRoute>, &str),
     ) -> bool {
         let database = variable.rsplit_once('/').map_or("", |(database, _)| database);
-        let key = (user.to_owned(), peer.map(|peer| peer.ip()), format!("{route:?} {database:.80}"));
+        let key = (user.to_owned(), peer.map(|peer| peer.ip()), route, format!("{database:.80}"));
         let mut audited = self.0.lock();
         if audited.get(&key).is_some_and(|at| at.elapsed() < AUDIT_INTERVAL) {
             return true;

@@ -142,8 +142,13 @@ fn raft(page: &mut MetricsPage<'_>, handlers: &Handlers) {
     page.histogram("log_fsync_seconds", handlers.node_context.sync_times());
     page.each("log_bytes", |of| of.status.log_bytes);
 
-    let log = handlers.node_context.settings.data_directory.as_ref().map(|data| data.join("log"));
-    page.value("log_disk_bytes", log.as_deref().and_then(os_usage::directory_bytes));
+    let log = handlers
+        .node_context
+        .settings
+        .data_directory
+        .as_ref()
+        .and_then(|data| data.open_directory("log").ok());
+    page.value("log_disk_bytes", log.as_ref().and_then(os_usage::directory_bytes));
     page.value("log_sync_pending_ms", page.databases.first().map_or(0, |of| of.status.sync_pending_ms));
     page.each("log_has_room", |of| u64::from(of.status.shortage.is_none()));
 }

@@ -61,7 +61,7 @@ pub struct Endpoint {
 }
 
 /// What POST can ask for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PostRoute {
     TransferLeadership,
     Members,

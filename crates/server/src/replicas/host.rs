@@ -65,10 +65,9 @@ impl ReplicaHost<Tokio> for DatabaseHost {
     fn create(&self, group: GroupId) -> Box<dyn StateMachine> {
         let _serving = self.serving.enter();
         let replica = reconciler::replica(&self.config, &self.memory);
-        if !self.config.node.data_directory.is_empty() {
-            replica.keep_vector_indexes_in(
-                [&self.config.node.data_directory, "groups", &group.to_string(), "vectors"].iter().collect(),
-            );
+        if let Some(data) = self.node_context.upgrade().and_then(|node| node.settings.data_directory.clone())
+        {
+            replica.keep_vector_indexes_in(data, ["groups", &group.to_string(), "vectors"].iter().collect());
         }
         self.states.lock().insert(group, Arc::clone(&replica));
         let known = self.node_context.upgrade().zip(self.record(group));

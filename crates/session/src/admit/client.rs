@@ -10,6 +10,7 @@ use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
 use super::databases::{Databases, SessionDatabase};
 use super::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
+use crate::database::Database;
 use crate::failures::{self, of_compilation};
 use crate::node::NodeContext;
 use crate::node::interrupt::Interrupt;
@@ -173,9 +174,42 @@ impl ClientContext {
         check_member(&self.node_context)
     }
 
-    pub(crate) async fn prepare(
+    /// Returns the plan of a statement in its database. The user needs ACCESS first: compiling fills the plan cache of
+    /// the database, and its errors describe the schema.
+    pub(super) async fn prepare(
         &self,
-        database: &SessionDatabase,
+        settings: &TransactionSettings,
+        query: &Arc<str>,
+        parameters: &Arc<Map>,
+    ) -> Result<Arc<Prepared>, Failure> {
+        self.authorize(|| self.security_context(settings)).await?;
+        self.plan_in(&settings.database, settings, query, parameters).await
+    }
+
+    /// Returns a plan that tells which database a statement is for, and whether it was made in that of `settings`. A user
+    /// without ACCESS to that database may still send USE or a command, so the text is then compiled in `system`.
+    pub(super) async fn prepare_for_routing(
+        &self,
+        settings: &TransactionSettings,
+        query: &Arc<str>,
+        parameters: &Arc<Map>,
+    ) -> Result<(Arc<Prepared>, bool), Failure> {
+        if self.security_context(settings).is_ok() {
+            return Ok((self.plan_in(&settings.database, settings, query, parameters).await?, true));
+        }
+        match Box::pin(self.plan_in(self.node_context.system(), settings, query, parameters)).await {
+            // The statement may be wrong only in `system`.
+            Err(failure) if failure.code.starts_with("Neo.ClientError.") => {
+                Ok((Box::pin(self.prepare(settings, query, parameters)).await?, true))
+            }
+            compiled => Ok((compiled?, false)),
+        }
+    }
+
+    async fn plan_in(
+        &self,
+        database: &Database,
+        settings: &TransactionSettings,
         query: &Arc<str>,
         parameters: &Arc<Map>,
     ) -> Result<Arc<Prepared>, Failure> {
@@ -187,7 +221,8 @@ impl ClientContext {
         }
 
         let published = database.published();
-        let preparing = Box::pin(plans.prepare(query, parameters, &published.view, Some(&database.memory)));
+        let preparing =
+            Box::pin(plans.prepare(query, parameters, &published.view, Some(&settings.database.memory)));
         self.interrupt.guard(preparing).await?.map_err(|error| of_compilation(&error))
     }
 }

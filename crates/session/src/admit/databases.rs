@@ -99,9 +99,9 @@ impl SessionDatabase {
             shares.tenant(&catalog, client.principal.system_rights(&catalog).as_ref(), &database.name);
         let (memory, scheduler) = (TenantMemory::new(shares, &tenant), TenantScheduler::new(shares, &tenant));
         let directory =
-            node_context.settings.data_directory.as_deref().filter(|_| shares.spill_bytes.capacity > 0);
-        let spill = directory.map(|path| Space {
-            directory: path.into(),
+            node_context.settings.data_directory.clone().filter(|_| shares.spill_bytes.capacity > 0);
+        let spill = directory.map(|directory| Space {
+            directory,
             quota: Arc::clone(&shares.spill_bytes),
             tenant: Arc::clone(&tenant),
         });

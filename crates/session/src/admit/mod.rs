@@ -152,7 +152,7 @@ impl ClientContext {
         let bytes = query.len() + map_bytes(parameters) + given.map_or(0, options::memory_bytes);
         let mut charge = settings.database.charge(bytes)?;
         self.wait_for_turn(&settings.database).await?;
-        let mut prepared = self.prepare(&settings.database, query, parameters).await?;
+        let (mut prepared, mut is_final) = self.prepare_for_routing(&settings, query, parameters).await?;
         // The home database of a stale read may be an old one. Only the plan tells that this statement is a write.
         if let Some(given) = given
             && settings.unnamed
@@ -162,7 +162,7 @@ impl ClientContext {
         {
             let (current, with_name) = Box::pin(self.settings(given.clone(), true)).await?;
             (settings, options) = (current, Some(with_name));
-            prepared = Box::pin(self.prepare(&settings.database, query, parameters)).await?;
+            (prepared, is_final) = Box::pin(self.prepare_for_routing(&settings, query, parameters)).await?;
         }
         // The member that forwards a statement has chosen its database, and looks for the outcome in that database's log. An
         // alias after USE may have another target by now.
@@ -172,20 +172,17 @@ impl ClientContext {
             }
             if let Some(name) = self.named_database(&prepared, &settings) {
                 let (moved, with_name) = Box::pin(self.settings_in(name, &settings, options, open)).await?;
-                (settings, options) = (moved, Some(with_name));
-                prepared = Box::pin(self.prepare(&settings.database, query, parameters)).await?;
+                (settings, options, is_final) = (moved, Some(with_name), false);
             }
+        }
+        if !is_final {
+            prepared = Box::pin(self.prepare(&settings, query, parameters)).await?;
+        }
+        if !self.identity.is_forwarded() {
             self.check_graphs(&prepared, &settings)?;
         }
-        if prepared.plan.reads_system() && !settings.level.allows_stale_data() {
-            Box::pin(self.catch_up_with_system(None)).await?;
-        }
         if prepared.plan.reads_system() || changes_system(&prepared.plan) {
-            let initialised =
-                Box::pin(self.node_context.wait_until_initialised(self.node_context.settings.read_timeout));
-            if !self.interrupt.guard(initialised).await? {
-                return Err(failures::not_initialised());
-            }
+            Box::pin(self.wait_for_system(&prepared.plan, &settings)).await?;
         }
         let checked = self.authorize(|| check(&prepared, parameters, &settings, self));
         let security = checked.await?;
@@ -202,6 +199,15 @@ impl ClientContext {
             admitted = self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??;
         }
         Ok((admitted, options))
+    }
+
+    /// Waits until `system` is recent enough on this node for a plan that reads or changes it.
+    async fn wait_for_system(&self, plan: &Plan, settings: &TransactionSettings) -> Result<(), Failure> {
+        if plan.reads_system() && !settings.level.allows_stale_data() {
+            self.catch_up_with_system(None).await?;
+        }
+        let initialised = self.node_context.wait_until_initialised(self.node_context.settings.read_timeout);
+        if self.interrupt.guard(initialised).await? { Ok(()) } else { Err(failures::not_initialised()) }
     }
 }
 

@@ -2,14 +2,12 @@
 //! indexes.
 
 use std::collections::{BTreeMap, HashSet};
-use std::hash::{Hash, Hasher};
 
 use samyama_graph::{Direction, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, LabelId, TypeId};
 use serde::Serialize;
 
 #[derive(Serialize)]
 pub struct Catalog<'a> {
-    epoch: u64,
     nodes: u64,
     relationships: u64,
     labels: BTreeMap<&'a str, u64>,
@@ -64,8 +62,8 @@ struct Index<'a> {
     distinct: u64,
 }
 
-/// Returns the catalog for this query text. `epoch` is passed on unchanged.
-pub fn for_query<'a>(graph: &'a Graph, epoch: u64, text: &str, composite: &'a str) -> Catalog<'a> {
+/// Returns the catalog for this query text.
+pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalog<'a> {
     let (label_count, type_count, key_count) = graph.token_counts();
     let labels = (0..label_count).map(|id| LabelId(id as u16)).map(|id| (&**graph.label_name(id), id));
     let types =
@@ -77,7 +75,6 @@ pub fn for_query<'a>(graph: &'a Graph, epoch: u64, text: &str, composite: &'a st
     let words = Words::of(text, !has_few_names || graph.indexes().nth(INDEXES_TOLD_MIN).is_some());
     let is_told = |name: &str| has_few_names || (name.len() <= text.len() && words.may_have(name));
     Catalog {
-        epoch,
         nodes: graph.node_count(),
         relationships: graph.relationship_count(),
         labels: labels.filter(|one| is_told(one.0)).map(|(name, id)| (name, graph.label_count(id))).collect(),
@@ -164,18 +161,6 @@ fn describe_entity(graph: &Graph, entity: EntityKind) -> (&'static str, &str) {
 
 fn key_names<'a>(graph: &'a Graph, keys: &[KeyId]) -> Vec<&'a str> {
     keys.iter().map(|key| graph.property_key_name(*key).as_ref()).collect()
-}
-
-/// Returns a number that changes when a plan may have become wrong or poor: when an index or constraint was
-/// added or removed, or when the graph has become about eight times as large or small. New names do not
-/// change it, because plans contain names, which the executor looks up.
-pub fn plan_epoch(graph: &Graph) -> u64 {
-    let mut hasher = rustc_hash::FxHasher::default();
-    graph.schema_fingerprint().hash(&mut hasher);
-    for count in [graph.node_count(), graph.relationship_count()] {
-        ((64 - count.leading_zeros()) / 3).hash(&mut hasher);
-    }
-    hasher.finish()
 }
 
 /// The words of a query. They select the indexes and labels for its catalog: the planner can use no others,

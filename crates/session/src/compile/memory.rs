@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use samyama_exec::{ExecError, Reservation};
-use samyama_graph::Map;
 
 use super::frontend::CompileError;
 use crate::limits::{COMPILE_BYTES_PER_BYTE, COMPILE_BYTES_PER_TOKEN};
@@ -29,7 +28,7 @@ impl CompileMemory {
     }
 
     /// Returns what a typical statement of this size needs. `tokens` is empty if they were not counted.
-    pub(super) fn estimate(text: &str, tokens: &[usize], parameters: &Map) -> usize {
+    pub(super) fn estimate(text: &str, tokens: &[usize], parameters: &[(Arc<str>, &str)]) -> usize {
         let tokens = if tokens.is_empty() { text.len() } else { tokens.len() } + parameters.len();
         // One wide character makes Python store a whole string with four bytes for each.
         let width = |text: &str| if text.is_ascii() { text.len() } else { 4 * text.len() };

@@ -10,13 +10,13 @@ pub(crate) mod sessions;
 pub mod slow_statements;
 
 use std::io;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use arc_swap::Guard;
 use parking_lot::Mutex;
+use samyama_base::directory::Directory;
 use samyama_base::histogram::{BOUNDS_US, Histogram};
 use samyama_config::{Config, ReadLevel};
 use samyama_exec::procedure::{Procedure, ProcedureRegistry};
@@ -100,7 +100,7 @@ pub struct Settings {
     /// The edition of Neo4j that `dbms.components()` names.
     pub edition: String,
     /// None if nothing is kept on disk.
-    pub data_directory: Option<PathBuf>,
+    pub data_directory: Option<Arc<Directory>>,
 }
 
 impl NodeContext {
@@ -122,7 +122,6 @@ impl NodeContext {
             ..Resources::default()
         };
         let timeout_ms = config.limits.query_timeout_ms;
-        let directory = &config.node.data_directory;
         Ok(Arc::new(Self {
             settings: Settings {
                 node: config.node.id,
@@ -134,7 +133,7 @@ impl NodeContext {
                 own_address: OwnAddress::new(config),
                 listed: config.listed.clone(),
                 edition: config.procedures.edition.clone(),
-                data_directory: (!directory.is_empty()).then(|| directory.into()),
+                data_directory: raft.as_ref().and_then(RaftProcess::directory),
             },
             lifecycle,
             registry: Arc::default(),

@@ -41,7 +41,7 @@ pub struct Rows {
     failure: Option<ExecError>,
     /// Whether the client wants a profile of the statement.
     is_profiled: bool,
-    /// Whether the rows are not available: they were given before, and were too large to be kept.
+    /// Whether the rows are not available: they were given before, and cannot be given again.
     pub are_missing: bool,
     /// The number of rows that the client has received from another member. They are not given again.
     sent_before: u64,
@@ -78,7 +78,7 @@ impl Rows {
         Self::of(batches.into(), EntitySource::Graph { view, uuid })
     }
 
-    /// Makes a result of rows that were given before. `rows` is None if they were too large to be kept.
+    /// Makes a result of rows that were given before. `rows` is None if they cannot be given again.
     pub fn recalled(rows: Option<Batch>, recalled: StoredEntities) -> Self {
         let are_missing = rows.is_none();
         Self { are_missing, ..Self::of(rows.into_iter().collect(), EntitySource::Recalled(recalled)) }

@@ -142,7 +142,12 @@ impl Pending {
     /// Makes a result of the first answer that was given under the same key.
     pub fn replayed(&self, answered: StoredResult, index: LogIndex) -> Running {
         let recalled = answered.recalled.with_uuid(Arc::clone(&self.admitted.settings.database.uuid));
-        let rows = Rows::recalled(answered.rows, recalled);
+        let Admitted { prepared, settings, security, .. } = &self.admitted;
+        // Without an idempotency key this is still the first request, which a member has forwarded again.
+        let is_visible = settings.client_key.is_none()
+            || prepared.fields.is_empty()
+            || security.read_scope().covers(answered.scope);
+        let rows = Rows::recalled(answered.rows.filter(|_| is_visible), recalled);
         Running { repeated: true, ..self.done(rows, answered.counters, index) }
     }
 

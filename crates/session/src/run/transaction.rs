@@ -5,6 +5,7 @@ use std::time::Instant;
 
 use samyama_api::{Failure, TransactionOptions};
 use samyama_base::clock::now_ns;
+use samyama_graph::ReadScope;
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::keys::ForwardKey;
 use samyama_replica::limits::ENTRY_BYTES_TARGET;
@@ -41,6 +42,9 @@ pub struct ExplicitTransaction {
     pub changes_system: bool,
     /// Whether privileges have hidden a part of the graph from one of its statements, if its access mode is READ.
     was_restricted: bool,
+    /// The read scope of its first read, and whether a later one has had another.
+    first_scope: Option<ReadScope>,
+    has_scope_changed: bool,
     _permit: Permit,
     /// The memory of its options, and of its changes and reads on this node.
     _charge: Charge,
@@ -99,6 +103,8 @@ impl ExplicitTransaction {
             awaited: Vec::new(),
             changes_system: false,
             was_restricted: false,
+            first_scope: None,
+            has_scope_changed: false,
             _permit: permit,
         })
     }
@@ -236,6 +242,9 @@ impl ClientSession {
         open.mode = Mode::Reading(Some(Arc::clone(&published)));
         let mut statement = self.statement(&pending, open.began_ns);
         statement.security = self.client.security_now(&pending.admitted)?;
+        let scope = statement.security.read_scope();
+        open.has_scope_changed |= *open.first_scope.get_or_insert(scope) != scope;
+        statement.security.has_scope_changed = open.has_scope_changed;
         statement.security.was_restricted = open.was_restricted;
         open.was_restricted |= !statement.security.sees_all_of(&published.view);
         let statement = Arc::new(statement);

@@ -19,6 +19,7 @@ pub(super) struct AuditFile {
 }
 
 fn open_file(path: &str) -> io::Result<File> {
+    samyama_base::directory::reserve_standard_streams();
     let opened = OpenOptions::new().create(true).append(true).mode(0o600).open(path);
     opened.map_err(|error| {
         io::Error::new(error.kind(), format!("security.audit_file = {path}: cannot be opened: {error}"))

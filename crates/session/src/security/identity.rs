@@ -241,6 +241,7 @@ fn of_user(
         must_change_password: token.is_none() && catalog.users.get(name)?.must_change_password,
         is_on_system: database == SYSTEM,
         was_restricted: false,
+        has_scope_changed: false,
     })
 }
 

@@ -8,8 +8,10 @@
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 use std::sync::Arc;
 
+use samyama_base::directory::reserve_standard_streams;
 use samyama_exec::{Downloads, ExecError, WaitLimits};
 
 use super::unreadable;
@@ -36,18 +38,25 @@ pub(super) fn open_once(
     url: &str,
     wait_limits: &WaitLimits,
     downloads: &Downloads,
+    directory: &Path,
     open: impl FnOnce() -> Result<Box<dyn Read + Send>, ExecError>,
 ) -> Result<Box<dyn Read + Send>, ExecError> {
     let kept = downloads.lock().get(url).cloned();
-    let file = kept.map_or_else(|| download(url, open()?, wait_limits), Ok)?;
+    let file = kept.map_or_else(|| download(url, open()?, directory, wait_limits), Ok)?;
     downloads.lock().insert(url.to_owned(), Arc::clone(&file));
     Ok(Box::new(Reader { file, at: 0 }))
 }
 
 /// Reads the whole body of a web address into a file.
-fn download(url: &str, mut body: impl Read, wait_limits: &WaitLimits) -> Result<Arc<File>, ExecError> {
+fn download(
+    url: &str,
+    mut body: impl Read,
+    directory: &Path,
+    wait_limits: &WaitLimits,
+) -> Result<Arc<File>, ExecError> {
     let failed = |error: io::Error| unreadable(url, error);
-    let mut file = tempfile::tempfile().map_err(failed)?;
+    reserve_standard_streams();
+    let mut file = tempfile::tempfile_in(directory).map_err(failed)?;
     let mut piece = vec![0; PIECE_BYTES];
     loop {
         wait_limits.check()?;

@@ -7,6 +7,7 @@ mod web;
 
 use std::fmt::Display;
 use std::io::Read;
+use std::path::{self, PathBuf};
 
 use samyama_config::{ConfigError, Load};
 use samyama_exec::{Downloads, ExecError, FileSource, WaitLimits};
@@ -19,13 +20,17 @@ pub use self::web::web_agent;
 pub struct Sources {
     files: Files,
     web: Web,
+    /// The temporary directory as of the start. A host program may change `TMPDIR` later.
+    download_directory: PathBuf,
 }
 
 impl Sources {
     /// # Errors
     /// The configuration has a web address that cannot be understood.
     pub fn new(load: &Load) -> Result<Self, ConfigError> {
-        Ok(Self { files: Files::below(&load.csv_directory), web: Web::new(load)? })
+        let temporary = std::env::temp_dir();
+        let download_directory = path::absolute(&temporary).unwrap_or(temporary);
+        Ok(Self { files: Files::below(&load.csv_directory), web: Web::new(load)?, download_directory })
     }
 }
 
@@ -48,7 +53,9 @@ impl FileSource for Sources {
             }
         };
         match downloads {
-            Some(downloads) => fetched::open_once(url, wait_limits, downloads, open),
+            Some(downloads) => {
+                fetched::open_once(url, wait_limits, downloads, &self.download_directory, open)
+            }
             None => open(),
         }
     }

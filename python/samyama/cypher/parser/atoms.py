@@ -165,6 +165,7 @@ class Atoms(Patterns, Types):
             self.at += 1
             assert isinstance(value, int | float | str), "a literal token holds its value"
             number = self.literals.get(start)
+            self.inlined_literals.discard(start)
             stripped = None if number is None else self.stripped
             return ast.Literal(start, self.end(), value, number, stripped)
         if kind == PARAMETER:
@@ -379,7 +380,7 @@ class Atoms(Patterns, Types):
         bar = self.joining_bars[-1]
         marks = [self.uppers[at] for at in range(place, bar) if self.kinds[at] == OPERATOR]
         is_inside = sum((mark in ("(", "[", "{")) - (mark in (")", "]", "}")) for mark in marks) > 0
-        return not is_inside and self.values[bar + 1] == variable
+        return not is_inside and self.kinds[bar + 1] != STRING and self.values[bar + 1] == variable
 
     def _pattern_comprehension(self) -> ast.Expr:
         start = self.start()

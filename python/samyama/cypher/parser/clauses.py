@@ -175,7 +175,7 @@ class Clauses(Matching):
         return items
 
     def _item(self) -> ast.Item:
-        start = self.start()
+        first, start = self.at, self.start()
         expression = self.expression()
         end = self.end()
         if self.accept_word("AS"):
@@ -184,6 +184,7 @@ class Clauses(Matching):
         named = expression.subject if isinstance(expression, ast.MapProjection) else expression
         if isinstance(named, ast.Variable):
             return ast.Item(start, end, expression, named.name, True)
+        self.unaliased_columns.add(range(first, self.at))
         return ast.Item(start, end, expression, self.text[start:end], False)
 
     def _sort_item(self) -> ast.SortItem:
@@ -232,8 +233,8 @@ class Clauses(Matching):
         if isinstance(target, ast.Index):
             key = target.index
             if isinstance(key, ast.Literal) and isinstance(key.value, str):
-                entity = target.container
-                return ast.SetProperty(start, self.end(), entity, key.value, value, key.auto)
+                self.stripped.is_value_used |= key.auto is not None
+                return ast.SetProperty(start, self.end(), target.container, key.value, value)
             return ast.SetProperties(
                 start, self.end(), target.container, _pair(target, value), False
             )

@@ -84,6 +84,10 @@ class Cursor:
         self.starts, self.ends = tokens.starts, tokens.ends
         self.literals = literals  # the numbers of the stripped literals, by their start
         self.stripped = ast.StrippedLiterals()
+        #: The starts of the stripped literals that have not become expressions. Their values are part of the plan.
+        self.inlined_literals = set(literals)
+        #: The token ranges of the result columns that are named by their text.
+        self.unaliased_columns: set[range] = set()
         self.at = 0
         self.depth = 0
         #: In a comprehension such as ``[x IN l WHERE x:A | x.y]`` a `|` may join two labels or end

@@ -8,7 +8,7 @@ from samyama.cypher import ast
 from samyama.cypher import errors as e
 from samyama.cypher.depth import with_room
 from samyama.cypher.errors import CypherError
-from samyama.cypher.lexer import EOF, FLOAT, INTEGER, tokenize
+from samyama.cypher.lexer import EOF, FLOAT, INTEGER, QUOTED, tokenize
 from samyama.cypher.parser.commands import Commands
 
 __all__ = ["TOO_DEEP", "parse", "parse_expression"]
@@ -52,7 +52,26 @@ class Parser(Commands):
         if self.kinds[self.at] != EOF:
             self.fail_expected("a clause or the end of the query")
         database = None if use is None else use.name
+        if self.inlined_literals or self._may_compare_literals_in_names():
+            self.stripped.is_value_used = True
         return ast.Statement(start, self.end(), mode, body, self.stripped, database, runtime)
+
+    def _may_compare_literals_in_names(self) -> bool:
+        """Returns whether the values of stripped literals can decide if a column has the same name as something else.
+
+        ``RETURN 1, 2`` is valid and ``RETURN 1, 1`` is not. For the parts of a UNION it is the other way round.
+        """
+        shapes = [
+            tuple(self.uppers[at] for at in column)
+            for column in self.unaliased_columns
+            if any(self.starts[at] in self.literals for at in column)
+        ]
+        if not shapes:
+            return False
+        return len(set(shapes)) < len(shapes) or any(
+            kind == QUOTED and not str(value).isidentifier()
+            for kind, value in zip(self.kinds, self.values, strict=True)
+        )
 
     def _prefix(self, versions: set[str]) -> str:
         """Parses CYPHER with its options, and adds its version. Returns the runtime that it names, or an empty text."""

@@ -128,8 +128,6 @@ class Types(Cursor):
             if self.kinds[self.at] != INTEGER or int(str(self.values[self.at])) >= 2**31:
                 self.fail_expected("the dimension of the vector")
             dimension = f"({self.values[self.at]})"
-            # The number becomes a part of the plan, which therefore fits no other one.
-            self.stripped.is_value_used |= self.start() in self.literals
             self.at += 1
             if not coordinates and self.accept_op(","):
                 coordinates = f"<{self.coordinate_type()}>"

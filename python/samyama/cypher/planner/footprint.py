@@ -256,7 +256,6 @@ def _create_relationship(node: p.CreateRelationship, found: Footprint) -> None:
 
 def _set_property(node: p.SetProperty, found: Footprint) -> None:
     for key in node.keys:
-        # A key that is a stripped literal can be another one when the plan is used again.
         names = {key.value} if isinstance(key, p.Literal) else None
         found.written = _add(found.written, names)  # type: ignore[arg-type]
 

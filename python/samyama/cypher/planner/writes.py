@@ -185,7 +185,7 @@ def _items(context: Context, names: Names, items: list[ast.Node]) -> list[p.SetI
     for item in items:
         match item:
             case ast.SetProperty():
-                key = p.Literal(item.key) if item.auto is None else p.AutoParameter(item.auto)
+                key = p.Literal(item.key)
                 _add_property(result, p.SetProperty(lower(item.entity), [key], [lower(item.value)]))
             case ast.SetProperties():
                 entity, value = lower(item.entity), lower(item.value)

@@ -16,7 +16,7 @@ from samyama.cypher.errors import CypherError
 from samyama.cypher.semantic import aggregation
 from samyama.cypher.semantic.scope import Scope, Symbol
 from samyama.cypher.semantic.types import INTEGER, Type
-from samyama.cypher.tree import signature, transform
+from samyama.cypher.tree import signature, transform, walk
 
 if TYPE_CHECKING:
     from samyama.cypher.semantic.queries import Queries
@@ -58,6 +58,26 @@ class _Shape:
         return "RETURN" if self.clause.is_return else "WITH"
 
 
+def _note_deciding_literals(clause: ast.Projection) -> None:
+    """Keeps a plan from being shared if the values of literals decide which variable a name means.
+
+    After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` repeats the item and means the old ``x``, unlike ``ORDER BY 5 - x``.
+    """
+    redefined = {
+        item.name
+        for item in clause.items
+        if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
+    }
+    if any(
+        any(isinstance(node, ast.Variable) and node.name in redefined for node in walk(item))
+        and any(isinstance(node, ast.Literal) for node in walk(item))
+        for item in clause.items
+    ):
+        for node in walk(clause):
+            if isinstance(node, ast.Literal) and node.stripped is not None:
+                node.stripped.is_value_used = True
+
+
 class Projections:
     """The part of the analysis for WITH and RETURN."""
 
@@ -73,6 +93,8 @@ class Projections:
         is_looked_up = clause.order or clause.where is not None
         written = {signature(i.expression): i for i in clause.items} if is_looked_up else {}
         shape = _Shape(clause, grouped, written)
+        if clause.order or (is_looked_up and shape.hides):
+            _note_deciding_literals(clause)
         columns = self._items(shape, scope)
         names = {item.name: symbol for item, (_, symbol) in zip(clause.items, columns, strict=True)}
         sorted_in = self._behind(shape, scope, names)

@@ -22,7 +22,7 @@ from samyama.procedures.context import Context, ProcedureError, StatusError
 from samyama.procedures.host import Rows
 from samyama.procedures.user_code import serve
 from samyama.workers.channel import POLL_INTERVAL_S, RETURNED, Channel
-from samyama.workers.process import WorkerProcess
+from samyama.workers.process import WorkerProcess, worker_environment
 
 __all__ = ["InWorker", "WorkerPool"]
 
@@ -46,8 +46,8 @@ _BUSY = ("Neo.TransientError.Request.NoThreadsAvailable", "51N73")
 class _Worker(WorkerProcess):
     """One process. It is usable after :meth:`load`."""
 
-    def __init__(self) -> None:
-        super().__init__(f"{__package__}.process")
+    def __init__(self, environment: dict[str, str]) -> None:
+        super().__init__(f"{__package__}.process", environment)
 
     def load(self, settings: Procedures, check: Callable[[], None]) -> tuple[str, list[bytes]]:
         """Returns the hash of the code, and the encoded declarations."""
@@ -101,7 +101,8 @@ class WorkerPool:
         self._changed = threading.Condition()
         self._leases: dict[int, _Lease] = {}
         self._is_closed = False
-        self._idle = [_Worker()]
+        self._environment = worker_environment()
+        self._idle = [_Worker(self._environment)]
         try:
             self.code_hash, declared = self._idle[0].load(settings, lambda: None)
         except BaseException as error:
@@ -171,7 +172,7 @@ class WorkerPool:
             self.close()
 
     def _start(self, context: Context) -> _Worker:
-        worker = _Worker()
+        worker = _Worker(self._environment)
         try:
             if worker.load(self.settings, context.check)[0] != self.code_hash:
                 raise ProcedureError(

@@ -8,12 +8,11 @@
 //! 2. The plans by the whole text. Drivers that use parameters send the same text again and again.
 //! 3. The plans by the text without its literals (`strip.rs`), so that `{id: 1}` and `{id: 2}` share a plan.
 //!
-//! A key contains everything on which a plan depends: the database, the text, the type class of each
-//! parameter, the type of each literal, the epoch of the graph's indexes and rough size, and the epoch of the
-//! procedures that were defined on this node. Each key is compiled only once at a time. Errors are not cached.
+//! A key (`key.rs`) contains everything on which a plan depends. Errors are not cached.
 //! They are made from the original text, so that their positions fit.
 
 mod generations;
+mod key;
 mod notifications;
 mod strip;
 #[cfg(test)]
@@ -29,11 +28,13 @@ use rustc_hash::FxBuildHasher;
 use samyama_base::shards::Sharded;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::{NamePiece, Notification, Parameters, Plan};
-use samyama_graph::{Graph, Map, Value, simple_type};
+use samyama_graph::{Graph, Map, Value};
 use samyama_replica::engine::CachedPlan;
 use tokio::sync::OnceCell;
 
 use self::generations::Generations;
+use self::key::{Environment, PlanKey};
+use self::strip::Template;
 use super::catalog;
 use super::frontend::{CompileError, CompileRequest};
 use super::memory::{CompileMemory, reserve};
@@ -124,24 +125,16 @@ pub struct PlanCacheMetrics {
 /// The number of plan caches that this process has made.
 static CACHES: AtomicU64 = AtomicU64::new(0);
 
-/// What the plans of all texts depend on. Each thread computes it once for each change, and not for each
-/// query.
-#[derive(Default)]
-struct Environment {
-    /// What the rest was computed from: the number of the cache, the schema epoch, the rough size, and the
-    /// epoch of the procedures.
-    of: Option<[u64; 4]>,
-    /// See [`catalog::plan_epoch`].
-    epoch: u64,
-    /// How all this is written in a key.
-    text: String,
+type TextKey = PlanKey<Arc<str>>;
+
+impl TextKey {
+    fn memory_bytes(&self) -> usize {
+        self.environment.memory_bytes() + self.query.len()
+    }
 }
 
-thread_local! {
-    /// A buffer for keys that are only looked up.
-    static KEY: RefCell<String> = const { RefCell::new(String::new()) };
-    static ENVIRONMENT: RefCell<Environment> = RefCell::default();
-}
+/// A text with the user whose share limits its compilation. Others must not get an error about that share.
+type CompilationKey = (TextKey, Option<Arc<str>>);
 
 /// The plans that one thread has run lately, in front of those that all threads share. Using them takes no
 /// lock, and writes no counter that another thread writes. They may be plans of several databases, because
@@ -150,7 +143,7 @@ thread_local! {
 struct Own {
     /// How often the thread has looked for a plan here.
     questions: u32,
-    plans: HashMap<Box<str>, Arc<Prepared>, FxBuildHasher>,
+    plans: HashMap<TextKey, Arc<Prepared>, FxBuildHasher>,
 }
 
 thread_local! {
@@ -164,7 +157,7 @@ type Compilation = Arc<OnceCell<Result<Arc<Prepared>, CompileError>>>;
 /// it was compiled.
 struct InFlightGuard<'a> {
     cache: &'a PlanCache,
-    key: &'a str,
+    key: &'a CompilationKey,
 }
 
 impl Drop for InFlightGuard<'_> {
@@ -179,11 +172,11 @@ pub struct PlanCache {
     /// The name of the database if that is a composite one. Otherwise empty.
     composite: Box<str>,
     /// Plans by the whole text.
-    raw: Mutex<Generations<Box<str>, Arc<Prepared>>>,
+    raw: Mutex<Generations<TextKey, Arc<Prepared>>>,
     /// Plans by the text without its literals.
-    stripped: Mutex<Generations<Box<str>, SharedPlan>>,
+    stripped: Mutex<Generations<PlanKey<Template>, SharedPlan>>,
     /// The texts that are being compiled.
-    in_flight: Mutex<HashMap<Box<str>, Compilation>>,
+    in_flight: Mutex<HashMap<CompilationKey, Compilation>>,
     /// Identifies this cache among those of the process.
     number: u64,
     /// The declarations of all procedures, encoded for the front end.
@@ -217,37 +210,32 @@ impl PlanCache {
 
     /// Returns the plan of a text that was asked for before in exactly this form, or None if there is none.
     pub fn remembered(&self, text: &Arc<str>, parameters: &Map, graph: &Graph) -> Option<Arc<Prepared>> {
-        KEY.with_borrow_mut(|key| {
-            key.clear();
-            self.push_environment(key, parameters, graph);
-            key.push_str(text);
-            OWN.with_borrow_mut(|own| self.own(own, key))
-        })
-        .map(|prepared| prepared.on(graph))
+        let key = self.key(text, parameters, graph);
+        OWN.with_borrow_mut(|own| self.own(own, key)).map(|prepared| prepared.on(graph))
     }
 
     /// Returns the thread's own copy of a plan. If there is none yet, it is made from the shared plan.
-    fn own(&self, own: &mut Own, key: &str) -> Option<Arc<Prepared>> {
+    fn own(&self, own: &mut Own, key: TextKey) -> Option<Arc<Prepared>> {
         own.questions += 1;
         if own.questions >= THREAD_PLANS_QUESTIONS {
             *own = Own::default();
         }
-        if let Some(prepared) = own.plans.get(key) {
+        if let Some(prepared) = own.plans.get(&key) {
             self.metrics.hits_raw.add(1);
             return Some(Arc::clone(prepared));
         }
-        let shared = self.raw.lock().get(key)?;
+        let shared = self.raw.lock().get(&key)?;
         self.metrics.hits_raw.add(1);
         // If there is no room for a copy, the thread uses the shared plan. To decode the plan for each run
         // would cost more than it saves.
-        if key.len() > THREAD_PLAN_KEY_BYTES_MAX
+        if key.memory_bytes() > THREAD_PLAN_KEY_BYTES_MAX
             || shared.memory_bytes > PLAN_BYTES_FREE
             || own.plans.len() >= THREAD_PLANS_MAX
         {
             return Some(shared);
         }
         let prepared = Arc::new(shared.apart());
-        own.plans.insert(key.into(), Arc::clone(&prepared));
+        own.plans.insert(key, Arc::clone(&prepared));
         Some(prepared)
     }
 
@@ -259,27 +247,22 @@ impl PlanCache {
         graph: &Graph,
         payer: Option<&Arc<TenantMemory>>,
     ) -> Result<Arc<Prepared>, CompileError> {
-        let mut key = String::with_capacity(text.len() + 64);
-        let epoch = self.push_environment(&mut key, parameters, graph);
-        let environment = key.len();
-        key.push_str(text);
-        if let Some(prepared) = self.raw.lock().get(key.as_str()) {
+        let key = self.key(text, parameters, graph);
+        if let Some(prepared) = self.raw.lock().get(&key) {
             self.metrics.hits_raw.add(1);
             return Ok(prepared.on(graph));
         }
         let stripped = reserve(payer, strip::memory_bytes(text)).map(|_reserved| strip::strip(text))?;
-        let mut stripped_key = String::with_capacity(environment + stripped.text.len());
-        stripped_key.push_str(&key[..environment]);
-        stripped_key.push_str(&stripped.text);
-        if let Some(shared) = self.stripped.lock().get(stripped_key.as_str()) {
+        let stripped_key = PlanKey { environment: key.environment.clone(), query: stripped.template.clone() };
+        if let Some(shared) = self.stripped.lock().get(&stripped_key) {
             self.metrics.hits_stripped.fetch_add(1, Ordering::Relaxed);
             let prepared = Arc::new(assemble(&shared, text, &stripped, PlanSource::Cached));
             self.remember_raw(key, &prepared);
             return Ok(prepared.on(graph));
         }
         self.metrics.misses.fetch_add(1, Ordering::Relaxed);
-        let bytes = CompileMemory::estimate(text, &stripped.tokens, parameters);
-        let compiling = self.compile_once(key, stripped_key, text, parameters, graph, epoch, stripped, payer);
+        let bytes = CompileMemory::estimate(text, &stripped.tokens, &key.environment.parameter_types);
+        let compiling = self.compile_once(key, stripped_key, graph, stripped, payer);
         let Some(payer) = payer else { return compiling.await };
         let _reserved =
             payer.reserve_compilation(bytes).await.map_err(|error| CompileError::of_limit(&error))?;
@@ -287,31 +270,28 @@ impl PlanCache {
     }
 
     /// Compiles a text, or waits for the compilation of the same text that is under way.
-    #[allow(clippy::too_many_arguments)]
     async fn compile_once(
         &self,
-        key: String,
-        stripped_key: String,
-        text: &Arc<str>,
-        parameters: &Map,
+        key: TextKey,
+        stripped_key: PlanKey<Template>,
         graph: &Graph,
-        epoch: u64,
         stripped: strip::Stripped,
         payer: Option<&Arc<TenantMemory>>,
     ) -> Result<Arc<Prepared>, CompileError> {
-        let flight = Arc::clone(self.in_flight.lock().entry(key.as_str().into()).or_default());
-        let _landing = InFlightGuard { cache: self, key: &key };
+        let flight_key = (key.clone(), payer.and_then(|payer| payer.limited_user()).cloned());
+        let flight = Arc::clone(self.in_flight.lock().entry(flight_key.clone()).or_default());
+        let _landing = InFlightGuard { cache: self, key: &flight_key };
         let result = flight
             .get_or_init(|| async {
-                let (plan, document) = self.compile(text, &stripped, parameters, graph, epoch, payer).await?;
+                let (plan, document) = self.compile(&key, &stripped, graph, payer).await?;
                 let places = notifications::places(plan.notifications(), &stripped.tokens);
                 let bytes = document.len() * PLAN_BYTES_PER_BYTE;
                 let shared = SharedPlan { plan, document, places, was_long: Arc::default() };
-                let prepared = Arc::new(assemble(&shared, text, &stripped, PlanSource::Compiled));
+                let prepared = Arc::new(assemble(&shared, &key.query, &stripped, PlanSource::Compiled));
                 if shared.plan.cacheable() {
                     if shared.plan.fits_other_literals() {
-                        let bytes = bytes + stripped_key.len();
-                        self.stripped.lock().insert(stripped_key.clone().into(), shared, bytes);
+                        let bytes = bytes + key.memory_bytes() + size_of_val(&*stripped.template.literals);
+                        self.stripped.lock().insert(stripped_key, shared, bytes);
                     }
                     self.remember_raw(key.clone(), &prepared);
                 }
@@ -324,29 +304,27 @@ impl PlanCache {
 
     async fn compile(
         &self,
-        text: &Arc<str>,
+        PlanKey { environment, query: text }: &TextKey,
         stripped: &strip::Stripped,
-        parameters: &Map,
         graph: &Graph,
-        epoch: u64,
         payer: Option<&Arc<TenantMemory>>,
     ) -> Result<(Arc<Plan>, Arc<[u8]>), CompileError> {
         let started = std::time::Instant::now();
         let procedures = Arc::clone(&self.procedures.lock());
-        let catalog = catalog::for_query(graph, epoch, text, &self.composite);
+        let catalog = catalog::for_query(graph, text, &self.composite);
         let _reserved = reserve(payer, catalog.memory_bytes())?;
         let catalog = catalog.encode().map_err(|error| CompileError::internal(error.to_string()))?;
         let request = CompileRequest {
             text: Arc::clone(text),
             user: payer.and_then(|payer| payer.limited_user()).cloned(),
             literals: stripped.spans.clone(),
-            parameter_types: parameters
-                .iter()
-                .map(|(name, value)| (Arc::clone(name), type_class(value)))
-                .collect(),
+            parameter_types: environment.parameter_types.clone(),
             catalog: catalog.into(),
             procedures,
-            memory: CompileMemory::new(payer, CompileMemory::estimate(text, &stripped.tokens, parameters)),
+            memory: CompileMemory::new(
+                payer,
+                CompileMemory::estimate(text, &stripped.tokens, &environment.parameter_types),
+            ),
         };
         self.metrics.compilations.fetch_add(1, Ordering::Relaxed);
         let compiled = self.planner.compile(request).await;
@@ -357,10 +335,10 @@ impl PlanCache {
         compiled.map(|compiled| (compiled.plan, compiled.document))
     }
 
-    fn remember_raw(&self, key: String, prepared: &Prepared) {
-        let bytes = key.len() + prepared.memory_bytes;
+    fn remember_raw(&self, key: TextKey, prepared: &Prepared) {
+        let bytes = key.memory_bytes() + prepared.memory_bytes;
         let prepared = Prepared { source: PlanSource::Cached, ..prepared.clone() };
-        self.raw.lock().insert(key.into(), Arc::new(prepared), bytes);
+        self.raw.lock().insert(key, Arc::new(prepared), bytes);
     }
 
     pub fn bytes(&self) -> usize {
@@ -375,38 +353,12 @@ impl PlanCache {
         self.raw.lock().evicted + self.stripped.lock().evicted
     }
 
-    /// Appends the part of a key that is not the text. Returns the epoch of the graph.
-    fn push_environment(&self, key: &mut String, parameters: &Map, graph: &Graph) -> u64 {
-        let procedures = self.procedures_epoch.load(Ordering::Acquire);
-        let size = (64 - graph.node_count().leading_zeros()) / 3 * 64
-            + (64 - graph.relationship_count().leading_zeros()) / 3;
-        let of = [self.number, graph.schema_epoch(), u64::from(size), procedures];
-        let epoch = ENVIRONMENT.with_borrow_mut(|known| {
-            if known.of != Some(of) {
-                let epoch = catalog::plan_epoch(graph);
-                let text = format!("{:x}.{epoch:x}.{procedures:x}", self.number);
-                *known = Environment { of: Some(of), epoch, text };
-            }
-            key.push_str(&known.text);
-            known.epoch
-        });
-        for (name, value) in parameters.iter() {
-            key.push('\u{1}');
-            key.push_str(name);
-            key.push('\u{2}');
-            key.push_str(type_class(value));
+    fn key(&self, text: &Arc<str>, parameters: &Map, graph: &Graph) -> TextKey {
+        let procedures_epoch = self.procedures_epoch.load(Ordering::Acquire);
+        PlanKey {
+            environment: Environment::new(self.number, procedures_epoch, graph, parameters),
+            query: Arc::clone(text),
         }
-        key.push('\u{0}');
-        epoch
-    }
-}
-
-/// Returns the class of a value's type. Plans and static errors depend on these classes.
-fn type_class(value: &Value) -> &'static str {
-    match value {
-        Value::Null => "NULL",
-        Value::List(_) => "LIST",
-        other => simple_type(other).unwrap_or("ANY"),
     }
 }
 

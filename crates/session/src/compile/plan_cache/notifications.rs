@@ -1,6 +1,6 @@
 //! Adapts the warnings of a plan to one text and one graph.
 //!
-//! A plan is made from one text, and serves all texts that differ from it only in literals, blanks and
+//! A plan is made from one text, and serves all texts that differ from it only in literals and surrounding
 //! comments. So the position of a warning changes from text to text. And a name that was unknown when the
 //! plan was made may have been added to the graph since.
 

@@ -11,15 +11,25 @@
 //! - the key in `n['key']`, because an index may cover it
 //! - everything in a statement with one of the words INDEX, CONSTRAINT, SHOW and TRANSACTIONS
 //!
-//! In the stripped text, each literal is replaced by a mark of its type, each comment is removed, and blanks
-//! become one blank. The text is a key, and is not meant to be read.
+//! White space and comments are dropped before the first token and after the last one. Between tokens they stay, because
+//! they can be part of a column name.
 
 use samyama_graph::Value;
+
+use super::key::type_class;
+
+/// What all texts that share a plan have in common.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub struct Template {
+    text: String,
+    /// The offset in `text` at which each literal was cut out, and its type class.
+    pub literals: Vec<(usize, &'static str)>,
+}
 
 /// A query's text without its literals.
 #[derive(Clone, Debug, Default)]
 pub struct Stripped {
-    pub text: String,
+    pub template: Template,
     /// The values of the literals, in order.
     pub values: Vec<Value>,
     /// The positions of the literals in characters, because the front end counts characters.
@@ -30,12 +40,6 @@ pub struct Stripped {
     /// number of tokens. Empty if the lexer has left the text as it is.
     pub tokens: Vec<usize>,
 }
-
-/// The marks that replace literals in the key. They are control characters, which no query can contain
-/// outside of strings.
-const INTEGER_MARK: char = '\u{11}';
-const FLOAT_MARK: char = '\u{12}';
-const STRING_MARK: char = '\u{13}';
 
 /// Returns an upper bound of the memory that [`strip`] needs, without lexing the text.
 pub fn memory_bytes(text: &str) -> usize {
@@ -60,7 +64,11 @@ pub fn strip(text: &str) -> Stripped {
         previous: Previous::Other,
         keep: false,
     };
-    if lexer.run() { lexer.out } else { Stripped { text: text.to_owned(), ..Stripped::default() } }
+    if lexer.run() {
+        lexer.out
+    } else {
+        Stripped { template: Template { text: text.to_owned(), literals: Vec::new() }, ..Stripped::default() }
+    }
 }
 
 /// The last token, as far as it matters to the next one.
@@ -70,7 +78,7 @@ enum Previous {
     Bound,
     /// `{`, after which an integer is a quantifier.
     Brace,
-    /// `,` after such an integer.
+    /// `,` after the brace or after such an integer.
     QuantifierComma,
     /// Such an integer.
     Quantifier,
@@ -91,41 +99,37 @@ struct Lexer<'a> {
 impl Lexer<'_> {
     /// Reads the whole text. Returns false if the text has to stay as it is.
     fn run(&mut self) -> bool {
-        while let Some(next) = self.peek(0) {
-            let rest = self.rest();
-            if !(next.is_whitespace() || rest.starts_with("//") || rest.starts_with("/*")) {
-                self.out.tokens.push(self.characters);
+        loop {
+            let Some(space_bytes) = space_length(self.rest()) else { return false };
+            let Some(next) = self.rest()[space_bytes..].chars().next() else { return true };
+            if self.out.tokens.is_empty() {
+                self.advance(space_bytes);
+            } else {
+                self.copy(space_bytes);
             }
+            self.out.tokens.push(self.characters);
             match next {
-                c if c.is_whitespace() => self.blank(),
-                '/' if self.rest().starts_with("//") => self.skip_to("\n"),
-                '/' if self.rest().starts_with("/*") => self.skip_to("*/"),
                 '\'' | '"' => self.string(next),
                 '`' => self.quoted_name(),
                 '$' => self.parameter(),
                 '0'..='9' => self.number(),
                 '.' if self.rest().starts_with("..") => self.copy_as(2, Previous::Bound),
-                '.' if self.peek(1).is_some_and(|c| c.is_ascii_digit()) && !self.follows_name() => {
-                    self.number()
-                }
+                '.' if self.peek(1).is_some_and(|c| c.is_ascii_digit()) => self.number(),
                 '*' => self.copy_as(1, Previous::Bound),
                 '{' => self.copy_as(1, Previous::Brace),
-                ',' if self.previous == Previous::Quantifier => self.copy_as(1, Previous::QuantifierComma),
+                ',' if matches!(self.previous, Previous::Brace | Previous::Quantifier) => {
+                    self.copy_as(1, Previous::QuantifierComma)
+                }
                 c if is_name_start(c) => {
                     if !self.name() {
                         return false;
                     }
                 }
-                // A control character, which may be one of this lexer's marks. No query with one compiles.
+                // The front end takes some control characters for white space.
                 c if c.is_control() => return false,
                 c => self.copy_as(c.len_utf8(), Previous::Other),
             }
         }
-        // A blank after the last token separates nothing.
-        if self.out.text.ends_with(' ') {
-            self.out.text.pop();
-        }
-        true
     }
 
     fn rest(&self) -> &str {
@@ -143,36 +147,13 @@ impl Lexer<'_> {
 
     fn copy(&mut self, bytes: usize) {
         let piece = &self.text[self.at..self.at + bytes];
-        self.out.text.push_str(piece);
+        self.out.template.text.push_str(piece);
         self.advance(bytes);
     }
 
     fn copy_as(&mut self, bytes: usize, previous: Previous) {
         self.copy(bytes);
         self.previous = previous;
-    }
-
-    fn blank(&mut self) {
-        let bytes = self.rest().find(|c: char| !c.is_whitespace()).unwrap_or(self.rest().len());
-        self.advance(bytes);
-        self.separate();
-    }
-
-    /// Appends one blank, however many blanks and comments stand here.
-    fn separate(&mut self) {
-        if !self.out.text.is_empty() && !self.out.text.ends_with(' ') {
-            self.out.text.push(' ');
-        }
-    }
-
-    fn skip_to(&mut self, end: &str) {
-        let bytes = self.rest()[2..].find(end).map_or(self.rest().len(), |found| found + 2 + end.len());
-        self.advance(bytes);
-        self.separate();
-    }
-
-    fn follows_name(&self) -> bool {
-        self.out.text.ends_with(|c: char| is_name_part(c) || matches!(c, ')' | ']' | '`' | '}'))
     }
 
     /// Copies a name. Returns false if it is a keyword of statements in which literals are more than values.
@@ -214,21 +195,17 @@ impl Lexer<'_> {
         let value = if glued || literal.contains('_') || (bound && !is_float) || self.keep {
             None
         } else if is_float {
-            literal
-                .parse::<f64>()
-                .ok()
-                .filter(|float| float.is_finite())
-                .map(|float| (Value::Float(float), FLOAT_MARK))
+            literal.parse::<f64>().ok().filter(|float| float.is_finite()).map(Value::Float)
         } else if literal.len() > 1 && literal.starts_with('0') {
             // This is an octal number in old Cypher, and an error or a decimal number in new Cypher. The
             // front end decides.
             None
         } else {
-            literal.parse::<i64>().ok().map(|integer| (Value::Integer(integer), INTEGER_MARK))
+            literal.parse::<i64>().ok().map(Value::Integer)
         };
         let quantifier = matches!(self.previous, Previous::Brace | Previous::QuantifierComma);
         match value {
-            Some((value, mark)) => self.cut(bytes, value, mark),
+            Some(value) => self.cut(bytes, value),
             None => {
                 let name_part = self.rest()[bytes..]
                     .find(|c: char| !is_name_part(c))
@@ -241,23 +218,38 @@ impl Lexer<'_> {
 
     fn string(&mut self, quote: char) {
         let (bytes, value) = string_value(self.rest(), quote);
-        let is_key = self.out.text.strip_suffix('[').is_some_and(|before| before.ends_with(is_name_part))
-            && self.rest()[bytes..].starts_with(']');
+        let is_key =
+            self.text[..self.at].strip_suffix('[').is_some_and(|before| before.ends_with(is_name_part))
+                && self.rest()[bytes..].starts_with(']');
         match value {
-            Some(value) if !self.keep && !is_key => self.cut(bytes, Value::from(value), STRING_MARK),
+            Some(value) if !self.keep && !is_key => self.cut(bytes, Value::from(value)),
             _ => self.copy(bytes),
         }
         self.previous = Previous::Other;
     }
 
-    /// Replaces a literal by its mark.
-    fn cut(&mut self, bytes: usize, value: Value, mark: char) {
+    fn cut(&mut self, bytes: usize, value: Value) {
         let (start, first) = (self.at, self.characters);
         self.advance(bytes);
-        self.out.text.push(mark);
+        self.out.template.literals.push((self.out.template.text.len(), type_class(&value)));
         self.out.values.push(value);
         self.out.byte_spans.push((start, self.at));
         self.out.spans.push((first, self.characters));
+    }
+}
+
+/// Returns the length of the white space and comments at the beginning, or None if a comment is not closed.
+fn space_length(text: &str) -> Option<usize> {
+    let mut rest = text;
+    loop {
+        rest = rest.trim_start();
+        if let Some(comment) = rest.strip_prefix("//") {
+            rest = comment.split_once('\n').map_or("", |(_, after)| after);
+        } else if let Some(comment) = rest.strip_prefix("/*") {
+            rest = comment.split_once("*/")?.1;
+        } else {
+            return Some(text.len() - rest.len());
+        }
     }
 }
 
@@ -368,21 +360,21 @@ mod tests {
         );
         assert_eq!(values(r"RETURN 'C:\dir\u0021\`\U'"), r#"[String("C:\\dir!\\`\\U")]"#);
         let same = [
-            ("RETURN 1", "RETURN  22 // comment"),
-            ("RETURN 'a'", "RETURN /* x */ \"b\""),
+            ("RETURN 1", " RETURN 22 // comment"),
+            ("RETURN 'a'", "/* x */ RETURN \"b\""),
             ("RETURN 1e3", "RETURN .5"),
         ];
         for (one, other) in same {
-            assert_eq!(strip(one).text, strip(other).text, "{one} and {other}");
+            assert_eq!(strip(one).template, strip(other).template, "{one} and {other}");
         }
     }
 
     #[test]
     fn types_are_part_of_the_key() {
-        let keys: Vec<String> =
-            ["RETURN [1]", "RETURN [1.0]", "RETURN ['a']", "RETURN [null]"].map(|t| strip(t).text).into();
+        let keys: Vec<Template> =
+            ["RETURN [1]", "RETURN [1.0]", "RETURN ['a']", "RETURN [null]"].map(|t| strip(t).template).into();
         for (i, key) in keys.iter().enumerate() {
-            assert!(!keys[i + 1..].contains(key), "{key} stands for two types");
+            assert!(!keys[i + 1..].contains(key), "{key:?} stands for two types");
         }
     }
 
@@ -393,6 +385,8 @@ mod tests {
             "MATCH (a)-[:T*2]->(b)",
             "MATCH (a)-[*..5]->(b)",
             "MATCH ((a)-->(b)){1,3}",
+            "MATCH ((a)-->(b)){,3}",
+            "RETURN 1 /* open",
             "MATCH (n) RETURN n SKIP 5 LIMIT 10",
             "CYPHER 25 MATCH (n) RETURN n",
             "RETURN 9223372036854775808",

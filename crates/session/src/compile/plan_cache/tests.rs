@@ -77,7 +77,7 @@ impl Bench {
 async fn texts_that_differ_in_literals_share_a_plan_and_keep_their_columns() {
     let (bench, graph) = (Bench::new(1 << 20), View::default());
     let one = bench.get("RETURN 1", &Map::new(), &graph).await.expect("compiles");
-    let two = bench.get("RETURN   22", &Map::new(), &graph).await.expect("compiles");
+    let two = bench.get("  RETURN 22", &Map::new(), &graph).await.expect("compiles");
     let text = bench.get("RETURN 'a'", &Map::new(), &graph).await.expect("compiles");
     bench.get("RETURN 1", &Map::new(), &graph).await.expect("compiles");
     assert_eq!(bench.calls(), 2, "the string is another type");
@@ -219,8 +219,8 @@ async fn warnings_stand_where_their_words_stand_in_each_text() {
     let texts = [
         "MATCH (n {x: 1}) RETURN n:Label",
         "MATCH (n {x: 123456}) RETURN n:Label",
-        "MATCH /* é */ (n {x: 7})\n\n  RETURN n:Label",
-        "MATCH (n {x: 1})\tRETURN n:Label // more",
+        "/* é */\n\n  MATCH (n {x: 7}) RETURN n:Label",
+        "\tMATCH (n {x: 1}) RETURN n:Label // more",
     ];
     for text in texts {
         let prepared = bench.get(text, &Map::default(), &graph).await.expect("it compiles");

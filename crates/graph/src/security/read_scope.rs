@@ -1,0 +1,60 @@
+//! Decides whether a result that was kept from an earlier statement may still be shown.
+
+use std::collections::BTreeSet;
+
+use super::actions::Action;
+use super::privilege::{Privilege, Resource, Segment};
+use super::resolved::ResolvedPrivileges;
+use super::rights::Rights;
+use crate::Digest;
+use crate::tokens::Tokens;
+
+/// What a user may read, in any graph. A denial counts even if the graph at hand lacks the name that it is about, because
+/// the kept result may come from a later graph.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReadScope {
+    #[default]
+    Everything,
+    /// A hash of the set of privileges to read. It is stored with answers (`docs/format/answers.md`).
+    Restricted(u128),
+}
+
+impl ReadScope {
+    pub(super) fn of(rights: &Rights) -> Self {
+        let reading = || rights.privileges().iter().filter(|privilege| reads(privilege).contains(&true));
+        let is_denied = reading().any(|privilege| privilege.is_denied);
+        if !is_denied && !ResolvedPrivileges::new(rights, &Tokens::default()).hides() {
+            return Self::Everything;
+        }
+        let distinct: BTreeSet<u128> = reading().map(hash).collect();
+        Self::Restricted(distinct.into_iter().fold(0, u128::wrapping_add))
+    }
+
+    /// Returns whether this scope certainly includes all that was read with `earlier`.
+    pub fn covers(self, earlier: Self) -> bool {
+        self == Self::Everything || self == earlier
+    }
+}
+
+fn reads(privilege: &Privilege) -> [bool; 2] {
+    [Action::Traverse, Action::Read].map(|action| privilege.action.contains(action))
+}
+
+fn hash(privilege: &Privilege) -> u128 {
+    let segment = match &privilege.segment {
+        Segment::Nodes(label) => (1, label.as_deref()),
+        Segment::Relationships(name) => (2, name.as_deref()),
+        Segment::All | Segment::Glob(_) | Segment::User(_) => (0, None),
+    };
+    let resource = match &privilege.resource {
+        Resource::All => (0, None),
+        Resource::Property(key) => (1, Some(&**key)),
+        Resource::Label(label) => (2, Some(&**label)),
+    };
+    let mut digest = Digest::default();
+    digest.bytes(&[u8::from(privilege.is_denied)]).bytes(&reads(privilege).map(u8::from));
+    for (kind, name) in [segment, resource] {
+        digest.bytes(&[kind, u8::from(name.is_some())]).bytes(name.unwrap_or_default().as_bytes());
+    }
+    digest.finish()
+}
