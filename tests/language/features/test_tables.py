@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from tests.language.against_neo4j.cases import case_files
 from tests.language.features.scripts import SETTINGS
 
@@ -83,8 +84,14 @@ def test_every_function_runs() -> None:
             for count in {one.least, one.least if one.most is None else one.most}:
                 names = [argument.name for argument in one.arguments[:count]]
                 given = ", ".join(NEEDED.get(name, "null") for name in names)
-                found = db.execute(f"{use}RETURN {one.name}({given}) AS x").single(strict=True)[0]
-                assert count == 0 or found in OF_NULL, one.name
+                query = f"{use}RETURN {one.name}({given}) AS x"
+                if one.name.endswith((".truncate", ".fromEpoch", ".fromEpochMillis")):
+                    # As in Neo4j, these reject null.
+                    with pytest.raises(samyama.errors.QueryError, match="got Null"):
+                        db.execute(query).consume()
+                else:
+                    found = db.execute(query).single(strict=True)[0]
+                    assert count == 0 or found in OF_NULL, one.name
 
 
 def test_every_name_of_apoc_is_compared_with_the_real_one() -> None:
