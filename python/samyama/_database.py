@@ -117,6 +117,7 @@ class Database:
         host.library()
         self._thread_state = ThreadState()
         self._registered: WeakSet[InProcess] = WeakSet()
+        _core.reserve_standard_streams()
         self._procedures = OwnProcedures(settings)
         try:
             document = msgspec.json.encode(settings).decode()

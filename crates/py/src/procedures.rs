@@ -194,6 +194,8 @@ impl Procedure for PythonProcedure {
         let resources = context.caller().resources;
         let session_id = SessionState::of(resources).map_or(0, |state| state.transaction.client_session());
         let cancel = context.wait_limits().cancel;
+        // The call may open a socket to a worker process.
+        samyama_base::directory::reserve_standard_streams();
         let call = in_python(context, |py| {
             let is_cancelled = PyCFunction::new_closure(py, None, None, move |_, _| cancel.is_raised())?;
             self.start.call1(py, (session_id, &*resources.database_uuid, is_cancelled))

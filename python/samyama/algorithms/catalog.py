@@ -8,9 +8,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
-from samyama._core import ReadScope
 from samyama.algorithms.configuration import JobKeys
-from samyama.algorithms.engine import Engine, ProgressGauge
+from samyama.algorithms.engine import Engine, ProgressGauge, ReadScope
 from samyama.algorithms.projection import Projection
 from samyama.procedures import Context, ProcedureError
 

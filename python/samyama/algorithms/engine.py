@@ -6,10 +6,10 @@ import os
 from typing import Any
 
 from samyama._core import EngineArray as Array
-from samyama._core import ProgressGauge
+from samyama._core import ProgressGauge, ReadScope
 from samyama.procedures import Context, ProcedureError
 
-__all__ = ["Array", "Engine", "ProgressGauge"]
+__all__ = ["Array", "Engine", "ProgressGauge", "ReadScope"]
 
 #: An operation that only rearranges its operands needs at most this many times their memory.
 _REARRANGING_FACTOR = 3

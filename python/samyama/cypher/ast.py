@@ -35,7 +35,7 @@ class StrippedLiterals:
 
     ``is_value_used``: the plan is wrong for other values of them.
     This is so if one is no expression (the dimension in a type), if it is in a column name that is compared,
-    or if two were taken for the same expression because their values are equal, as in ``RETURN sum(x * 2), sum(x * 2)``.
+    or if two were taken for one expression because their values are equal, as in ``RETURN sum(x * 2), sum(x * 2)``.
     """
 
     is_value_used: bool = False

@@ -13,8 +13,6 @@ import threading
 from contextlib import suppress
 from pathlib import Path
 
-from samyama._core import reserve_standard_streams
-
 __all__ = ["WorkerProcess", "connect_to_node", "data_bytes", "limit_memory", "worker_environment"]
 
 
@@ -31,7 +29,6 @@ class WorkerProcess:
     """Runs a module as a program, which gets the other end of ``control`` from :func:`connect_to_node`."""
 
     def __init__(self, module: str, environment: dict[str, str]) -> None:
-        reserve_standard_streams()
         self.control, theirs = socket.socketpair()
         output, their_output = os.pipe()
         self._relay = threading.Thread(target=_relay_output, args=(output,), daemon=True)
