@@ -22,7 +22,10 @@ CONTROL_CHARACTERS = "MATCH (n:Blob) RETURN [i IN range(1, 200) | n.blob] AS v"
 LABELS = "MATCH (n:Labels) RETURN [i IN range(1, 20000) | n] AS v"
 LARGE_ROWS = {
     "control characters": (CONTROL_CHARACTERS, "json"),
-    "strings in Arrow": (CONTROL_CHARACTERS, "arrow"),
+    "apoc.convert.toJson": (
+        "RETURN size(apoc.convert.toJson(reduce(s = '\x01', i IN range(1, 26) | s + s)))",
+        "bolt",
+    ),
     "labels": (LABELS, "bolt"),
     "labels through a composite database": (f"USE everything.part {LABELS}", "bolt"),
     "relationship types": ("MATCH ()-[r]->() RETURN [i IN range(1, 60000) | r] LIMIT 1", "bolt"),
@@ -30,7 +33,7 @@ LARGE_ROWS = {
         "CYPHER 25 WITH vector([i IN range(1, 4096) | 1], 4096, INT8) AS v RETURN [i IN range(1, 5000) | v]",
         "arrow",
     ),
-    "copies of nodes": ("CREATE (n:Junk) RETURN [i IN range(1, 2000000) | n]", "transactional"),
+    "copies of nodes": ("CREATE (n:Junk) RETURN [i IN range(1, 3500000) | n]", "transactional"),
 }
 
 
@@ -66,6 +69,22 @@ def test_deep_plans_inside_each_other_do_not_overflow_the_stack(
         pytest.raises(BoltFailure, match="more than 8 levels deep"),
     ):
         connection.run("CALL apoc.cypher.doIt($q, {q: $q})", {"q": inner})
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        "[i IN range(1, 100000) | s]",
+        "COLLECT { UNWIND range(1, 100000) AS i RETURN s }",
+        "reduce(list = [], i IN range(1, 100000) | list + [s])",
+        "reduce(list = [], i IN range(1, 100000) | list || [s])",
+    ],
+)
+def test_a_list_that_would_take_minutes_to_hash_is_rejected(
+    cluster: Cluster, expression: str
+) -> None:
+    with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="parts in all"):
+        connection.run(f"MATCH (n:Blob) WITH n.blob AS s RETURN {expression} IS NULL")
 
 
 def test_generated_attacks(cluster: Cluster) -> None:

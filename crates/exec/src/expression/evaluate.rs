@@ -84,7 +84,9 @@ impl ExpressionNode {
             ExpressionNode::Reduce { accumulator, initial, slot, list, body } => {
                 iterate::reduce((*accumulator, *slot), initial, list, body, row, context)
             }
-            ExpressionNode::Accumulate(slot, value) => iterate::accumulate(*slot, value, row, context),
+            ExpressionNode::Accumulate(slot, append, value) => {
+                iterate::accumulate(*slot, *append, value, row, context)
+            }
             ExpressionNode::Path(slots) => path::build(slots, row, context),
             ExpressionNode::Subplan(number) => subplan(*number, row, context),
             ExpressionNode::Once(slot, value) => once(*slot, value, row, context),

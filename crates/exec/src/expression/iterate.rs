@@ -7,6 +7,7 @@ use std::mem::take;
 
 use samyama_graph::Value;
 
+use super::functions::concatenate;
 use super::{Context, ExpressionNode, apply_binary, logic};
 use crate::ExecError;
 use crate::limits::LIST_LENGTH_MAX;
@@ -124,12 +125,22 @@ pub(super) fn reduce(
     Ok(take(&mut row[accumulator]))
 }
 
+pub(super) type Append = fn(Value, Value, &mut Context<'_>) -> Result<Value, ExecError>;
+
 /// Returns the body of a `reduce` with [`ExpressionNode::Accumulate`] wherever nothing reads the accumulator afterwards.
 pub(super) fn accumulating(mut body: ExpressionNode, slot: usize) -> ExpressionNode {
     match &mut body {
         ExpressionNode::Binary(BinaryOperator::Add, left, right) if matches!(**left, ExpressionNode::Slot(own) if own == slot) =>
         {
-            return ExpressionNode::Accumulate(slot, right.clone());
+            let add: Append = |left, right, context| apply_binary(BinaryOperator::Add, left, right, context);
+            return ExpressionNode::Accumulate(slot, add, right.clone());
+        }
+        ExpressionNode::Function(function, operands) if function.is_concatenation() => {
+            if let [ExpressionNode::Slot(own), right] = &operands[..]
+                && *own == slot
+            {
+                return ExpressionNode::Accumulate(slot, concatenate, Box::new(right.clone()));
+            }
         }
         ExpressionNode::SearchedCase(branches, otherwise)
         | ExpressionNode::SimpleCase(_, branches, otherwise) => {
@@ -144,10 +155,11 @@ pub(super) fn accumulating(mut body: ExpressionNode, slot: usize) -> ExpressionN
 
 pub(super) fn accumulate(
     slot: usize,
+    append: Append,
     value: &ExpressionNode,
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
     let value = value.evaluate(row, context)?;
-    apply_binary(BinaryOperator::Add, take(&mut row[slot]), value, context)
+    append(take(&mut row[slot]), value, context)
 }

@@ -86,8 +86,8 @@ pub(crate) enum ExpressionNode {
     /// `IS NULL` if the flag is true, else `IS NOT NULL`.
     IsNull(Box<ExpressionNode>, bool),
     Binary(BinaryOperator, Box<ExpressionNode>, Box<ExpressionNode>),
-    /// `accumulator + value` as the result of a `reduce`. It takes the value out of the slot, so that a list grows in place.
-    Accumulate(usize, Box<ExpressionNode>),
+    /// `accumulator + value` or `accumulator || value` as the result of a `reduce`. It takes the value out of the slot, so that a list grows in place.
+    Accumulate(usize, iterate::Append, Box<ExpressionNode>),
     And(Vec<ExpressionNode>),
     Or(Vec<ExpressionNode>),
     Compare(ComparisonOperator, Box<ExpressionNode>, Box<ExpressionNode>),

@@ -387,7 +387,7 @@ def _clocks() -> list[Function]:
         "time": "ZONED TIME",
     }
     clocks = {
-        "realtime": "Now, as of the start of the statement.",
+        "realtime": "Now, read from the system clock at each call.",
         "statement": "Now, the same for the whole statement.",
         "transaction": "Now, the same for the whole transaction.",
     }
@@ -395,7 +395,8 @@ def _clocks() -> list[Function]:
         for clock, about in clocks.items():
             arguments = "timezone = null :: ANY"
             call = f"{name}.{clock}"
-            found.append(_function(call, "Temporal", arguments, result, about, "STATEMENT"))
+            varies = "ROW" if clock == "realtime" else "STATEMENT"
+            found.append(_function(call, "Temporal", arguments, result, about, varies))
         arguments = "unit :: STRING, input = now :: ANY, fields = null :: MAP"
         about = "Cut to a unit; the fields set what is below it."
         found.append(_function(f"{name}.truncate", "Temporal", arguments, result, about))

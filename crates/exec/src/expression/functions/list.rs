@@ -8,6 +8,8 @@ use crate::ExecError;
 use crate::expression::arithmetic::add;
 use crate::expression::{Context, as_list};
 
+pub(super) const CONCATENATE: &str = "operator ||";
+
 pub(super) static FUNCTIONS: &[Function] = &[
     strict("size", 1..=1, |a, _| match &a[0] {
         Value::List(items) => Ok(Value::Integer(items.len() as i64)),
@@ -39,8 +41,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
         }
         other => Err(wrong_type("reverse", "a List or String", other)),
     }),
-    lenient("operator ||", 2..=usize::MAX, |a, c| {
-        a[1..].iter().try_fold(a[0].clone(), |left, right| concatenate(left, right, c))
+    lenient(CONCATENATE, 2..=usize::MAX, |a, c| {
+        a[1..].iter().try_fold(a[0].clone(), |left, right| concatenate(left, right.clone(), c))
     }),
     lenient("range", 2..=3, |a, c| range(a, true, c)),
     // The front end replaces `range` by this function if it knows that an argument is a
@@ -71,11 +73,12 @@ pub(super) static FUNCTIONS: &[Function] = &[
 ];
 
 /// Computes `left || right`. Unlike `+`, it converts no operand.
-fn concatenate(left: Value, right: &Value, context: &mut Context<'_>) -> Result<Value, ExecError> {
+pub(crate) fn concatenate(left: Value, right: Value, context: &mut Context<'_>) -> Result<Value, ExecError> {
     context.check_if_long(&left)?;
-    match (&left, right) {
+    context.check_if_long(&right)?;
+    match (&left, &right) {
         (Value::String(_) | Value::Null, Value::String(_) | Value::Null)
-        | (Value::List(_) | Value::Null, Value::List(_) | Value::Null) => add(left, right.clone(), context),
+        | (Value::List(_) | Value::Null, Value::List(_) | Value::Null) => add(left, right, context),
         _ => Err(ExecError::type_error(
             "InvalidArgumentType",
             format!(

@@ -37,7 +37,7 @@ use crate::ExecError;
 
 pub(crate) use self::entity::ids_in;
 pub use self::entity::{element_id, names_in};
-pub(crate) use self::list::{Range, range_of};
+pub(crate) use self::list::{Range, concatenate, range_of};
 pub use self::space::{crs_name, point as point_of_map};
 pub(crate) use self::string::SplitPieces;
 pub use self::temporal::{temporal_of_text, zone_offset_at_instant, zone_offset_at_local};
@@ -65,6 +65,10 @@ impl Function {
     /// list need not be created.
     pub(crate) fn is_range(&self) -> bool {
         self.name == "range"
+    }
+
+    pub(crate) fn is_concatenation(&self) -> bool {
+        self.name == list::CONCATENATE
     }
 
     pub(crate) fn call(&self, arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {

@@ -43,7 +43,7 @@ pub struct Stripped {
 
 /// Returns an upper bound of the memory that [`strip`] needs, without lexing the text.
 pub fn memory_bytes(text: &str) -> usize {
-    const LITERAL_BYTES: usize = size_of::<Value>() + 2 * size_of::<(usize, usize)>();
+    const LITERAL_BYTES: usize = size_of::<Value>() + 4 * size_of::<(usize, usize)>();
     let of_token = |(before, byte): (u8, u8)| match byte {
         _ if byte.is_ascii_whitespace() || before.is_ascii_alphanumeric() && byte.is_ascii_alphanumeric() => {
             0

@@ -3,8 +3,7 @@
 //!
 //! The calendar is our own and uses 64-bit days and nanoseconds, because Cypher's years go from -999,999,999
 //! to +999,999,999. Only the offsets of named time zones come from a crate, which bundles their data. The
-//! current time is always the one in the statement's `ClockAndSeed`, also for `.realtime`, because an
-//! execution does not read the clock itself.
+//! current time comes from the statement's `ClockAndSeed`. Only `.realtime` reads the system clock.
 
 mod arithmetic;
 mod build;
@@ -23,6 +22,7 @@ mod truncate;
 pub(crate) mod zone;
 
 use regex::Regex;
+use samyama_base::clock::now_ns;
 use samyama_graph::{Duration, Value};
 
 use self::arithmetic::Group;
@@ -88,7 +88,7 @@ macro_rules! instants {
             }),
             strict($statement, 0..=1, |a, c| build::from_clock($kind, c.clock_and_seed.statement_ns, a)),
             strict($transaction, 0..=1, |a, c| build::from_clock($kind, c.clock_and_seed.transaction_ns, a)),
-            strict($realtime, 0..=1, |a, c| build::from_clock($kind, c.clock_and_seed.statement_ns, a)),
+            strict($realtime, 0..=1, |a, c| build::from_clock($kind, now_ns() - c.caller.waits.sleep_credit_ns(), a)),
             lenient($truncate, 1..=3, |a, c| truncate_function($kind, a, c)),
         )*
             lenient("datetime.fromepoch", 2..=2, |a, _| {
