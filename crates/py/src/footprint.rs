@@ -21,7 +21,7 @@ const ENTITY_BYTES: usize = 640;
 const ESCAPE_LENGTH: usize = r"\u0000".len();
 /// Changing the case of a string, or quoting it in a message, briefly takes this many times its size.
 const STRING_SCRATCH_FACTOR: usize = 8;
-/// The limit is checked each time the sum has grown by this much.
+/// The limits are checked each time the sum has grown by this much.
 const CHECK_INTERVAL_BYTES: usize = 1 << 20;
 
 /// The memory that Python holds for one call. It counts like an allocation of the statement's thread until it is dropped.
@@ -97,18 +97,21 @@ impl PythonSize<'_> {
         let checks = self.bytes / CHECK_INTERVAL_BYTES;
         self.bytes = self.bytes.saturating_add(bytes);
         if self.bytes / CHECK_INTERVAL_BYTES > checks {
-            self.context.ensure_memory(self.bytes)
-        } else {
-            Ok(())
+            self.context.check()?;
+            self.context.ensure_memory(self.bytes)?;
         }
+        Ok(())
     }
 
     fn string(&mut self, text: &str) -> Result<(), ExecError> {
         // The widest character decides the width of all. Built-in procedures quote names, which lengthens some characters.
-        let width = if text.is_ascii() { 1 } else { 4 };
-        let length =
-            |one: char| if self.is_built_in && (one.is_control() || one == '\\') { ESCAPE_LENGTH } else { 1 };
-        let bytes = width * text.chars().map(length).sum::<usize>();
+        let (width, mut length) = if text.is_ascii() { (1, text.len()) } else { (4, text.chars().count()) };
+        if self.is_built_in {
+            for &byte in text.as_bytes() {
+                length += (ESCAPE_LENGTH - 1) * usize::from(matches!(byte, 0..=0x1f | 0x7f | b'\\'));
+            }
+        }
+        let bytes = width * length;
         self.longest_string_bytes = self.longest_string_bytes.max(bytes);
         self.add(SEQUENCE_BYTES + bytes)
     }

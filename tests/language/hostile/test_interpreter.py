@@ -230,7 +230,7 @@ def test_composed_attacks_of_several_users(node: Node) -> None:
             code = ""
             try:
                 with connect(node, user) as connection:
-                    connection.run(f"{query} // {user}", parameters)
+                    connection.run(f"{query} // {user}", parameters, tx_timeout=3_000)
             except BoltFailure as failure:
                 code = failure.code
             assert "DatabaseError" not in code, query[:200]
