@@ -6,7 +6,7 @@ export interface Statement {
   to: number;
 }
 
-const QUOTED = /"(?:[^"\\]|\\.)*(?:"|$)|'(?:[^'\\]|\\.)*(?:'|$)|`[^`]*(?:`|$)|\/\*[\s\S]*?(?:\*\/|$)|\/\/[^\n]*|;/g;
+const QUOTED = /"(?:[^"\\]|\\.)*(?:"|$)|'(?:[^'\\]|\\.)*(?:'|$)|`[^`]*(?:`|$)|\/\*[\s\S]*?(?:\*\/|$)|\/\/[^\r\n]*|;/g;
 
 export function splitStatements(text: string): Statement[] {
   const statements: Statement[] = [];
@@ -25,7 +25,7 @@ export function splitStatements(text: string): Statement[] {
 }
 
 function isOnlyComments(text: string): boolean {
-  return text.replaceAll(/\/\*[\s\S]*?(?:\*\/|$)|\/\/[^\n]*/g, "").trim() === "";
+  return text.replaceAll(/\/\*[\s\S]*?(?:\*\/|$)|\/\/[^\r\n]*/g, "").trim() === "";
 }
 
 /** The statement in which the cursor is, or the last one before it. */

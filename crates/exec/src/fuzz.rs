@@ -11,12 +11,12 @@ use crate::operators::csv;
 pub fn regular_expression(text: &str) {
     let (pattern, subject) = text.split_once('\n').unwrap_or((text, ""));
     let subject = crate::expression::pattern_subject::Subject::new(subject, pattern);
-    if let Ok(regex) = crate::expression::pattern::compile(
+    if let Ok(compiled) = crate::expression::pattern::compile(
         pattern,
         crate::expression::pattern::Matching::Whole,
         subject.is_marked(),
     ) {
-        regex.is_match(&subject.bytes);
+        compiled.regex.is_match(&subject.bytes);
     }
 }
 

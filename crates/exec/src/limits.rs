@@ -29,6 +29,10 @@ pub const QUICK_OPERAND_LENGTH_MAX: usize = 4 << 10;
 pub(crate) const QUICK_OPERAND_PARTS_MAX: usize = 32 << 10;
 /// Maximum length of the text of a regular expression in bytes. Nothing can interrupt its compilation.
 pub const REGEX_TEXT_BYTES_MAX: usize = 256 << 10;
+/// Maximum worst-case cost of one search with a regular expression, in steps of about 10 ns. Nothing can interrupt a search.
+pub const REGEX_STEPS_MAX: usize = 2_000_000_000;
+/// A statement on a thread that others wait for moves to the pool if that cost is greater than this.
+pub const QUICK_REGEX_STEPS_MAX: usize = 500_000;
 /// Maximum number of sets of Unicode characters in a regular expression. Folding the case of one takes up to 10 ms.
 pub const REGEX_UNICODE_SETS_MAX: usize = 64;
 

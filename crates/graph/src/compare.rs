@@ -360,6 +360,7 @@ pub fn hash_equivalent<H: Hasher>(value: &Value, state: &mut H) {
             x.srid.hash(state);
             hash_float(x.x, state);
             hash_float(x.y, state);
+            hash_float(x.z.unwrap_or_default(), state);
         }
     }
 }

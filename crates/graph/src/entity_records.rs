@@ -38,6 +38,7 @@ impl EntityRecords {
             Value::VirtualRelationship(one) => {
                 self.note_node(one.start, entities);
                 self.note_node(one.end, entities);
+                one.properties.iter().for_each(|(_, item)| self.note(item, entities));
             }
             Value::Path(path) => {
                 self.note_node(path.start, entities);

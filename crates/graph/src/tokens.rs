@@ -1,7 +1,7 @@
 //! The names of labels, relationship types and property keys. Each kind is numbered from 0 in the order in
 //! which the names were created.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use rustc_hash::FxHashMap;
 
@@ -45,6 +45,10 @@ pub(crate) struct Tokens {
     pub(crate) keys: Arc<Names>,
 }
 
+/// Identifies one state of [`Tokens`]. The references are weak, so a change moves the names to a new address without copying them.
+#[derive(Debug)]
+pub(crate) struct TokensVersion([Weak<Names>; 3]);
+
 impl Tokens {
     pub(crate) fn of(&self, kind: TokenKind) -> &Names {
         match kind {
@@ -54,12 +58,14 @@ impl Tokens {
         }
     }
 
-    /// Returns whether both are the same version, which is faster than comparing the names. Two drafts can give
-    /// the same id to different names, so comparing the numbers of names would not be enough.
-    pub(crate) fn is_same(&self, other: &Tokens) -> bool {
-        Arc::ptr_eq(&self.labels, &other.labels)
-            && Arc::ptr_eq(&self.types, &other.types)
-            && Arc::ptr_eq(&self.keys, &other.keys)
+    pub(crate) fn version(&self) -> TokensVersion {
+        TokensVersion([&self.labels, &self.types, &self.keys].map(Arc::downgrade))
+    }
+
+    /// This is faster than comparing the names. Two drafts can give the same id to different names, so comparing the numbers of
+    /// names would not be enough.
+    pub(crate) fn has_version(&self, version: &TokensVersion) -> bool {
+        [&self.labels, &self.types, &self.keys].map(Arc::as_ptr) == version.0.each_ref().map(Weak::as_ptr)
     }
 
     pub(crate) fn push(&mut self, kind: TokenKind, name: &Arc<str>) {

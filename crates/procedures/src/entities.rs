@@ -1,6 +1,6 @@
 //! Finds the nodes or relationships that an argument of APOC stands for: one, its id, its element id, or a list of these.
 
-use samyama_exec::expression::functions::{element_id, to_text};
+use samyama_exec::expression::functions::{element_id, excerpt};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{NodeId, RelationshipId, Value};
@@ -61,7 +61,7 @@ fn found(
             _ => None,
         };
         entity.ok_or_else(|| {
-            failed(context, &format!("{} is no {kind} of the graph, nor the id of one", to_text(given)))
+            failed(context, &format!("{} is no {kind} of the graph, nor the id of one", excerpt(given)))
         })
     };
     match given {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use samyama_exec::expression::functions::{names_in, to_text};
+use samyama_exec::expression::functions::{excerpt, names_in};
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Map, Value};
@@ -74,7 +74,7 @@ impl MergeOptions {
                     options.policy = Some(Policy::Combine)
                 }
                 ("properties", other) => {
-                    let given = to_text(other);
+                    let given = excerpt(other);
                     return Err(format!("`properties` is discard, overwrite or combine, not {given}"));
                 }
                 ("mergeRels", Value::Boolean(merges)) => options.merges_relationships = *merges,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::to_text;
+use samyama_exec::expression::functions::excerpt;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, Value};
 
@@ -33,7 +33,7 @@ impl OptionMap {
     ) -> Result<Option<T>, ExecError> {
         self.known.push(key);
         let Some(value) = self.unread.remove(key).filter(|value| !value.is_null()) else { return Ok(None) };
-        let wrong = || self.refuse(&format!("`{key}` must be {expected}, and is {:.100}", to_text(&value)));
+        let wrong = || self.refuse(&format!("`{key}` must be {expected}, and is {:.100}", excerpt(&value)));
         convert(&value).map(Some).ok_or_else(wrong)
     }
 

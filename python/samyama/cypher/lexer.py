@@ -48,7 +48,7 @@ TYPESET = {
 _DIGITS = r"[0-9](?>_?[0-9])*+"
 #: Repeated groups are possessive, because the engine would otherwise keep a backtracking point for each repetition.
 #: They are also atomic, because Python before 3.11.5 does not undo a repetition that fails halfway.
-_SPACE = r"(?>\s+|//[^\n]*|/\*.*?\*/)*+"
+_SPACE = r"(?>\s+|//[^\r\n]*|/\*.*?\*/)*+"
 _SPACES = re.compile(_SPACE, re.DOTALL)
 #: Matches one token and the white space after it. The number of the matching group says what kind
 #: of token it is.

@@ -22,14 +22,14 @@ _CLOSING = {
     "'": re.compile(r"(?:[^'\\]|\\.)*'", re.DOTALL),
     '"': re.compile(r'(?:[^"\\]|\\.)*"', re.DOTALL),
     "`": re.compile(r"[^`]*`"),
-    "//": re.compile(r"[^\n]*\n"),
+    "//": re.compile(r"[^\r\n]*[\r\n]"),
     "/*": re.compile(r".*?\*/", re.DOTALL),
 }
 #: The spaces and comments that may precede a statement.
-_BEFORE = re.compile(r"(?:\s|//[^\n]*\n|/\*.*?\*/)*", re.DOTALL)
+_BEFORE = re.compile(r"(?:\s|//[^\r\n]*[\r\n]|/\*.*?\*/)*", re.DOTALL)
 _WORD_ALONE = re.compile(r"(exit|quit|help)\s*;?\s*\Z", re.IGNORECASE)
 _PREFIX = re.compile(r":auto\b")
-_NOTHING = re.compile(r"(?:\s|//[^\n]*(?:\n|\Z)|/\*.*?\*/)*\Z", re.DOTALL)
+_NOTHING = re.compile(r"(?:\s|//[^\r\n]*(?:[\r\n]|\Z)|/\*.*?\*/)*\Z", re.DOTALL)
 
 
 @dataclass(frozen=True)

@@ -30,6 +30,7 @@ def connection(cluster: Cluster) -> Iterator[BoltConnection]:
     "statement",
     [
         "CREATE ({a: s, b: s})",
+        "CREATE (n {a: [i IN range(1, 100) | 'x'] + s}) SET n.b = s",
         "CREATE ()-[:R {a: [s, s]}]->()",
         "CREATE ()-[r:R {a: s}]->() SET r += {b: s}",
         "CREATE (n {a: s}) WITH n, vector(range(1, 4096), 4096, INT64) AS v"

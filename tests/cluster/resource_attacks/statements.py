@@ -56,6 +56,7 @@ _CONSUMERS = (
     "CALL tx.setMetaData({v: v}) RETURN 1 AS v",
     "CALL db.index.fulltext.queryNodes('words', v) YIELD node RETURN node",
     "CALL apoc.cypher.run('RETURN $v AS v', {v: v}) YIELD value RETURN value",
+    "CREATE (j:Junk) SET j += v RETURN j",
     "CREATE (:Junk) RETURN v",
     "MERGE (j:Junk {ranged: v}) RETURN j",
     "MERGE (j:Junk {ranged: 0}) SET j['p' + toInteger(rand() * 100)] = v RETURN j",
@@ -122,8 +123,8 @@ class _Generator:
         self._parameters: dict[str, Any] = {}
 
     def attack(self) -> Attack:
-        kinds = (self._pipeline, self._tokens, self._recursion, self._command)
-        query = self._rng.choices(kinds, (16, 2, 1, 1))[0]()
+        kinds = (self._pipeline, self._tokens, self._recursion, self._command, self._regex)
+        query = self._rng.choices(kinds, (16, 2, 1, 1, 1))[0]()
         while self._rng.random() < 0.3:
             query = self._wrap(query)
         mode = self._rng.choices(("", "PROFILE ", "EXPLAIN "), (18, 2, 1))[0]
@@ -228,6 +229,16 @@ class _Generator:
         call = "CALL apoc.cypher.run($self, {self: $self}) YIELD value WITH value AS v"
         self._parameters["self"] = f"{call} {self._amplifier()} {self._amplifier()} RETURN v"
         return "CALL apoc.cypher.doIt($self, {self: $self}) YIELD value RETURN value"
+
+    def _regex(self) -> str:
+        rng, size = self._rng, self._size
+        atom = rng.choice(("(a?)", "(a*)", "(a|b)", "[ab]?", r"(\p{L})"))
+        repeated = rng.choice((atom * size(10_000), f"[ab]*a(?:{atom}){{{size(20_000)}}}"))
+        subject = "".join(rng.choices(rng.choice(("a", "ab")), k=size(500_000)))
+        use = rng.choice(
+            ("{} =~ {}", "apoc.text.replace({}, {}, '')", "apoc.text.regexGroups({}, {})")
+        )
+        return f"RETURN {use.format(self._parameter(subject), self._parameter(repeated))} AS v"
 
     def _command(self) -> str:
         keys, graphs, labels = (

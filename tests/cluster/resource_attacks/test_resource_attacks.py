@@ -20,12 +20,18 @@ pytestmark = pytest.mark.cluster
 
 CONTROL_CHARACTERS = "MATCH (n:Blob) RETURN [i IN range(1, 200) | n.blob] AS v"
 LABELS = "MATCH (n:Labels) RETURN [i IN range(1, 20000) | n] AS v"
-LARGE_ROWS = {
+AMPLIFIERS = {
     "control characters": (CONTROL_CHARACTERS, "json"),
     "apoc.convert.toJson": (
         "RETURN size(apoc.convert.toJson(reduce(s = '\x01', i IN range(1, 26) | s + s)))",
         "bolt",
     ),
+    "a value in an error message": (
+        "MATCH (n:Blob) WITH [i IN range(1, 600) | n.blob] AS v"
+        " RETURN gds.graph.project('g', 1, 2, {sourceNodeProperties: v, targetNodeProperties: v})",
+        "bolt",
+    ),
+    "capture groups": (f"RETURN apoc.text.replace('a', '{'(a?)' * 3_000}', '')", "bolt"),
     "labels": (LABELS, "bolt"),
     "labels through a composite database": (f"USE everything.part {LABELS}", "bolt"),
     "relationship types": ("MATCH ()-[r]->() RETURN [i IN range(1, 60000) | r] LIMIT 1", "bolt"),
@@ -43,9 +49,9 @@ def cluster() -> Iterator[Cluster]:
         yield cluster
 
 
-@pytest.mark.parametrize("name", LARGE_ROWS)
-def test_a_row_is_encoded_within_the_memory_limit(cluster: Cluster, name: str) -> None:
-    query, output_format = LARGE_ROWS[name]
+@pytest.mark.parametrize("name", AMPLIFIERS)
+def test_a_statement_stays_within_the_memory_limit(cluster: Cluster, name: str) -> None:
+    query, output_format = AMPLIFIERS[name]
     for node in cluster:
         take_peak_bytes(node)
     outcome = send(cluster.followers()[0], "writer", Attack(query, {}), output_format, 300)
@@ -78,6 +84,7 @@ def test_deep_plans_inside_each_other_do_not_overflow_the_stack(
         "COLLECT { UNWIND range(1, 100000) AS i RETURN s }",
         "reduce(list = [], i IN range(1, 100000) | list + [s])",
         "reduce(list = [], i IN range(1, 100000) | list || [s])",
+        "reduce(list = [], i IN range(1, 100000) | CASE WHEN size([i] + [s]) > 0 THEN list + [s] END)",
     ],
 )
 def test_a_list_that_would_take_minutes_to_hash_is_rejected(
@@ -85,6 +92,14 @@ def test_a_list_that_would_take_minutes_to_hash_is_rejected(
 ) -> None:
     with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="parts in all"):
         connection.run(f"MATCH (n:Blob) WITH n.blob AS s RETURN {expression} IS NULL")
+
+
+def test_a_search_that_would_take_minutes_is_rejected(cluster: Cluster) -> None:
+    parameters = {"subject": "ab" * 500_000}
+    with connect(cluster.nodes[0]) as connection:
+        assert connection.run("RETURN $subject =~ '[ab]*a[ab]{21}'", parameters).value
+        with pytest.raises(BoltFailure, match="too complex"):
+            connection.run("RETURN $subject =~ 'b[ab]*a[ab]{20000}'", parameters)
 
 
 def test_generated_attacks(cluster: Cluster) -> None:

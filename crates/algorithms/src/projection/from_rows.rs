@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::to_text;
+use samyama_exec::expression::functions::excerpt;
 use samyama_graph::{Map, Value};
 
 use super::{check_node_count, node_property_array, relationship_weight};
@@ -127,7 +127,7 @@ fn map_of<'v>(value: &'v Value, job: &Computation<'_>) -> Result<Option<&'v Map>
     match value {
         Value::Map(map) => Ok(Some(map)),
         Value::Null => Ok(None),
-        other => Err(job.failed(&format!("properties must be a map, and are {:.60}", to_text(other)))),
+        other => Err(job.failed(&format!("properties must be a map, and are {:.60}", excerpt(other)))),
     }
 }
 
@@ -136,7 +136,7 @@ fn id_of(value: &Value, job: &Computation<'_>) -> Result<i64, ExecError> {
         Value::Integer(id @ 0..) => Ok(*id),
         other => Err(job.failed(&format!(
             "a node must be a node or an integer from 0 up, and is {:.60}",
-            to_text(other)
+            excerpt(other)
         ))),
     }
 }
@@ -145,7 +145,7 @@ fn name_of(value: &Value, job: &Computation<'_>) -> Result<Arc<str>, ExecError> 
     match value {
         Value::String(name) if !["", "*"].contains(&&**name) => Ok(Arc::clone(name)),
         Value::Null => Ok(ALL.into()),
-        other => Err(job.failed(&format!("{:.60} cannot be a label or a type", to_text(other)))),
+        other => Err(job.failed(&format!("{:.60} cannot be a label or a type", excerpt(other)))),
     }
 }
 

@@ -4,7 +4,7 @@ pub mod from_rows;
 pub mod native;
 
 use samyama_exec::ExecError;
-use samyama_exec::expression::functions::to_text;
+use samyama_exec::expression::functions::excerpt;
 use samyama_graph::Value;
 
 use crate::array::{Array, number_of};
@@ -27,7 +27,7 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
     if let Some(integer) = values.iter().find(is_rounded)
         && values.iter().any(|value| matches!(value, Value::Float(_)))
     {
-        let integer = to_text(integer);
+        let integer = excerpt(integer);
         return Err(job.failed(&format!(
             "the node property `{key}` has floats, and {integer}, which no float can hold"
         )));
@@ -35,7 +35,7 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
     Array::of_property(values).map_err(|value| {
         job.failed(&format!(
             "the node property `{key}` must have only numbers, or only lists of numbers, and has {:.60}",
-            to_text(&value)
+            excerpt(&value)
         ))
     })
 }
@@ -43,6 +43,6 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
 /// Returns the message if the value is neither a number nor null.
 fn relationship_weight(key: &str, value: &Value, default: f64) -> Result<f64, String> {
     let wrong =
-        || format!("the relationship property `{key}` must be a number, and is {:.60}", to_text(value));
+        || format!("the relationship property `{key}` must be a number, and is {:.60}", excerpt(value));
     if value.is_null() { Ok(default) } else { number_of(value).ok_or_else(wrong) }
 }

@@ -18,7 +18,10 @@ use super::regex_cache::RegexCache;
 use super::shared_memory::Share;
 use super::statement::Statement;
 use super::tokens::{KeyRef, TokenCache};
-use crate::limits::{LIST_LENGTH_MAX, QUICK_OPERAND_LENGTH_MAX, QUICK_OPERAND_PARTS_MAX};
+use crate::limits::{
+    LIST_LENGTH_MAX, QUICK_OPERAND_LENGTH_MAX, QUICK_OPERAND_PARTS_MAX, QUICK_REGEX_STEPS_MAX,
+    REGEX_STEPS_MAX,
+};
 use crate::value_size::{check_items, has_more_parts};
 use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, WaitLimits};
 
@@ -246,7 +249,8 @@ impl<'a> Context<'a> {
     pub(crate) fn check_addition(&mut self, list: &[Value], items: &[Value]) -> Result<(), ExecError> {
         self.added_parts += check_items(items)?;
         if self.added_parts > LIST_LENGTH_MAX {
-            self.added_parts = 0;
+            // With a fixed interval, a query could make every check fall on another, small list.
+            self.added_parts = self.random().random_range(..LIST_LENGTH_MAX);
             check_items(list)?;
         }
         Ok(())
@@ -281,7 +285,10 @@ impl<'a> Context<'a> {
             return Ok(found);
         }
         self.check_if_long(list)?;
-        Ok(self.lists.contain(value, list, &self.memory))
+        let mut lists = std::mem::take(&mut self.lists);
+        let found = lists.contain(value, list, &self.memory, || self.check_if_due());
+        self.lists = lists;
+        found
     }
 
     /// Returns whether a Java pattern matches a whole string. Nothing can interrupt a compilation or a match, so long ones leave a
@@ -302,6 +309,20 @@ impl<'a> Context<'a> {
             return Err(ExecError::budget_spent());
         }
         self.check()?;
-        self.regexes.get(pattern, matching, subject.is_marked(), must_be_quick, &self.memory)
+        let compiled =
+            self.regexes.get(pattern, matching, subject.is_marked(), must_be_quick, &self.memory)?;
+        let steps = compiled.cost.steps_per_byte.saturating_mul(subject.text.len());
+        if steps > REGEX_STEPS_MAX {
+            let message = format!(
+                "The regular expression is too complex for a string of {} bytes. Use fewer groups and repetitions, or split the string.",
+                subject.text.len()
+            );
+            return Err(ExecError::argument_error("InvalidArgumentValue", message));
+        }
+        if must_be_quick && steps > QUICK_REGEX_STEPS_MAX {
+            return Err(ExecError::budget_spent());
+        }
+        self.memory.ensure(compiled.cost.search_bytes)?;
+        Ok(&compiled.regex)
     }
 }

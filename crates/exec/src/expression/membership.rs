@@ -11,11 +11,14 @@ use samyama_graph::{Equivalent, Value};
 
 use super::Memory;
 use super::logic::contained;
+use crate::ExecError;
 
 /// In shorter lists it is faster to look at each element.
 const LENGTH_MIN: usize = 16;
 /// How many lists are remembered. A query seldom asks about more at the same time.
 const LISTS_MAX: usize = 4;
+/// A client can choose values whose hashes collide, so building a set has to be interruptible.
+const INSERTS_PER_CHECK: usize = 128;
 
 /// The lists about which `IN` has asked last.
 #[derive(Default)]
@@ -51,14 +54,25 @@ fn has_null_inside(value: &Value) -> bool {
 
 impl Elements {
     /// Returns None if there is too little memory. The list can still be searched without.
-    fn new(list: &[Value], memory: &Memory<'_>) -> Option<Elements> {
+    fn new(
+        list: &[Value],
+        memory: &Memory<'_>,
+        check: impl Fn() -> Result<(), ExecError>,
+    ) -> Result<Option<Elements>, ExecError> {
         // A hash table has up to 2.3 places for each element.
-        memory.ensure(3 * size_of_val(list)).ok()?;
-        Some(Elements {
-            values: list.iter().filter(|item| !item.is_null()).cloned().map(Equivalent).collect(),
+        if memory.ensure(3 * size_of_val(list)).is_err() {
+            return Ok(None);
+        }
+        let mut values = FxHashSet::default();
+        for chunk in list.chunks(INSERTS_PER_CHECK) {
+            check()?;
+            values.extend(chunk.iter().filter(|item| !item.is_null()).cloned().map(Equivalent));
+        }
+        Ok(Some(Elements {
+            values,
             has_null: list.iter().any(Value::is_null),
             has_null_inside: list.iter().any(has_null_inside),
-        })
+        }))
     }
 
     /// Computes `value IN list`. Returns None if the list must be searched: a comparison of lists or maps
@@ -87,21 +101,27 @@ impl Lists {
     }
 
     /// Computes `value IN list`. None stands for null.
-    pub(super) fn contain(&mut self, value: &Value, list: &Value, memory: &Memory<'_>) -> Option<bool> {
-        let Value::List(items) = list else { return contained(value, list) };
+    pub(super) fn contain(
+        &mut self,
+        value: &Value,
+        list: &Value,
+        memory: &Memory<'_>,
+        check: impl Fn() -> Result<(), ExecError>,
+    ) -> Result<Option<bool>, ExecError> {
+        let Value::List(items) = list else { return Ok(contained(value, list)) };
         if items.len() < LENGTH_MIN {
-            return contained(value, list);
+            return Ok(contained(value, list));
         }
         let Some(known) = self.known.iter_mut().find(|known| known.list.as_ptr() == Arc::as_ptr(items))
         else {
             self.remember(items);
-            return contained(value, list);
+            return Ok(contained(value, list));
         };
         if known.elements.is_none() {
-            known.elements = Elements::new(items, memory);
+            known.elements = Elements::new(items, memory, check)?;
         }
         let found = known.elements.as_ref().and_then(|elements| elements.contain(value));
-        found.unwrap_or_else(|| contained(value, list))
+        Ok(found.unwrap_or_else(|| contained(value, list)))
     }
 
     fn remember(&mut self, list: &Arc<Vec<Value>>) {
@@ -161,7 +181,7 @@ mod tests {
                 let searched = list(items);
                 let (mut lists, memory) = (Lists::default(), Memory::new(usize::MAX));
                 for value in asked.iter().chain(&asked) {
-                    let found = lists.contain(value, &searched, &memory);
+                    let found = lists.contain(value, &searched, &memory, || Ok(())).unwrap();
                     assert_eq!(found, contained(value, &searched), "{value:?} IN {searched:?}");
                 }
                 assert!(lists.known[0].elements.is_some(), "the elements are found by hash");
@@ -174,7 +194,7 @@ mod tests {
         let (mut lists, memory) = (Lists::default(), Memory::new(100));
         let searched = list((0..20).map(Value::Integer).collect());
         for _ in 0..3 {
-            assert_eq!(lists.contain(&Value::Integer(7), &searched, &memory), Some(true));
+            assert_eq!(lists.contain(&Value::Integer(7), &searched, &memory, || Ok(())).unwrap(), Some(true));
         }
         assert!(lists.known[0].elements.is_none());
     }

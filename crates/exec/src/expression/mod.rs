@@ -22,6 +22,7 @@ mod memory;
 mod path;
 pub(crate) mod pattern;
 mod pattern_class;
+mod pattern_cost;
 pub(crate) mod pattern_subject;
 mod regex_cache;
 pub(crate) mod shared_memory;

@@ -11,10 +11,12 @@
 
 use std::iter::Peekable;
 use std::str::Chars;
+use std::sync::Arc;
 
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::pattern_class::{ClassItem, named, shorthand};
+use super::pattern_cost::PatternCost;
 use super::pattern_subject::MARKER;
 use crate::limits::{
     QUICK_OPERAND_LENGTH_MAX, QUICK_REGEX_BYTES_MAX, REGEX_BYTES_MAX, REGEX_TEXT_BYTES_MAX,
@@ -69,8 +71,14 @@ pub(crate) enum Matching {
     Search,
 }
 
+#[derive(Debug)]
+pub(crate) struct CompiledPattern {
+    pub regex: Arc<Regex>,
+    pub cost: PatternCost,
+}
+
 /// Compiles a pattern, or returns a message that says what is wrong.
-pub(crate) fn compile(java: &str, matching: Matching, is_marked: bool) -> Result<Regex, String> {
+pub(crate) fn compile(java: &str, matching: Matching, is_marked: bool) -> Result<CompiledPattern, String> {
     build(&translate(java, matching, is_marked)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
 }
 
@@ -80,7 +88,7 @@ pub(crate) fn compilation_bytes(java: &str) -> usize {
 }
 
 /// Like [`compile`], but returns None if the pattern is wrong or would take more than a few milliseconds.
-pub(crate) fn compile_quickly(java: &str, matching: Matching, is_marked: bool) -> Option<Regex> {
+pub(crate) fn compile_quickly(java: &str, matching: Matching, is_marked: bool) -> Option<CompiledPattern> {
     if java.len() > QUICK_OPERAND_LENGTH_MAX {
         return None;
     }
@@ -88,12 +96,13 @@ pub(crate) fn compile_quickly(java: &str, matching: Matching, is_marked: bool) -
     build(&translated, QUICK_REGEX_BYTES_MAX).ok()
 }
 
-fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<Regex, regex::Error> {
+fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<CompiledPattern, regex::Error> {
     let pattern = match translated.matching {
         Matching::Whole => &format!(r"\A(?:{})\z", translated.out),
         Matching::Search => &translated.out,
     };
-    RegexBuilder::new(pattern).line_terminator(MARKER).size_limit(bytes_max).build()
+    let regex = RegexBuilder::new(pattern).line_terminator(MARKER).size_limit(bytes_max).build()?;
+    Ok(CompiledPattern { regex: Arc::new(regex), cost: PatternCost::of(pattern)? })
 }
 
 /// Translates the pattern into the syntax of `regex`, or returns a message that says what is wrong.
@@ -415,7 +424,7 @@ mod tests {
     }
 
     fn matches(text: &str, java: &str) -> Result<bool, String> {
-        Ok(compile(java, Matching::Whole, false)?.is_match(text.as_bytes()))
+        Ok(compile(java, Matching::Whole, false)?.regex.is_match(text.as_bytes()))
     }
 
     /// The expected results are the answers of Neo4j 5.26.

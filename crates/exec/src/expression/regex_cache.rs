@@ -3,11 +3,10 @@
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
 
-use regex::bytes::Regex;
 use rustc_hash::FxHashMap;
 
 use super::Memory;
-use super::pattern::{self, Matching};
+use super::pattern::{self, CompiledPattern, Matching};
 use crate::ExecError;
 
 /// A list of keywords that is tried on each row can have this many patterns before they are compiled again and again.
@@ -17,7 +16,7 @@ const BYTES_MAX: usize = 32 << 20;
 
 #[derive(Default)]
 pub(super) struct RegexCache {
-    compiled: FxHashMap<(Arc<str>, Matching, bool), Arc<Regex>>,
+    compiled: FxHashMap<(Arc<str>, Matching, bool), CompiledPattern>,
     /// The memory of the execution when the cache was empty. Whatever has come since counts, because a pattern grows while it is used.
     empty_at_bytes: usize,
 }
@@ -34,7 +33,7 @@ impl RegexCache {
         is_marked: bool,
         must_be_quick: bool,
         memory: &Memory<'_>,
-    ) -> Result<&Arc<Regex>, ExecError> {
+    ) -> Result<&CompiledPattern, ExecError> {
         let grown_bytes = memory.used_bytes().saturating_sub(self.empty_at_bytes);
         if self.compiled.len() > PATTERNS_MAX || grown_bytes > BYTES_MAX.min(memory.max_bytes() / 16) {
             self.compiled.retain(|(known, ..), _| known == java);
@@ -42,9 +41,7 @@ impl RegexCache {
         }
         Ok(match self.compiled.entry((Arc::clone(java), matching, is_marked)) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => {
-                new.insert(Arc::new(compile(java, matching, is_marked, must_be_quick, memory)?))
-            }
+            Entry::Vacant(new) => new.insert(compile(java, matching, is_marked, must_be_quick, memory)?),
         })
     }
 }
@@ -55,7 +52,7 @@ fn compile(
     is_marked: bool,
     must_be_quick: bool,
     memory: &Memory<'_>,
-) -> Result<Regex, ExecError> {
+) -> Result<CompiledPattern, ExecError> {
     if let Some(compiled) = pattern::compile_quickly(java, matching, is_marked) {
         return Ok(compiled);
     }
@@ -64,6 +61,6 @@ fn compile(
     }
     memory.ensure_shared(pattern::compilation_bytes(java))?;
     pattern::compile(java, matching, is_marked).map_err(|problem| {
-        ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{java}`"))
+        ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{java:.1000}`"))
     })
 }

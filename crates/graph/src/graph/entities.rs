@@ -2,7 +2,7 @@
 //! all effects follow.
 
 use super::draft::{label_fact, property_fact, relationship_fact};
-use super::size::{VALUE_BYTES, property_bytes};
+use super::size::VALUE_BYTES;
 use crate::fingerprint::{Fact, FactHasher};
 use crate::index::schema_catalog::Numbers;
 use crate::limits::IDS_MAX;
@@ -333,8 +333,7 @@ impl Graph {
 
     fn note_property(&mut self, fact: Fact, id: u64, key: KeyId, value: &Value, is_there: bool) {
         self.note(property_fact(fact, id, key, value), is_there);
-        let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
-        self.content_bytes = change(self.content_bytes, property_bytes(value));
+        self.note_property_size((matches!(fact, Fact::NodeProperty), id, key), value, is_there);
     }
 
     fn note_properties(&mut self, fact: Fact, id: u64, properties: &Properties, is_there: bool) {

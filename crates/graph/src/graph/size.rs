@@ -16,6 +16,12 @@ const FEW_NAMES_MAX: usize = 256;
 /// An effect that changes no more counts of pairs than this at a node is cheap.
 const FEW_PAIRS_MAX: usize = 16;
 
+/// The size of a list with more strings than this is remembered, so that writes to other properties do not scan it.
+const SHORT_LIST_LENGTH_MAX: usize = 64;
+
+/// Whether the entity is a node, its id, and the key.
+pub(crate) type PropertyId = (bool, u64, KeyId);
+
 impl Graph {
     /// Returns about how much memory the nodes, relationships, labels, properties and names take, including hidden ones. Indexes do not count.
     pub fn size_bytes(&self) -> u64 {
@@ -26,19 +32,39 @@ impl Graph {
 
     /// Checks that an effect does not make an entity larger than [`ENTITY_BYTES_MAX`].
     pub(super) fn check_entity_growth(&self, effect: &Effect) -> Result<(), ApplyError> {
-        let (store, id, key, value) = match effect {
+        let (is_node, id, key, value) = match effect {
             Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
                 return check_entity_size(properties);
             }
-            Effect::SetNodeProperty { id, key, value } => (&self.node_properties, id.0, *key, value),
-            Effect::SetRelationshipProperty { id, key, value } => {
-                (&self.relationship_properties, id.0, *key, value)
-            }
+            Effect::SetNodeProperty { id, key, value } => (true, id.0, *key, value),
+            Effect::SetRelationshipProperty { id, key, value } => (false, id.0, *key, value),
             _ => return Ok(()),
         };
-        match property_bytes(value).saturating_sub(property_bytes(store.get(id, key))) {
+        let store = if is_node { &self.node_properties } else { &self.relationship_properties };
+        let stored_bytes = |(key, value)| match value {
+            ValueRef::Other(list)
+                if is_long_list(list)
+                    && let Some(bytes) = self.long_list_bytes.get(&(is_node, id, key)) =>
+            {
+                *bytes
+            }
+            value => property_bytes(value),
+        };
+        match property_bytes(value).saturating_sub(stored_bytes((key, store.get(id, key)))) {
             0 => Ok(()),
-            growth => check_entity_bytes(growth + store.values_of(id).map(property_bytes).sum::<u64>()),
+            growth => check_entity_bytes(growth + store.borrowed(id).map(stored_bytes).sum::<u64>()),
+        }
+    }
+
+    /// Counts a property that was added or removed.
+    pub(super) fn note_property_size(&mut self, property: PropertyId, value: &Value, is_there: bool) {
+        let bytes = property_bytes(value);
+        let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
+        self.content_bytes = change(self.content_bytes, bytes);
+        match (is_long_list(value), is_there) {
+            (true, true) => _ = self.long_list_bytes.insert(property, bytes),
+            (true, false) => _ = self.long_list_bytes.remove(&property),
+            (false, _) => {}
         }
     }
 
@@ -88,8 +114,22 @@ pub(super) fn property_bytes<'a>(value: impl Into<ValueRef<'a>>) -> u64 {
             ValueRef::FloatList(list) => VALUE_BYTES * list.len() as u64,
             ValueRef::Other(Value::Bytes(bytes)) => bytes.len() as u64,
             ValueRef::Other(Value::Vector(vector)) => vector.bytes().len() as u64,
-            ValueRef::Other(Value::List(items)) => items.iter().map(property_bytes).sum(),
+            ValueRef::Other(Value::List(items)) if varies_in_size(items) => {
+                items.iter().map(property_bytes).sum()
+            }
+            ValueRef::Other(Value::List(items)) => {
+                items.len() as u64 * items.first().map_or(0, property_bytes)
+            }
             ValueRef::Other(Value::DateTime(_) | Value::Duration(_) | Value::Point(_)) => BOXED_VALUE_BYTES,
             _ => 0,
         }
+}
+
+/// The elements of a stored list have one type.
+fn varies_in_size(items: &[Value]) -> bool {
+    matches!(items.first(), Some(Value::String(_) | Value::Bytes(_)))
+}
+
+fn is_long_list(value: &Value) -> bool {
+    matches!(value, Value::List(items) if items.len() > SHORT_LIST_LENGTH_MAX && varies_in_size(items))
 }

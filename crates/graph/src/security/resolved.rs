@@ -4,7 +4,7 @@ use super::actions::Action;
 use super::privilege::{Privilege, Resource, Segment};
 use super::rights::Rights;
 use super::scope::{PropertyScope, Scope};
-use crate::tokens::Tokens;
+use crate::tokens::{Tokens, TokensVersion};
 use crate::{KeyId, LabelId, TokenKind, TypeId};
 
 /// What one user may see and change in a graph.
@@ -12,7 +12,7 @@ use crate::{KeyId, LabelId, TokenKind, TypeId};
 pub(crate) struct ResolvedPrivileges {
     /// The names for which the privileges were resolved. Another graph needs this again, because a name that a
     /// privilege mentions can be new there.
-    tokens: Tokens,
+    tokens: TokensVersion,
     pub(crate) nodes: Scope<LabelId>,
     pub(crate) relationships: Scope<TypeId>,
     pub(crate) node_properties: PropertyScope<LabelId>,
@@ -38,7 +38,7 @@ pub(crate) struct Changes {
 impl ResolvedPrivileges {
     pub(crate) fn new(rights: &Rights, tokens: &Tokens) -> Self {
         let mut resolved = ResolvedPrivileges {
-            tokens: tokens.clone(),
+            tokens: tokens.version(),
             nodes: Scope::default(),
             relationships: Scope::default(),
             node_properties: PropertyScope::default(),
@@ -46,7 +46,7 @@ impl ResolvedPrivileges {
             changes: Changes::default(),
         };
         for privilege in rights.privileges() {
-            resolved.add(privilege);
+            resolved.add(privilege, tokens);
         }
         let kinds = [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey];
         let may_create = |kind: &TokenKind| rights.allow(&action_for_new(*kind).into());
@@ -56,12 +56,12 @@ impl ResolvedPrivileges {
 
     /// Returns whether the privileges were resolved for exactly these names.
     pub(crate) fn matches(&self, tokens: &Tokens) -> bool {
-        self.tokens.is_same(tokens)
+        tokens.has_version(&self.tokens)
     }
 
     /// A name that the graph does not have applies to nothing yet.
-    fn add(&mut self, privilege: &Privilege) {
-        let Self { tokens, changes, .. } = self;
+    fn add(&mut self, privilege: &Privilege, tokens: &Tokens) {
+        let changes = &mut self.changes;
         let (key, label) = match &privilege.resource {
             Resource::All => (Some(None), Some(None)),
             Resource::Property(name) => (tokens.keys.id(name).map(|id| Some(KeyId(id))), None),

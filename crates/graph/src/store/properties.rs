@@ -45,15 +45,15 @@ impl PropertyStore {
     /// Yields the properties of an entity in ascending order of their keys.
     #[inline]
     pub(crate) fn of(&self, id: u64) -> impl Iterator<Item = (KeyId, Value)> + '_ {
-        let (page, slot) = place(id);
-        let own = self.columns(page).iter().filter(move |column| column.has(slot));
-        own.map(move |column| (column.key, column.get(slot).to_value()))
+        self.borrowed(id).map(|(key, value)| (key, value.to_value()))
     }
 
-    /// Yields the values of an entity without copying or unpacking them.
-    pub(crate) fn values_of(&self, id: u64) -> impl Iterator<Item = ValueRef<'_>> {
+    /// Like [`Self::of`], without copying or unpacking the values.
+    #[inline]
+    pub(crate) fn borrowed(&self, id: u64) -> impl Iterator<Item = (KeyId, ValueRef<'_>)> {
         let (page, slot) = place(id);
-        self.columns(page).iter().filter(move |column| column.has(slot)).map(move |column| column.get(slot))
+        let own = self.columns(page).iter().filter(move |column| column.has(slot));
+        own.map(move |column| (column.key, column.get(slot)))
     }
 
     pub(crate) fn list(&self, id: u64) -> PropertyList {

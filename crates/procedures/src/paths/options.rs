@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 use samyama_exec::expression::functions::apoc::direction_and_type;
-use samyama_exec::expression::functions::to_text;
+use samyama_exec::expression::functions::excerpt;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read, Side};
 use samyama_graph::{Direction, Graph, NodeId, PathStep, Value};
@@ -161,7 +161,7 @@ impl TraversalOptions {
             if options.set(key, value, context)?.is_none() {
                 return Err(failed(
                     context,
-                    &format!("`{key}` is no key of its configuration, or cannot be {}", to_text(value)),
+                    &format!("`{key}` is no key of its configuration, or cannot be {}", excerpt(value)),
                 ));
             }
         }

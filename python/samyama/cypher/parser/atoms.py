@@ -509,8 +509,10 @@ class Atoms(Patterns, Types):
             behind = operands[at + 1 : at + length + 1]
             at += length
             if operator == "||":
-                left = ast.Call(left.start, behind[-1].end, CONCATENATE, [left, *behind])
-                links += 1
+                # A short chain stays nested, so that its prefix can match a projected expression.
+                for group in [behind] if length > RUN_MAX else [[right] for right in behind]:
+                    left = ast.Call(left.start, group[-1].end, CONCATENATE, [left, *group])
+                    links += 1
             elif length > RUN_MAX:
                 left = self._folded(left, operator, behind)
                 links += 1

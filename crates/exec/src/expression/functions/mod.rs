@@ -41,7 +41,7 @@ pub(crate) use self::list::{Range, concatenate, range_of};
 pub use self::space::{crs_name, point as point_of_map};
 pub(crate) use self::string::SplitPieces;
 pub use self::temporal::{temporal_of_text, zone_offset_at_instant, zone_offset_at_local};
-pub use self::text::{coordinate_texts, to_text};
+pub use self::text::{coordinate_texts, excerpt, to_text};
 pub use self::uuids::uuid_of_text;
 
 pub(crate) use self::space::point_component;

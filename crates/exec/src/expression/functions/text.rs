@@ -7,6 +7,8 @@ use samyama_graph::{CoordinateType, Copied, Point, TypedVector, Value};
 use super::space::crs_name;
 use super::temporal;
 
+const EXCERPT_BYTES: usize = 1_000;
+
 /// Returns the text of a scalar as `toString` gives it. For other values it is the same as [`to_text`].
 pub(crate) fn plain(value: &Value) -> String {
     match value {
@@ -19,26 +21,41 @@ pub(crate) fn plain(value: &Value) -> String {
 /// are written by their ids.
 pub fn to_text(value: &Value) -> String {
     let mut out = String::new();
-    write(value, &mut out);
+    write(value, &mut out, usize::MAX);
     out
 }
 
-fn write(value: &Value, out: &mut String) {
+/// Returns the beginning of [`to_text`], for an error message. The whole string can be far larger than the value.
+pub fn excerpt(value: &Value) -> String {
+    let mut out = String::new();
+    write(value, &mut out, EXCERPT_BYTES);
+    if out.len() > EXCERPT_BYTES {
+        out.truncate(out.floor_char_boundary(EXCERPT_BYTES));
+        out.push('…');
+    }
+    out
+}
+
+/// Only the first `bytes_max` bytes of the output are complete.
+fn write(value: &Value, out: &mut String, bytes_max: usize) {
     match value {
         Value::Null => out.push_str("null"),
         Value::Boolean(b) => out.push_str(if *b { "true" } else { "false" }),
         Value::Integer(i) => out.push_str(&i.to_string()),
         Value::Float(f) => out.push_str(&float(*f)),
-        Value::String(text) => quoted(text, out),
+        Value::String(text) => quoted(&text[..text.ceil_char_boundary(bytes_max)], out),
         Value::Bytes(bytes) => {
             out.push_str("0x");
-            bytes.iter().for_each(|byte| out.push_str(&format!("{byte:02x}")));
+            bytes.iter().take(bytes_max).for_each(|byte| out.push_str(&format!("{byte:02x}")));
         }
         Value::List(items) => {
             out.push('[');
             for (i, item) in items.iter().enumerate() {
                 out.push_str(if i > 0 { ", " } else { "" });
-                write(item, out);
+                write(item, out, bytes_max);
+                if out.len() > bytes_max {
+                    return;
+                }
             }
             out.push(']');
         }
@@ -48,7 +65,10 @@ fn write(value: &Value, out: &mut String) {
                 out.push_str(if i > 0 { ", " } else { "" });
                 out.push_str(key);
                 out.push_str(": ");
-                write(item, out);
+                write(item, out, bytes_max);
+                if out.len() > bytes_max {
+                    return;
+                }
             }
             out.push('}');
         }
@@ -59,7 +79,7 @@ fn write(value: &Value, out: &mut String) {
             Copied::Node(node) => out.push_str(&format!("({})", node.id)),
             Copied::Relationship(one) => out.push_str(&format!("[{}]", one.id)),
             Copied::Path(parts) => {
-                parts.iter().for_each(|part| write(&Value::Copied(Arc::clone(part)), out));
+                parts.iter().for_each(|part| write(&Value::Copied(Arc::clone(part)), out, bytes_max));
             }
         },
         Value::Path(path) => {

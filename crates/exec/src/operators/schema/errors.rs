@@ -11,7 +11,7 @@ use samyama_graph::{
 
 use super::names::{constraint_kind, kind_name, provider};
 use crate::ExecError;
-use crate::expression::functions::to_text;
+use crate::expression::functions::excerpt;
 
 fn error(code: &'static str, gql_status: &'static str, message: String) -> ExecError {
     ExecError { code, gql_status, ..ExecError::semantic_error("", message) }
@@ -176,7 +176,7 @@ fn shown(value: &Value) -> String {
     match value {
         Value::String(text) => format!("'{text}'"),
         Value::List(items) => format!("[{}]", items.iter().map(shown).collect::<Vec<_>>().join(", ")),
-        other => to_text(other),
+        other => excerpt(other),
     }
 }
 

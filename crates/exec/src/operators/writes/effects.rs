@@ -210,6 +210,7 @@ impl Context<'_> {
             let message = "A name cannot contain the character U+0000";
             return Err(ExecError::type_error("InvalidArgumentValue", message));
         }
+        self.step()?;
         self.apply(Effect::CreateToken { kind, id, name: Arc::clone(name) })
     }
 

@@ -244,7 +244,7 @@ fn space_length(text: &str) -> Option<usize> {
     loop {
         rest = rest.trim_start();
         if let Some(comment) = rest.strip_prefix("//") {
-            rest = comment.split_once('\n').map_or("", |(_, after)| after);
+            rest = comment.split_once(['\r', '\n']).map_or("", |(_, after)| after);
         } else if let Some(comment) = rest.strip_prefix("/*") {
             rest = comment.split_once("*/")?.1;
         } else {

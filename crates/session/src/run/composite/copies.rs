@@ -30,16 +30,19 @@ fn copy(value: &Value, entities: &dyn Entities, memory: &mut OutputMemory) -> Re
     Ok(match value {
         Value::Node(id) => Value::Copied(charged(memory, || node(*id, entities))?),
         Value::Relationship(id) => Value::Copied(charged(memory, || relationship(*id, entities))?),
-        Value::VirtualRelationship(one) => Value::Copied(charged(memory, || {
-            Copied::Relationship(CopiedRelationship {
-                graph: entities.database_uuid().into(),
-                id: one.id,
-                start: one.start.0.cast_signed(),
-                end: one.end.0.cast_signed(),
-                type_name: Arc::clone(&one.type_name),
-                properties: Arc::clone(&one.properties),
-            })
-        })?),
+        Value::VirtualRelationship(one) => {
+            let properties = copy_map(&one.properties, entities, memory)?;
+            Value::Copied(charged(memory, || {
+                Copied::Relationship(CopiedRelationship {
+                    graph: entities.database_uuid().into(),
+                    id: one.id,
+                    start: one.start.0.cast_signed(),
+                    end: one.end.0.cast_signed(),
+                    type_name: Arc::clone(&one.type_name),
+                    properties,
+                })
+            })?)
+        }
         Value::Path(path) => {
             let mut parts = vec![charged(memory, || node(path.start, entities))?];
             for step in &path.steps {
@@ -56,16 +59,18 @@ fn copy(value: &Value, entities: &dyn Entities, memory: &mut OutputMemory) -> Re
             }
             copies.into()
         }
-        Value::Map(map) => {
-            memory.charge(CONTAINER_BYTES + map.len() * size_of::<(Arc<str>, Value)>())?;
-            let mut copies = Vec::with_capacity(map.len());
-            for (key, item) in map.iter() {
-                copies.push((Arc::clone(key), copy(item, entities, memory)?));
-            }
-            Map::from_pairs(copies).into()
-        }
+        Value::Map(map) => Value::Map(copy_map(map, entities, memory)?),
         other => other.clone(),
     })
+}
+
+fn copy_map(map: &Map, entities: &dyn Entities, memory: &mut OutputMemory) -> Result<Arc<Map>, OutOfMemory> {
+    memory.charge(CONTAINER_BYTES + map.len() * size_of::<(Arc<str>, Value)>())?;
+    let mut copies = Vec::with_capacity(map.len());
+    for (key, item) in map.iter() {
+        copies.push((Arc::clone(key), copy(item, entities, memory)?));
+    }
+    Ok(Arc::new(Map::from_pairs(copies)))
 }
 
 /// Copies one entity, and charges what that has allocated.
