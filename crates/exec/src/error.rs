@@ -45,7 +45,12 @@ impl ExecError {
         gql_status: &'static str,
         message: impl Into<String>,
     ) -> Self {
-        ExecError { kind: ErrorKind::Query, code, gql_status, error_type, detail, message: message.into() }
+        // A message can quote a value of any size, and is copied on its way to the client, who gets only its beginning.
+        const MESSAGE_BYTES_MAX: usize = 64 << 10;
+        let mut message: String = message.into();
+        message.truncate(message.floor_char_boundary(MESSAGE_BYTES_MAX));
+        message.shrink_to(MESSAGE_BYTES_MAX);
+        ExecError { kind: ErrorKind::Query, code, gql_status, error_type, detail, message }
     }
 
     /// A TypeError with the given detail (`InvalidArgumentValue`, `InvalidArgumentType`,

@@ -131,7 +131,14 @@ fn compare_elements<'v>(
     mut pairs: impl Iterator<Item = (&'v Value, &'v Value)>,
     tie: Ordering,
 ) -> Comparison {
-    match pairs.find(|(x, y)| equals(x, y) != Some(true)).map(|(x, y)| compare(x, y)) {
+    let difference = pairs.find_map(|(x, y)| match x {
+        // Asking `equals` first would traverse a container again at each level.
+        Value::List(_) | Value::Map(_) => {
+            Some(compare(x, y)).filter(|found| *found != Comparison::Ordered(Ordering::Equal))
+        }
+        _ => (equals(x, y) != Some(true)).then(|| compare(x, y)),
+    });
+    match difference {
         None => Comparison::Ordered(tie),
         Some(Comparison::Unordered) => Comparison::Null,
         Some(comparison) => comparison,

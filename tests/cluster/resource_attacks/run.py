@@ -30,6 +30,8 @@ PEAK_BYTES_MAX = LIMIT_BYTES * 11 // 10
 PATIENCE_S = 5.0
 #: What attacks have written is deleted this often, so that the graph is sometimes full and sometimes not.
 CLEANUP_INTERVAL_S = 60.0
+#: The second one runs a Python procedure.
+PROBES = ("SHOW TRANSACTIONS YIELD transactionId", "SHOW INDEXES YIELD name")
 
 
 @contextmanager
@@ -161,7 +163,7 @@ class AttackRun:
         for number, node in enumerate(itertools.cycle(self._cluster)):
             started = time.monotonic()
             try:
-                administer(node, f"SHOW TRANSACTIONS YIELD transactionId AS id{number}")
+                administer(node, f"{PROBES[number % len(PROBES)]} AS column{number}")
             except (BoltFailure, ConnectionLost) as error:
                 self._report(f"node {node.id} did not serve the administrator: {error}")
             self.probe_times_s.append(time.monotonic() - started)

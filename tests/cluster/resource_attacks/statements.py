@@ -28,7 +28,7 @@ FIXTURE = (
     "CREATE ALIAS everything.part FOR DATABASE neo4j",
 )
 _QUERY_BYTES_MAX = 7 << 20
-_CHARACTERS = ("x", "\x01", "-", "é", "😀", "a ", '"', "(", "[", "1", "<", "\n")
+_CHARACTERS = ("x", "\x01", "-", "\u0390", "😀", "a ", '"', "(", "[", "1", "<", "\n")
 _SCALARS = (
     *("1", "1.5", "null", "true", "[]", "{}", "date()", "duration('P1D')", "point({x: 1, y: 2})"),
     *(

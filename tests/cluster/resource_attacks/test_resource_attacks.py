@@ -31,6 +31,10 @@ AMPLIFIERS = {
         " RETURN gds.graph.project('g', 1, 2, {sourceNodeProperties: v, targetNodeProperties: v})",
         "bolt",
     ),
+    "upper case": (
+        "MATCH (n:Blob) RETURN size(toUpper(replace(n.blob, '\x01', '" + "\u0390" * 50 + "')))",
+        "bolt",
+    ),
     "capture groups": (f"RETURN apoc.text.replace('a', '{'(a?)' * 3_000}', '')", "bolt"),
     "labels": (LABELS, "bolt"),
     "labels through a composite database": (f"USE everything.part {LABELS}", "bolt"),

@@ -210,6 +210,11 @@ impl MemoryManager {
         })
     }
 
+    /// Takes `bytes` even if they are not left.
+    pub(crate) fn overdraw(&self, bytes: usize) {
+        self.figures.lock().take(bytes as u64);
+    }
+
     pub fn give_back(&self, bytes: usize) {
         self.figures.lock().give_back(bytes as u64);
     }

@@ -19,6 +19,8 @@ use super::tenant::Tenant;
 const STEP_BYTES: usize = 64 << 10;
 /// A compilation that needs no more than this reserves nothing. Only a few run at a time.
 const COMPILE_BYTES_FREE: usize = 1 << 20;
+/// An administrator may hold this much beyond the limit, to inspect and repair a full node.
+const ADMINISTRATOR_RESERVE_BYTES: u64 = 8 << 20;
 /// A large graph leaves this much more, because its snapshots need memory while they are written.
 const SNAPSHOT_MARGIN_BYTES: u64 = 32 << 20;
 /// The part of the limit by which small graphs may pass the threshold for growth.
@@ -196,11 +198,18 @@ impl SharedMemory for TenantMemory {
         if !self.add_usage(bytes as u64) {
             return false;
         }
-        let is_taken = self.shares.memory.take(bytes);
-        if !is_taken {
-            self.shares.memory_usage.lock().remove(&self.tenant, bytes as u64);
+        let Shares { memory, memory_usage, .. } = &*self.shares;
+        if memory.take(bytes) {
+            return true;
         }
-        is_taken
+        if self.tenant.is_administrator
+            && memory_usage.lock().of(&self.tenant)[0] <= ADMINISTRATOR_RESERVE_BYTES
+        {
+            memory.overdraw(bytes);
+            return true;
+        }
+        memory_usage.lock().remove(&self.tenant, bytes as u64);
+        false
     }
 
     fn give_back(&self, bytes: usize) {

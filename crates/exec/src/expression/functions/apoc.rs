@@ -333,6 +333,7 @@ fn degree(
     }
     let mut count = 0;
     for one in filter.split('|') {
+        context.step()?;
         let (sides, name) = direction_and_type(one);
         for side in sides.iter().filter(|side| wanted.contains(side)) {
             count += relationships(*node, *side, name, context);

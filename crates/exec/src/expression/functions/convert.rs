@@ -40,14 +40,20 @@ fn each(
     function: &str,
     list: &Value,
     convert: fn(&Value) -> Result<Value, ()>,
-    context: &Context<'_>,
+    context: &mut Context<'_>,
 ) -> Result<Value, ExecError> {
     if let (Value::Vector(vector), "toIntegerList" | "toFloatList") = (list, function) {
         return each(function, &vector.coordinates().collect::<Vec<_>>().into(), convert, context);
     }
     let Value::List(items) = list else { return Err(wrong_type(function, "a List", list)) };
     context.memory.ensure_list(items.len())?;
-    Ok(Value::from(items.iter().map(|item| convert(item).unwrap_or_default()).collect::<Vec<_>>()))
+    let mut converted = Vec::with_capacity(items.len());
+    for item in items.iter() {
+        context.step()?;
+        converted.push(convert(item).unwrap_or_default());
+        context.memory.check()?;
+    }
+    Ok(converted.into())
 }
 
 fn to_integer(value: &Value) -> Result<Value, ()> {

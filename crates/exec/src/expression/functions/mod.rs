@@ -32,6 +32,7 @@ use std::sync::LazyLock;
 use rustc_hash::FxHashMap;
 use samyama_graph::Value;
 
+use super::shared_memory::BYTES_FREE;
 use super::{Context, check_new, value_bytes};
 use crate::ExecError;
 
@@ -71,11 +72,25 @@ impl Function {
         self.name == list::CONCATENATE
     }
 
+    /// Reserves the temporary copies that a function may make of a long string, for its result or an error message.
+    fn reserve_copies(&self, argument: &Value, context: &Context<'_>) -> Result<(), ExecError> {
+        const NEVER_COPY: [&str; 6] = ["size", "isempty", "left", "right", "substring", "valuetype"];
+        match argument {
+            Value::String(text) if text.len() > BYTES_FREE && !NEVER_COPY.contains(&self.name) => {
+                // Changing the case can triple the length of other characters.
+                context.memory.ensure_shared(text.len() * if text.is_ascii() { 3 } else { 8 })
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub(crate) fn call(&self, arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
         if self.strict && arguments.iter().any(Value::is_null) {
             return Ok(Value::Null);
         }
-        arguments.iter().try_for_each(|value| context.check_if_long(value))?;
+        arguments.iter().try_for_each(|value| {
+            context.check_if_long(value).and_then(|()| self.reserve_copies(value, context))
+        })?;
         // These functions go through whole values, in which a shared part can occur any number of times.
         if self.name.starts_with("apoc.") && self.name != "apoc.any.property" {
             context.memory.ensure(arguments.iter().map(value_bytes).sum())?;
