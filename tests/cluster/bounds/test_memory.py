@@ -12,7 +12,9 @@ import pytest
 from tests.cluster.bounds.groups import MemoryGroup, may_limit_memory
 from tests.command import samyama_command
 
+import samyama
 from samyama.cluster.client import NodeUnreachable, fetch_text
+from samyama.config.schema import Limits, Settings
 from samyama.exits import Exit
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -287,3 +289,18 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
         peak_bytes = int((process / "status").read_text().split("VmHWM:")[1].split()[0]) << 10
         print(f"graph {graph_bytes // MIB} MiB, at most {(peak_bytes - empty_bytes) // MIB} MiB")
         assert peak_bytes - empty_bytes < graph_bytes + 40 * MIB
+
+
+def test_a_full_node_can_be_inspected_and_can_drop_a_projection(tmp_path: Path) -> None:
+    limit_bytes = psutil.Process().memory_info().rss + 100 * MIB
+    with samyama.open(
+        tmp_path, settings=Settings(limits=Limits(memory_bytes_max=limit_bytes))
+    ) as db:
+        db.execute("CREATE ()")
+        db.execute("CALL gds.graph.project('g', '*', '*')")
+        ballast = b"x" * limit_bytes
+        with pytest.raises(samyama.errors.TransientError):
+            db.execute("RETURN size([i IN range(1, 1000000) | i])")
+        assert len(db.execute("SHOW DATABASES").values()) == 2
+        assert db.execute("CALL gds.graph.drop('g') YIELD graphName").values() == [["g"]]
+        del ballast

@@ -99,6 +99,11 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
     let mut encoded = Vec::new();
     for own in touches.chunk_by(|one, other| one.0 == other.0) {
         let Some(change) = transaction.change(own[0].0, mode).ok()? else { continue };
+        // A small update of a large entity has reserved no memory for encoding that entity.
+        let properties = change.before.iter().chain(&change.after).flat_map(|state| &state.properties);
+        if bytes + properties.map(|(_, value)| encoded_bytes_min(value)).sum::<usize>() > bytes_max {
+            return None;
+        }
         let is_node = matches!(change.entity, ChangedEntity::Node(_));
         let out = &mut by_rank[match (&change.before, &change.after) {
             (None, _) => usize::from(!is_node),
@@ -114,6 +119,16 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
         }
     }
     Some(by_rank.concat())
+}
+
+fn encoded_bytes_min(value: &Value) -> usize {
+    match value {
+        Value::String(text) => text.len(),
+        Value::Bytes(bytes) => bytes.len(),
+        Value::Vector(vector) => vector.bytes().len(),
+        Value::List(items) => items.len() + items.iter().map(encoded_bytes_min).sum::<usize>(),
+        _ => 0,
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -202,8 +202,10 @@ impl SharedMemory for TenantMemory {
         if memory.take(bytes) {
             return true;
         }
-        if self.tenant.is_administrator
-            && memory_usage.lock().of(&self.tenant)[0] <= ADMINISTRATOR_RESERVE_BYTES
+        if memory_usage
+            .lock()
+            .of_administrator(&self.tenant)
+            .is_some_and(|held| held <= ADMINISTRATOR_RESERVE_BYTES)
         {
             memory.overdraw(bytes);
             return true;

@@ -66,6 +66,15 @@ impl Usage {
         [0, 1].map(|kind| held(kind).unwrap_or(0))
     }
 
+    /// Returns what an administrator holds, or None for another user. Without authentication, all clients are one administrator.
+    pub fn of_administrator(&self, tenant: &Tenant) -> Option<u64> {
+        if tenant.user.is_none() {
+            Some(self.total)
+        } else {
+            tenant.is_administrator.then(|| self.of(tenant)[0])
+        }
+    }
+
     /// Returns whether a tenant stays within its shares with `more`. `available` says what the others leave to somebody who
     /// holds a given amount.
     pub fn allows(&self, tenant: &Tenant, more: u64, available: impl Fn(u64) -> u64) -> bool {
