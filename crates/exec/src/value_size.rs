@@ -95,10 +95,23 @@ fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), Exe
         Value::Path(path) => return count(path.steps.len(), parts_left),
         Value::Map(map) => map,
         Value::VirtualRelationship(one) => &one.properties,
+        Value::Copied(copied) => return visit_copied(copied, levels, parts_left),
         _ => return Ok(()),
     };
     enter(map.iter().map(|(key, _)| 1 + key.len() / size_of::<Value>()).sum())?;
     map.iter().try_for_each(|(_, item)| visit(item, levels - 1, parts_left))
+}
+
+fn visit_copied(copied: &Copied, levels: usize, parts_left: &mut usize) -> Result<(), ExecError> {
+    let (names, properties) = match copied {
+        Copied::Path(parts) => {
+            return parts.iter().try_for_each(|part| visit_copied(part, levels, parts_left));
+        }
+        Copied::Node(node) => (node.labels.len(), &node.properties),
+        Copied::Relationship(one) => (1, &one.properties),
+    };
+    count(names, parts_left)?;
+    visit(&Value::Map(Arc::clone(properties)), levels, parts_left)
 }
 
 fn count(parts: usize, parts_left: &mut usize) -> Result<(), ExecError> {

@@ -217,6 +217,7 @@ class _Generator:
                 f"MATCH p = SHORTEST {count} (n)(()--()){{{count},}}() RETURN p",
                 f"MATCH (n) WHERE {' OR '.join(['n.ranged = 1 AND n.text = n.a'] * count)} RETURN n",
                 " UNION ".join(["MATCH (n) RETURN n"] * count),
+                f"/* {filler} */ MATCH (n) RETURN [{', '.join(f'n.unknown{i}' for i in range(1000))}] AS v",
                 f"RETURN {name}('{filler}') AS v",
                 f"RETURN {'9' * len(filler)} AS v",
                 f"RETURN '{filler}'",

@@ -32,11 +32,20 @@ pub fn placed(
 ) -> Arc<[Notification]> {
     let place = |(one, (token, behind)): (&Notification, &NotificationPosition)| {
         let offset = tokens.get(*token).copied().unwrap_or_default() + behind;
-        let next = |(line, column), c| if c == '\n' { (line + 1, 1) } else { (line, column + 1) };
-        let (line, column) = text.chars().take(offset).fold((1, 1), next);
-        Notification { offset: offset as i64, line, column, ..one.clone() }
+        Notification { offset: offset as i64, ..one.clone() }
     };
-    made.iter().zip(places).map(place).collect()
+    let mut notifications: Vec<_> = made.iter().zip(places).map(place).collect();
+    // One pass over the text: it can have megabytes, and thousands of warnings.
+    let mut by_offset: Vec<_> = notifications.iter_mut().collect();
+    by_offset.sort_by_key(|one| one.offset);
+    let next = |(line, column), c| if c == '\n' { (line + 1, 1) } else { (line, column + 1) };
+    let (mut rest, mut offset, mut position) = (text.chars(), 0, (1, 1));
+    for one in by_offset {
+        position = rest.by_ref().take((one.offset - offset) as usize).fold(position, next);
+        (one.line, one.column) = position;
+        offset = one.offset;
+    }
+    notifications.into()
 }
 
 /// Returns the warnings that still hold for the graph.
