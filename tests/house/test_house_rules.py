@@ -99,6 +99,9 @@ def test_the_engine_is_imported_where_it_may_be() -> None:
         "backup/cluster/graphs.py",
         "shell/connection.py",
         "cluster/creation.py",
+        "cli/queued_stderr.py",
+        "procedures/host.py",
+        "workers/process.py",
     }
     package = ROOT / "python/samyama"
     imports = re.compile(
