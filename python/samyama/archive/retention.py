@@ -15,7 +15,7 @@ __all__ = ["establish", "read"]
 
 NAME, FORMAT = "RETENTION", ("samyama-archive-retention", 1)
 KEEP_MS_DEFAULT = 7 * 86_400_000
-_ADVICE = "Nothing expires until `samyama archive --keep` sets the retention again"
+_ADVICE = "The archiver cannot start or expire data until `samyama archive --keep` sets the retention again"
 
 
 class _Retention(msgspec.Struct, forbid_unknown_fields=True):

@@ -98,6 +98,13 @@ def test_a_list_that_would_take_minutes_to_hash_is_rejected(
         connection.run(f"MATCH (n:Blob) WITH n.blob AS s RETURN {expression} IS NULL")
 
 
+def test_the_properties_of_a_copied_node_count_as_parts(cluster: Cluster) -> None:
+    query = """CALL () { USE everything.part MATCH (n:Blob) RETURN n }
+        RETURN [i IN range(1, 100000) | n] IS NULL"""
+    with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="parts in all"):
+        connection.run(query, db="everything")
+
+
 def test_a_search_that_would_take_minutes_is_rejected(cluster: Cluster) -> None:
     parameters = {"subject": "ab" * 500_000}
     with connect(cluster.nodes[0]) as connection:
