@@ -35,11 +35,11 @@ PROBES = ("SHOW TRANSACTIONS YIELD transactionId", "SHOW INDEXES YIELD name")
 
 
 @contextmanager
-def target_cluster(directory: Path | None) -> Iterator[Cluster]:
+def target_cluster(directory: Path | None, size: int = 3) -> Iterator[Cluster]:
     """Start the nodes. The user ``writer`` can change the graph, and ``nobody`` has no role."""
     with (
         patch.dict(os.environ, SAMYAMA_PASSWORD=PASSWORD),
-        secured(3, directory, limits={"memory_bytes_max": LIMIT_BYTES}) as cluster,
+        secured(size, directory, limits={"memory_bytes_max": LIMIT_BYTES}) as cluster,
     ):
         node = cluster.leader()
         administer(node, *FIXTURE)

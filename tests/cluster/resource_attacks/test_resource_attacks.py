@@ -1,6 +1,7 @@
 """Statements that once stopped a node or took several times its memory limit, and a sample of generated ones."""
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from tests.cluster.resource_attacks.clients import FORMATS, send
@@ -11,7 +12,7 @@ from tests.cluster.resource_attacks.run import (
     target_cluster,
 )
 from tests.cluster.resource_attacks.statements import Attack
-from tests.cluster.security.tenants import connect
+from tests.cluster.security.tenants import administer, connect
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltFailure
@@ -26,7 +27,7 @@ AMPLIFIERS = {
         "RETURN size(apoc.convert.toJson(reduce(s = '\x01', i IN range(1, 26) | s + s)))",
         "bolt",
     ),
-    "a value in an error message": (
+    "arguments that a follower relays": (
         "MATCH (n:Blob) WITH [i IN range(1, 600) | n.blob] AS v"
         " RETURN gds.graph.project('g', 1, 2, {sourceNodeProperties: v, targetNodeProperties: v})",
         "bolt",
@@ -61,6 +62,19 @@ def test_a_statement_stays_within_the_memory_limit(cluster: Cluster, name: str) 
     outcome = send(cluster.followers()[0], "writer", Attack(query, {}), output_format, 300)
     assert max(take_peak_bytes(node) for node in cluster) <= PEAK_BYTES_MAX
     assert outcome not in ("disconnected", "SyntaxError", "Forbidden")
+
+
+def test_concurrent_readers_of_a_large_property_stay_within_the_memory_limit() -> None:
+    expressions = ("toLower(n.s)", "substring(n.s, 1)", "datetime({timezone: n.s})", "n.s =~ 'X*$'")
+    with target_cluster(None, size=1) as cluster, ThreadPoolExecutor(24) as clients:
+        node = cluster.leader()
+        administer(node, "CREATE (:Long {s: reduce(s = 'X\\n', i IN range(1, 24) | s + s)})")
+        for expression in expressions:
+            take_peak_bytes(node)
+            attack = Attack(f"MATCH (n:Long) RETURN ({expression}) IS NULL", {})
+            sent = [clients.submit(send, node, "writer", attack, "bolt", 300) for _ in range(24)]
+            assert "disconnected" not in [outcome.result() for outcome in sent]
+            assert take_peak_bytes(node) <= PEAK_BYTES_MAX, expression
 
 
 @pytest.mark.parametrize("output_format", FORMATS)

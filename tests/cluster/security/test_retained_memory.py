@@ -1,5 +1,6 @@
 """What outlives a statement is charged to its tenant, or has a limit that fits a small node."""
 
+import re
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
 from pathlib import Path
@@ -334,13 +335,17 @@ def test_a_follower_pays_for_the_rows_that_it_passes_on(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
-    limits, shares = {"memory_bytes_max": LIMIT_BYTES}, {"percent_by_user": {"small": 5}}
+    limits, shares = {"memory_bytes_max": LIMIT_BYTES}, {"percent_by_user": {"small": 50}}
     query = "CREATE (:Written) RETURN [i IN range(1, $copies) | $text]"
     with (
         secured(3, tmp_path, limits=limits, shares=shares, **STEADY) as cluster,
         ExitStack() as stack,
     ):
         create_user(follower := cluster.followers()[0], "small", "publisher")
+        # With the same share on the leader, that node would be the first to run out of memory.
+        config = follower.config_file
+        config.write_text(re.sub(r'(small"? = )50', r"\g<1>5", config.read_text()))
+        follower.restart()
         small = stack.enter_context(connect(follower, "small"))
         with pytest.raises(BoltFailure, match=r"TransactionCommitFailed.*probably committed"):
             small.run(query, LARGE | {"copies": 14})

@@ -190,11 +190,23 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         parameters: &Map,
         options: Option<&TransactionOptions>,
     ) -> Result<(), ClientError> {
+        self.send_run_within(&mut OutputMemory::default(), query, parameters, options)
+    }
+
+    /// Does the same as [`Self::send_run`], and charges the encoded parameters to `memory`.
+    pub fn send_run_within(
+        &mut self,
+        memory: &mut OutputMemory,
+        query: &str,
+        parameters: &Map,
+        options: Option<&TransactionOptions>,
+    ) -> Result<(), ClientError> {
         let before = self.out.len();
         let written =
-            write_request_run(&mut self.out, query, parameters, options, self.version, self.dialect);
+            write_request_run(&mut self.out, memory, query, parameters, options, self.version, self.dialect);
         if written.is_err() {
             self.out.truncate(before);
+            self.out.shrink_to(IDLE_BUFFER_BYTES);
         }
         Ok(written?)
     }

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use samyama_api::TransactionOptions;
+use samyama_api::{OutputMemory, TransactionOptions};
 use samyama_graph::entity_records::NoEntities;
 use samyama_graph::{Map, Value};
 
 use super::options::PARENT_SESSION;
 use super::{FORWARD, tag};
-use crate::chunk::{begin_message, end_message};
+use crate::chunk::{begin_message, end_message, framing_bytes};
 use crate::limits::{ANSWER_NESTING_DEPTH_MAX, RESULT_NESTING_DEPTH_MAX};
-use crate::packstream::{EncodeError, Encoder, TINY_DICTIONARY, write_value};
+use crate::packstream::{EncodeError, Encoder, TINY_DICTIONARY, write_value, write_value_within};
 use crate::version::{Dialect, Version};
 
 /// Writes a message with one dictionary, whose number of pairs is not known in advance.
@@ -79,6 +79,7 @@ impl<'a> Summary<'a> {
 /// Appends a RUN message.
 pub(crate) fn write_request_run(
     out: &mut Vec<u8>,
+    memory: &mut OutputMemory,
     query: &str,
     parameters: &Map,
     options: Option<&TransactionOptions>,
@@ -92,12 +93,14 @@ pub(crate) fn write_request_run(
     encoder.dictionary(parameters.len());
     for (key, value) in parameters.iter() {
         Encoder::new(out).string(key);
-        write_value(out, value, dialect, &NoEntities, RESULT_NESTING_DEPTH_MAX)?;
+        write_value_within(out, memory, value, dialect, &NoEntities, RESULT_NESTING_DEPTH_MAX)?;
     }
     match options {
         Some(options) => write_options(out, options, version, dialect)?,
         None => Encoder::new(out).dictionary(0),
     }
+    let framing = framing_bytes(out.len());
+    memory.grow(out, framing)?;
     end_message(out, message);
     Ok(())
 }

@@ -19,4 +19,4 @@ pub use intern::Interner;
 pub use zones::{UtcOnly, Zones};
 
 pub(crate) use marker::TINY_DICTIONARY;
-pub(crate) use write_values::write_value;
+pub(crate) use write_values::{write_value, write_value_within};

@@ -59,7 +59,18 @@ pub(crate) fn write_value(
     entities: &dyn Entities,
     depth_max: usize,
 ) -> Result<(), EncodeError> {
-    let memory = &mut OutputMemory::default();
+    write_value_within(out, &mut OutputMemory::default(), value, dialect, entities, depth_max)
+}
+
+/// Does the same as [`write_value`], and charges the growth of `out` to `memory`.
+pub(crate) fn write_value_within(
+    out: &mut Vec<u8>,
+    memory: &mut OutputMemory,
+    value: &Value,
+    dialect: Dialect,
+    entities: &dyn Entities,
+    depth_max: usize,
+) -> Result<(), EncodeError> {
     ValueWriter { encoder: Encoder::new(out), memory, dialect, entities, depth: 0, depth_max }.value(value)
 }
 

@@ -294,7 +294,7 @@ impl<'a> Context<'a> {
     /// Returns whether a Java pattern matches a whole string. Nothing can interrupt a compilation or a match, so long ones leave a
     /// thread that others wait for.
     pub fn matches_regex(&mut self, text: &str, pattern: &Arc<str>) -> Result<bool, ExecError> {
-        let subject = Subject::new(text, pattern);
+        let subject = Subject::within(text, pattern, self)?;
         Ok(self.regex_for(&subject, pattern, Matching::Whole)?.is_match(&subject.bytes))
     }
 

@@ -96,25 +96,23 @@ fn property_of_value(value: &Value, name: &str) -> Result<Value, ExecError> {
 }
 
 /// Returns all properties of a node, relationship or map as a map. Returns None for any other value.
-pub(crate) fn entity_properties(value: &Value, graph: &Graph) -> Result<Option<Arc<Map>>, ExecError> {
-    let pairs: Vec<(Arc<str>, Value)> = match value {
+pub(crate) fn entity_properties(value: &Value, context: &Context<'_>) -> Result<Option<Arc<Map>>, ExecError> {
+    let graph = context.graph();
+    // A packed list takes several times its stored size once it is read.
+    let named = |(key, value)| context.memory.check().map(|()| (graph.property_key_name(key).clone(), value));
+    let pairs: Result<Vec<(Arc<str>, Value)>, _> = match value {
         Value::Map(map) => return Ok(Some(map.clone())),
         Value::VirtualRelationship(one) => return Ok(Some(Arc::clone(&one.properties))),
         Value::Copied(copied) => return Ok(copied.properties().cloned()),
         Value::Node(id) if !graph.node_exists(*id) => return Err(deleted_node(*id)),
-        Value::Node(id) => {
-            graph.node_properties(*id).map(|(key, v)| (graph.property_key_name(key).clone(), v)).collect()
-        }
+        Value::Node(id) => graph.node_properties(*id).map(named).collect(),
         Value::Relationship(id) if graph.relationship(*id).is_none() => {
             return Err(deleted_relationship(*id));
         }
-        Value::Relationship(id) => graph
-            .relationship_properties(*id)
-            .map(|(key, v)| (graph.property_key_name(key).clone(), v))
-            .collect(),
+        Value::Relationship(id) => graph.relationship_properties(*id).map(named).collect(),
         _ => return Ok(None),
     };
-    Ok(Some(Arc::new(Map::from_pairs(pairs))))
+    Ok(Some(Arc::new(Map::from_pairs(pairs?))))
 }
 
 /// Evaluates a label expression such as `value:A|B`. The result is null if the value is null.

@@ -9,6 +9,9 @@ use std::ops::Range;
 
 use regex::bytes::Match;
 
+use super::Context;
+use crate::ExecError;
+
 /// Never occurs in UTF-8.
 pub(super) const MARKER: u8 = 0xFF;
 
@@ -20,12 +23,21 @@ pub(crate) struct Subject<'t> {
 }
 
 impl<'t> Subject<'t> {
-    pub(crate) fn new(text: &'t str, pattern: &str) -> Self {
-        let marker_offset = text
-            .strip_suffix("\r\n")
+    /// Does the same as [`Subject::new`], and first reserves the copy that a marker needs.
+    pub(crate) fn within(text: &'t str, pattern: &str, context: &Context<'_>) -> Result<Self, ExecError> {
+        context.memory.ensure_shared(Self::marker_offset(text, pattern).unwrap_or_default())?;
+        Ok(Self::new(text, pattern))
+    }
+
+    fn marker_offset(text: &str, pattern: &str) -> Option<usize> {
+        text.strip_suffix("\r\n")
             .or_else(|| text.strip_suffix(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}']))
             .filter(|_| pattern.contains('$') || pattern.contains(r"\Z"))
-            .map(str::len);
+            .map(str::len)
+    }
+
+    pub(crate) fn new(text: &'t str, pattern: &str) -> Self {
+        let marker_offset = Self::marker_offset(text, pattern);
         let bytes = text.as_bytes();
         let marked = marker_offset.map(|at| [&bytes[..at], &[MARKER], &bytes[at..]].concat());
         Self { text, bytes: marked.map_or(Cow::Borrowed(bytes), Cow::Owned), marker_offset }

@@ -7,6 +7,7 @@ use samyama_api::{Auth, ConnectionInfo, Failure, RouteRequest, RoutingTable};
 use samyama_graph::Map;
 use samyama_replica::catalog::{DEFAULT_DATABASE, SYSTEM};
 
+use super::changes_system;
 use super::databases::{Databases, SessionDatabase};
 use super::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
@@ -197,13 +198,17 @@ impl ClientContext {
         if self.security_context(settings).is_ok() {
             return Ok((self.plan_in(&settings.database, settings, query, parameters).await?, true));
         }
-        match Box::pin(self.plan_in(self.node_context.system(), settings, query, parameters)).await {
+        let compiled = Box::pin(self.plan_in(self.node_context.system(), settings, query, parameters)).await;
+        let needs_access = match &compiled {
+            // In a composite database, USE names a constituent and does not move the statement.
+            Ok(prepared) => settings.database.is_composite() && !changes_system(&prepared.plan),
             // The statement may be wrong only in `system`.
-            Err(failure) if failure.code.starts_with("Neo.ClientError.") => {
-                Ok((Box::pin(self.prepare(settings, query, parameters)).await?, true))
-            }
-            compiled => Ok((compiled?, false)),
+            Err(failure) => failure.code.starts_with("Neo.ClientError."),
+        };
+        if needs_access {
+            return Ok((Box::pin(self.prepare(settings, query, parameters)).await?, true));
         }
+        Ok((compiled?, false))
     }
 
     async fn plan_in(

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_api::{Failure, PullReply, RecordSink, TransactionOptions};
+use samyama_api::{Failure, OutputMemory, PullReply, RecordSink, TransactionOptions};
 use samyama_base::watch;
 use samyama_bolt::client::{ClientError, Response};
 use samyama_exec::SharedMemory;
@@ -79,6 +79,8 @@ pub struct ForwardConnection {
     leader: watch::Receiver<Option<MemberId>>,
     /// Pays for the records that pass through this node.
     memory: Arc<TenantMemory>,
+    /// Pays for the requests until they are sent.
+    request_memory: OutputMemory,
     /// The requests that were written and are not answered yet, without the current one.
     owed: VecDeque<Owed>,
     /// The leader's numbers of the statements whose RUN it has answered, in the order of the calls of `run`.
@@ -104,6 +106,7 @@ impl ForwardConnection {
             bookmark_prefix,
             leader,
             memory: Arc::clone(memory),
+            request_memory: memory.for_output(),
             owed: VecDeque::new(),
             qids: Vec::new(),
             result: 0,
@@ -142,7 +145,13 @@ impl ForwardConnection {
         options: Option<&TransactionOptions>,
     ) -> Result<(), ForwardError> {
         let options = options.map(|options| self.addressed(options));
-        self.client.send_run(query, parameters, options.as_ref()).map_err(invalid)?;
+        let written =
+            self.client.send_run_within(&mut self.request_memory, query, parameters, options.as_ref());
+        if self.request_memory.is_exhausted() {
+            self.request_memory.release();
+            return Err(ForwardError::Invalid(of_execution(&self.memory.refusal(), false)));
+        }
+        written.map_err(invalid)?;
         self.owed.push_back(Owed::Run);
         self.result += 1;
         Ok(())
@@ -215,6 +224,7 @@ impl ForwardConnection {
     async fn send(&mut self) -> Result<(), ForwardError> {
         self.is_clean = false;
         self.client.flush().await.map_err(|error| ForwardError::Lost(error.to_string()))?;
+        self.request_memory.release();
         while let Some(owed) = self.owed.pop_front() {
             let response = answer(self.client.response(), &mut self.leader, self.key.node).await;
             match response.map_err(|error| ForwardError::Lost(error.to_string()))? {

@@ -42,7 +42,14 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let key = string_argument("apoc.any.property", &a[1])?;
         match schema_graph::property(&a[0], key, c.graph()) {
             Some(value) => Ok(value),
-            None => property_by_name(&a[0], key, c.graph()),
+            None => match &a[0] {
+                Value::Map(_)
+                | Value::Node(_)
+                | Value::Relationship(_)
+                | Value::VirtualRelationship(_)
+                | Value::Copied(_) => property_by_name(&a[0], key, c.graph()),
+                _ => Ok(Value::Null),
+            },
         }
     }),
     strict("type", 1..=1, |a, c| match &a[0] {
@@ -72,13 +79,13 @@ pub(super) static FUNCTIONS: &[Function] = &[
         }
         other => Err(wrong_type("endNode", "a Relationship", other)),
     }),
-    strict("keys", 1..=1, |a, c| match entity_properties(&a[0], c.graph())? {
+    strict("keys", 1..=1, |a, c| match entity_properties(&a[0], c)? {
         Some(map) => {
             Ok(Value::from(map.iter().map(|(key, _)| Value::String(key.clone())).collect::<Vec<_>>()))
         }
         None => Err(wrong_type("keys", "a Node, Relationship or Map", &a[0])),
     }),
-    strict("properties", 1..=1, |a, c| match entity_properties(&a[0], c.graph())? {
+    strict("properties", 1..=1, |a, c| match entity_properties(&a[0], c)? {
         Some(map) => Ok(Value::Map(map)),
         None => Err(wrong_type("properties", "a Node, Relationship or Map", &a[0])),
     }),

@@ -167,7 +167,7 @@ fn write_map(map: &Map, out: &mut String, context: &mut Context<'_>) -> Result<(
 
 /// Writes `,"properties":{...}` if the entity has properties.
 fn write_properties(value: &Value, out: &mut String, context: &mut Context<'_>) -> Result<(), ExecError> {
-    match entity_properties(value, context.graph())? {
+    match entity_properties(value, context)? {
         Some(map) if !map.is_empty() => {
             out.push_str(",\"properties\":");
             write_map(&map, out, context)

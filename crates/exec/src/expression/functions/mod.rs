@@ -74,12 +74,18 @@ impl Function {
 
     /// Reserves the temporary copies that a function may make of a long string, for its result or an error message.
     fn reserve_copies(&self, argument: &Value, context: &Context<'_>) -> Result<(), ExecError> {
-        const NEVER_COPY: [&str; 6] = ["size", "isempty", "left", "right", "substring", "valuetype"];
+        // These copy nothing, or reserve only the part that they return.
+        const EXEMPT: [&str; 6] = ["size", "isempty", "left", "right", "substring", "valuetype"];
         match argument {
-            Value::String(text) if text.len() > BYTES_FREE && !NEVER_COPY.contains(&self.name) => {
+            Value::String(text) if text.len() > BYTES_FREE && !EXEMPT.contains(&self.name) => {
                 // Changing the case can triple the length of other characters.
                 context.memory.ensure_shared(text.len() * if text.is_ascii() { 3 } else { 8 })
             }
+            Value::Map(fields) => fields
+                .iter()
+                .map(|(_, field)| field)
+                .filter(|field| matches!(field, Value::String(_)))
+                .try_for_each(|field| self.reserve_copies(field, context)),
             _ => Ok(()),
         }
     }

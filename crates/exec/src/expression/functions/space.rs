@@ -24,7 +24,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
             Ok(Value::Point(Arc::new(point(&map)?)))
         }
         Value::Node(_) | Value::Relationship(_) => {
-            let properties = entity_properties(&a[0], c.graph())?.unwrap_or_default();
+            let properties = entity_properties(&a[0], c)?.unwrap_or_default();
             Ok(Value::Point(Arc::new(point(&properties)?)))
         }
         other => Err(wrong_type("point", "a Map, Node or Relationship", other)),

@@ -22,13 +22,13 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("char_length", 1..=1, |a, _| length("char_length", &a[0])),
     strict("character_length", 1..=1, |a, _| length("character_length", &a[0])),
     strict("substring", 2..=3, substring),
-    strict("left", 2..=2, |a, _| {
+    strict("left", 2..=2, |a, c| {
         let (text, count) = (string_argument("left", &a[0])?, count("left", &a[1])?);
-        Ok(Value::from(&text[..byte_at(text, count)]))
+        copy_of(&text[..byte_at(text, count)], c)
     }),
-    strict("right", 2..=2, |a, _| {
+    strict("right", 2..=2, |a, c| {
         let (text, count) = (string_argument("right", &a[0])?, count("right", &a[1])?);
-        Ok(Value::from(&text[byte_at(text, text.chars().count().saturating_sub(count))..]))
+        copy_of(&text[byte_at(text, text.chars().count().saturating_sub(count))..], c)
     }),
     strict("trim", 1..=1, |a, _| trim("trim", a, true, true)),
     strict("btrim", 1..=2, |a, _| trim("btrim", a, true, true)),
@@ -112,13 +112,17 @@ fn count(function: &str, value: &Value) -> Result<usize, ExecError> {
     })
 }
 
-fn substring(arguments: &[Value], _: &mut Context<'_>) -> Result<Value, ExecError> {
+fn substring(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
     let text = string_argument("substring", &arguments[0])?;
     let rest = &text[byte_at(text, count("substring", &arguments[1])?)..];
     match arguments.get(2) {
-        None => Ok(Value::from(rest)),
-        Some(length) => Ok(Value::from(&rest[..byte_at(rest, count("substring", length)?)])),
+        None => copy_of(rest, context),
+        Some(length) => copy_of(&rest[..byte_at(rest, count("substring", length)?)], context),
     }
+}
+
+fn copy_of(part: &str, context: &Context<'_>) -> Result<Value, ExecError> {
+    context.memory.ensure(part.len()).map(|()| Value::from(part))
 }
 
 /// Removes white space, or the characters in the second argument, from the start or the end of a text.

@@ -72,7 +72,7 @@ fn known_keys(entries: &[(Arc<str>, ExpressionNode)], context: &Context<'_>) -> 
 
 /// Returns the properties of a map, node or relationship. Any other value is an error.
 pub(crate) fn map_of(value: &Value, context: &Context<'_>) -> Result<Arc<Map>, ExecError> {
-    entity_properties(value, context.graph())?.ok_or_else(|| {
+    entity_properties(value, context)?.ok_or_else(|| {
         let what =
             format!("Expected a Map, Node or Relationship with properties but got {}", value.type_name());
         ExecError::type_error("InvalidArgumentType", what)
