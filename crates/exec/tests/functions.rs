@@ -219,7 +219,10 @@ fn every_function_survives_every_type() {
                 matches!(name, "exists" | "range" | "valuetype" | "nullif" | "apoc.util.validatepredicate");
             // APOC's functions have rules of their own for nulls.
             if count > 0 && !sees_null && !name.starts_with("apoc.") {
-                assert_eq!(text(&call(name, (0..count).map(|_| null()))), "null", "{name} of null");
+                // As in Neo4j.
+                let rejects_null = name.ends_with(".truncate") || name.starts_with("datetime.fromepoch");
+                let expected = if rejects_null { "TypeError: InvalidArgumentValue" } else { "null" };
+                assert_eq!(text(&call(name, (0..count).map(|_| null()))), expected, "{name} of null");
             }
         }
     }
