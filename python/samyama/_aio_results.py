@@ -41,14 +41,23 @@ class Worker:
         self._session = session
         #: Without it, statements that ``asyncio.gather`` starts together could get each other's rows.
         self._lock = asyncio.Lock()
+        #: A waiting call was cancelled, so the next call has to end the transaction first.
+        self._is_reset_due = False
 
     async def do(self, work: Callable[[], T]) -> T:
         """Run ``work`` on a thread. If the waiting task is cancelled, tell the engine to stop and wait for it."""
         loop = asyncio.get_running_loop()
         await self._acquire()
         try:
+            while self._is_reset_due:
+                self._is_reset_due = False
+                future: asyncio.Future[Any] = loop.run_in_executor(
+                    self._threads(), self._session._reset
+                )
+                await asyncio.shield(future)
             future = loop.run_in_executor(self._threads(), work)
-            return await asyncio.shield(future)
+            result: T = await asyncio.shield(future)
+            return result
         except asyncio.CancelledError:
             self._session._interrupt()
             await _wait_despite_cancels(future)
@@ -65,7 +74,8 @@ class Worker:
             # The transaction must not be committed without the cancelled statement, even by a call that waits already.
             if self._session._is_in_transaction:
                 self._session._interrupt()
-                await _wait_despite_cancels(asyncio.ensure_future(self.do(self._session._reset)))
+                self._is_reset_due = True
+                await _wait_despite_cancels(asyncio.ensure_future(self.do(lambda: None)))
             raise
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import gc
 import inspect
+import time
 from typing import Any
 
 import pytest
@@ -244,13 +245,18 @@ def test_statements_that_tasks_start_together_in_one_session_get_their_own_rows(
     asyncio.run(main())
 
 
-def test_a_statement_that_is_cancelled_before_its_turn_ends_the_transaction() -> None:
+@pytest.mark.parametrize("blocked_s", [0, 0.5])
+def test_a_statement_that_is_cancelled_before_its_turn_ends_the_transaction(
+    blocked_s: float,
+) -> None:
     async def main() -> None:
         async with samyama.AsyncDatabase() as db, db.session() as session:
             transaction = await session.begin_transaction()
             calls = (transaction.run("CREATE (:Debit)"), transaction.run("CREATE (:Credit)"))
             tasks = [asyncio.ensure_future(call) for call in (*calls, transaction.commit())]
             await asyncio.sleep(0)
+            # With a blocked loop, the first statement has ended, and no call is left to interrupt.
+            time.sleep(blocked_s)
             tasks[1].cancel()
             *_, commit = await asyncio.gather(*tasks, return_exceptions=True)
             assert isinstance(commit, Exception)
