@@ -46,26 +46,26 @@ class Worker:
 
     async def do(self, work: Callable[[], T]) -> T:
         """Run ``work`` on a thread. If the waiting task is cancelled, tell the engine to stop and wait for it."""
-        loop = asyncio.get_running_loop()
         await self._acquire()
         try:
             while self._is_reset_due:
                 self._is_reset_due = False
-                future: asyncio.Future[Any] = loop.run_in_executor(
-                    self._threads(), self._session._reset
-                )
-                await asyncio.shield(future)
-            future = loop.run_in_executor(self._threads(), work)
-            result: T = await asyncio.shield(future)
-            return result
+                await self._run(self._session._reset)
+            return await self._run(work)
+        finally:
+            self._lock.release()
+
+    async def _run(self, work: Callable[[], T]) -> T:
+        loop = asyncio.get_running_loop()
+        future = loop.run_in_executor(self._threads(), work)
+        try:
+            return await asyncio.shield(future)
         except asyncio.CancelledError:
             self._session._interrupt()
             await _wait_despite_cancels(future)
             # If the call ended before the interruption reached it, the next call would fail instead.
             await _wait_despite_cancels(loop.run_in_executor(self._threads(), self._session._reset))
             raise
-        finally:
-            self._lock.release()
 
     async def _acquire(self) -> None:
         try:

@@ -137,8 +137,10 @@ def change_privileges(
         if change.startswith("revoke"):
             changes += len(context.run(_REVOKE, role=role, privileges=privileges))
         elif (before := _privileges(context, role)) is not None:
-            held = {frozenset(one.items()) for one in before}
-            new = [one for one in privileges if frozenset(one.items()) not in held]
+            held = {frozenset(privilege.items()) for privilege in before}
+            new = [
+                privilege for privilege in privileges if frozenset(privilege.items()) not in held
+            ]
             changes += len(context.run(_GRANT, role=role, privileges=new))
         else:
             raise StatusError(

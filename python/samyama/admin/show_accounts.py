@@ -73,10 +73,8 @@ def _held(
         if caller["name"] in names and caller["hasToken"]:
             # The graph lacks the roles that come from a token, and perhaps the user.
             holders = [caller, *(user for user in holders if user["name"] != caller["name"])]
-    stored, members = (
-        nodes(context, "Privilege"),
-        Counter(role for user in holders for role in user["roles"]),
-    )
+    stored = nodes(context, "Privilege")
+    members = Counter(role for user in holders for role in user["roles"])
     context.allocate(
         sum(
             members[one["roles"][0]] * (_ROW_BYTES + 4 * len(one["part"] + one["pattern"]))

@@ -168,7 +168,7 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
     projection, is_readable = entry.projection, caller.may_read(entry)
     count, relationship_count = projection.ids.count, projection.relationship_count
     if has_schema:
-        entries = sum(len(one.labels) for one in projection.node_properties.copy().values())
+        entries = sum(len(column.labels) for column in projection.node_properties.copy().values())
         caller.engine.context.allocate(_SCHEMA_ENTRY_BYTES * entries)
     nodes = {
         label: {

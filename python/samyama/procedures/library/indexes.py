@@ -139,7 +139,9 @@ class ValueCount(Row):
 def distinct_count(context: Context, label: str = "", key: str = "") -> Iterator[ValueCount]:
     """How often each value of an indexed property of nodes occurs. An empty string stands for all labels or keys."""
     indexes = context.call("engine.indexes")
-    context.allocate(_PAIR_BYTES * sum(len(one["labels"]) * len(one["keys"]) for one in indexes))
+    context.allocate(
+        _PAIR_BYTES * sum(len(index["labels"]) * len(index["keys"]) for index in indexes)
+    )
     indexed = {
         (own_label, own_key)
         for index in indexes
