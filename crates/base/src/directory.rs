@@ -58,6 +58,12 @@ impl Directory {
         &self.path
     }
 
+    /// Returns a path for libraries that open files by name. With `/proc`, it follows the directory while this value exists.
+    pub fn pinned_path(&self) -> PathBuf {
+        let pinned = PathBuf::from(format!("/proc/self/fd/{}", self.file.as_raw_fd()));
+        if pinned.exists() { pinned } else { self.path.clone() }
+    }
+
     /// Opens an existing file for reading.
     pub fn open(&self, name: impl AsRef<Path>) -> io::Result<File> {
         open_at(self.as_fd(), name.as_ref(), OFlags::RDONLY)

@@ -12,4 +12,5 @@ pub mod os_usage;
 pub mod panics;
 pub mod polling;
 pub mod shards;
+pub mod ticks;
 pub mod watch;

@@ -5,17 +5,17 @@ use samyama_graph::Value;
 
 use crate::expression::functions::temporal::{pattern, zone};
 use crate::expression::functions::{json, temporal_of_text, to_text};
+use crate::expression::Memory;
+use crate::expression::pattern::{Matching, compile};
+use crate::expression::pattern_subject::Subject;
 use crate::operators::csv;
 
 /// The first line is the pattern, and the rest is matched against it.
 pub fn regular_expression(text: &str) {
     let (pattern, subject) = text.split_once('\n').unwrap_or((text, ""));
-    let subject = crate::expression::pattern_subject::Subject::new(subject, pattern);
-    if let Ok(compiled) = crate::expression::pattern::compile(
-        pattern,
-        crate::expression::pattern::Matching::Whole,
-        subject.is_marked(),
-    ) {
+    if let Ok(subject) = Subject::new(subject, pattern, &Memory::new(usize::MAX))
+        && let Ok(compiled) = compile(pattern, Matching::Whole, subject.ending)
+    {
         compiled.regex.is_match(&subject.bytes);
     }
 }

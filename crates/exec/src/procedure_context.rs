@@ -102,6 +102,10 @@ impl ProcedureContext for CallContext<'_, '_> {
         self.context.check()
     }
 
+    fn check_before_count(&self) -> Result<(), ExecError> {
+        self.context.check_before_count()
+    }
+
     fn ensure_memory(&self, bytes: usize) -> Result<(), ExecError> {
         self.context.memory.ensure(bytes)
     }

@@ -8,7 +8,7 @@ use samyama_graph::{Graph, Value};
 use crate::ExecError;
 use crate::expression::{Context, value_bytes};
 
-/// A row of at most this size has too few entities to be worth the look-ups.
+/// A row of at most this size has too few entities to be worth the look-ups, unless they have to be unpacked.
 const SMALL_ROW_BYTES: usize = 4 * size_of::<Value>();
 /// Fewer bytes of entities in one row fit into the buffer that a connection has anyway.
 const ENTITY_BYTES_FREE: usize = 64 << 10;
@@ -28,7 +28,11 @@ pub(crate) fn row_bytes<'v>(
             return Err(context.memory.exceeded());
         }
     }
-    if bytes <= SMALL_ROW_BYTES {
+    let is_cheap = |value: &Value| match value {
+        Value::List(_) | Value::Path(_) => false,
+        other => context.graph().unpacked_bytes(other) <= ENTITY_BYTES_FREE,
+    };
+    if bytes <= SMALL_ROW_BYTES && row.clone().all(is_cheap) {
         return Ok(bytes);
     }
     match entity_bytes(row, context.graph(), context.limits.memory_bytes_max) {

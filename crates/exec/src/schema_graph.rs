@@ -24,19 +24,22 @@ type Properties = Vec<(Arc<str>, Value)>;
 /// # Errors
 /// The statement has too little memory or time. There can be a relationship for each pair of labels.
 pub fn parts(context: &dyn ProcedureContext) -> Result<(Value, Value), ExecError> {
+    context.check_before_count()?;
     let graph = context.graph();
     let (labels, types, _) = graph.token_counts();
     let labels: Vec<_> =
         (0..labels).map(|id| LabelId(id as u16)).filter(|id| graph.label_count(*id) > 0).collect();
     let mut relationships = Vec::new();
     for type_id in (0..types).map(|id| TypeId(id as u16)) {
+        context.check()?;
         let with = |direction| {
             let count = move |label: &&LabelId| graph.pattern_count(**label, direction, Some(type_id)) > 0;
             labels.iter().filter(count)
         };
+        let ends: Vec<_> = with(Direction::Incoming).copied().collect();
         for start in with(Direction::Outgoing) {
             context.check()?;
-            for end in with(Direction::Incoming) {
+            for end in &ends {
                 relationships.push(Value::Relationship(RelationshipId::of_pattern(*start, type_id, *end)));
             }
         }

@@ -40,12 +40,14 @@ fn names<'a>(names: impl Iterator<Item = &'a Arc<str>>) -> Opened {
 }
 
 fn labels(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    context.check_before_count()?;
     let graph = context.graph();
     let ids = (0..graph.token_counts().0).map(|id| LabelId(id as u16));
     names(ids.filter(|id| graph.label_count(*id) > 0).map(|id| graph.label_name(id)))
 }
 
 fn relationship_types(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    context.check_before_count()?;
     let graph = context.graph();
     let ids = (0..graph.token_counts().1).map(|id| TypeId(id as u16));
     names(ids.filter(|id| graph.type_count(*id) > 0).map(|id| graph.relationship_type_name(id)))
@@ -65,6 +67,7 @@ fn visualization(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 /// Returns a row for each label and each type that is in use, with null for the other. A row with both has the numbers of the
 /// relationships that start and that end at nodes with the label.
 fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+    context.check_before_count()?;
     let graph = context.graph();
     let (labels, types, _) = graph.token_counts();
     let number = |count: u64| Value::Integer(count as i64);
@@ -78,6 +81,7 @@ fn counts(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
         let name = Value::String(Arc::clone(graph.label_name(label)));
         found.push(vec![name.clone(), Value::Null, number(graph.label_count(label)), Value::Null]);
         for id in &types {
+            context.check_before_count()?;
             let sides = [Direction::Outgoing, Direction::Incoming]
                 .map(|side| graph.pattern_count(label, side, Some(*id)));
             if sides != [0, 0] {

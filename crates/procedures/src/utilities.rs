@@ -68,7 +68,7 @@ fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let scope = match security.read_scope() {
         _ if security.has_scope_changed => Value::Null,
         ReadScope::Everything => "everything".into(),
-        ReadScope::Restricted(hash) => format!("{hash:032x}").into(),
+        ReadScope::Restricted(hash) | ReadScope::Exact(hash) => format!("{hash:032x}").into(),
     };
     rows(vec![vec![everything.into(), scope]])
 }

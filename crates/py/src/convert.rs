@@ -9,7 +9,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use pyo3::exceptions::{PyOverflowError, PyTypeError, PyValueError};
+use pyo3::exceptions::{PyOverflowError, PyRecursionError, PyTypeError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyBool, PyByteArray, PyBytes, PyDict, PyFloat, PyInt, PyList, PyString, PyTuple};
@@ -227,6 +227,17 @@ pub fn rows_to_python<'py>(py: Python<'py>, collected: &Collected) -> PyResult<B
     })
 }
 
+/// Fails before a nested value overflows the stack of a host thread. Switching stacks would defeat Python's own check.
+fn check_stack() -> PyResult<()> {
+    const RESERVE_BYTES: usize = 16 << 10;
+    if stacker::remaining_stack().is_some_and(|bytes| bytes < RESERVE_BYTES) {
+        return Err(PyRecursionError::new_err(
+            "the statement ran, but its result is nested too deeply for this thread; raise threading.stack_size()",
+        ));
+    }
+    Ok(())
+}
+
 struct Converter<'a, 'py> {
     py: Python<'py>,
     types: Bound<'py, PyModule>,
@@ -249,6 +260,9 @@ impl<'a, 'py> Converter<'a, 'py> {
 
     fn value(&self, value: &Value) -> PyResult<Bound<'py, PyAny>> {
         let py = self.py;
+        if matches!(value, Value::List(_) | Value::Map(_)) {
+            check_stack()?;
+        }
         match value {
             Value::Null => Ok(py.None().into_bound(py)),
             Value::Boolean(boolean) => Ok(PyBool::new(py, *boolean).to_owned().into_any()),

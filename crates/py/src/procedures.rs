@@ -221,8 +221,8 @@ impl HostQuery {
 
     fn commit(&self, context: &dyn ProcedureContext) -> Result<HostReply, ExecError> {
         Ok(match context.commit(self.compile(context)?)? {
-            InnerOutcome::Committed { first_value, mut counters } => HostReply::Committed(
-                first_value,
+            InnerOutcome::Committed { first_column_sum, mut counters } => HostReply::Committed(
+                first_column_sum,
                 counters.by_name().into_iter().map(|(name, count)| (name, *count)).collect(),
             ),
             InnerOutcome::RolledBack(why) => HostReply::Message(why),
@@ -262,7 +262,7 @@ impl HostReply {
                 (columns, rows_to_python(py, &rows)?).into_pyobject(py)?.into_any()
             }
             Self::Opaque(values) => values.into_pyobject(py)?,
-            Self::Committed(first_value, counters) => (first_value, counters).into_pyobject(py)?.into_any(),
+            Self::Committed(first_column_sum, counters) => (first_column_sum, counters).into_pyobject(py)?.into_any(),
             Self::Algorithm(reply) => reply.into_python(py)?,
             Self::Message(text) => text.into_pyobject(py)?.into_any(),
         })

@@ -83,10 +83,8 @@ fn record_rows(scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) ->
     let width = result.rows.first().map_or(0, |batch| batch.width);
     match scope {
         ReadScope::Everything => answers.push(1),
-        ReadScope::Restricted(hash) => {
-            answers.push(2);
-            answers.put_borsh(&hash);
-        }
+        ReadScope::Restricted(hash) => answers.put_borsh(&(2_u8, hash)),
+        ReadScope::Exact(hash) => answers.put_borsh(&(3_u8, hash)),
     }
     answers.put_u32(width as u32);
     answers.put_u32(result.rows.iter().map(|batch| batch.rows as u32).sum());
@@ -132,10 +130,14 @@ fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
         *count = bytes.take_uint()?;
     }
     let tag = bytes.take_u8()?;
-    let scope = if tag == 2 { ReadScope::Restricted(bytes.take_borsh()?) } else { ReadScope::Everything };
+    let scope = match tag {
+2 => ReadScope::Restricted(bytes.take_borsh()?),
+3 => ReadScope::Exact(bytes.take_borsh()?),
+_ => ReadScope::Everything,
+};
     let (rows, records) = match tag {
         0 => (None, EntityRecords::default()),
-        1 | 2 => {
+        1..=3 => {
             let (width, rows) = (bytes.take_u32()? as usize, bytes.take_u32()? as usize);
             // Every value takes at least one byte, so a count that is larger than the number of bytes is
             // damaged. It must not lead to an allocation.

@@ -259,6 +259,9 @@ pub struct BodyReader {
     open: Option<TransactionFrame>,
     /// Bytes at the end of the last piece that are not a whole effect or head yet.
     rest: Vec<u8>,
+    /// The length that `rest` must reach before an incomplete effect is decoded again. Trying after each part would take
+    /// quadratic time.
+    retry_bytes: usize,
 }
 
 /// A transaction that has been read in part.
@@ -273,11 +276,15 @@ struct TransactionFrame {
 impl BodyReader {
     /// With `skips_effects` the reader hands out only [`EntryPiece::End`].
     pub fn new(header: &EntryHeader, skips_effects: bool) -> Self {
-        Self { next: header.first, last: header.last(), skips_effects, open: None, rest: Vec::new() }
+        Self { next: header.first, last: header.last(), skips_effects, open: None, rest: Vec::new(), retry_bytes: 0 }
     }
 
     /// Takes the next bytes of the body, and calls `each` with everything that they complete.
     pub fn feed(&mut self, bytes: &[u8], each: &mut impl FnMut(EntryPiece)) -> Result<(), EntryError> {
+        if self.rest.len() + bytes.len() < self.retry_bytes {
+            self.rest.extend_from_slice(bytes);
+            return Ok(());
+        }
         let mut joined = std::mem::take(&mut self.rest);
         let mut rest = if joined.is_empty() {
             bytes
@@ -286,7 +293,8 @@ impl BodyReader {
             joined.as_slice()
         };
         while self.step(&mut rest, each)? {}
-        self.rest = rest.to_vec();
+        self.retry_bytes = self.open.as_ref().map_or(0, |open| open.bytes_left.min(2 * rest.len()));
+        self.rest = if rest.len() == joined.len() { joined } else { rest.to_vec() };
         Ok(())
     }
 

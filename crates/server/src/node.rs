@@ -22,6 +22,7 @@ use samyama_base::directory::reserve_standard_streams;
 use samyama_base::failpoints;
 use samyama_base::panics::{self, EndNode, Fatal};
 use samyama_base::polling::Poller;
+use samyama_base::ticks::Ticker;
 use samyama_config::Config;
 use samyama_exec::procedure::ProcedureRegistry;
 use samyama_graph::View;
@@ -86,6 +87,7 @@ struct NodeThreads {
     /// None for a database in memory.
     raft: Option<RaftThread>,
     serving: Runtime,
+    _ticker: Ticker,
 }
 
 impl Node {
@@ -117,6 +119,7 @@ impl Node {
         if !config.listen.bolt.is_empty() {
             memory.limit_huge_pages();
         }
+        let ticker = Ticker::start()?;
         let _purging = memory.purge_while_starting();
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
@@ -184,7 +187,7 @@ impl Node {
                 );
             }
         }
-        let threads = Mutex::new(Some(NodeThreads { raft: thread, serving }));
+        let threads = Mutex::new(Some(NodeThreads { raft: thread, serving, _ticker: ticker }));
         Ok(Node { node_context, backend, addresses, threads, stopping: Mutex::new(()) })
     }
 

@@ -101,6 +101,12 @@ pub const LOGON_RESERVE: u64 = 32;
 /// The largest size of the metadata of a transaction, which administrators must be able to list.
 pub const METADATA_BYTES_MAX: usize = 16 * 1024;
 
+/// The most notification categories that a client may disable. Each is compared with each warning.
+pub const DISABLED_CATEGORIES_MAX: usize = 64;
+
+/// The most ids in one SHOW TRANSACTIONS or TERMINATE TRANSACTIONS.
+pub const TRANSACTION_IDS_MAX: usize = 10_000;
+
 /// The connections of a user who is gone stay open for this long, so that clients get the outcomes of their last commits.
 pub const CLOSE_GRACE: Duration = Duration::from_secs(2);
 

@@ -71,7 +71,7 @@ class Engine:
             outcome = self.context.commit(query, rows=rows)
             if outcome.error is not None:
                 raise ProcedureError(f"{outcome.error} ({written} were written before.)")
-            first, written = first + count, written + (outcome.first_value or 0)
+            first, written = first + count, written + (outcome.first_column_sum or 0)
         return written
 
 

@@ -32,8 +32,8 @@ class Outcome(NamedTuple):
 
     #: The message of its error if it was rolled back, and None if it was committed.
     error: str | None
-    #: The first value of its result, if that is an integer.
-    first_value: int | None = None
+    #: The sum of the first column of its result, if that has only integers.
+    first_column_sum: int | None = None
     #: What it has changed, by the names of Bolt, such as ``nodes-created``.
     counters: tuple[tuple[str, int], ...] = ()
 
@@ -151,7 +151,7 @@ class ProcedureContext:
             outcome = self.commit(query, **parameters)
             if outcome.error is not None:
                 raise ProcedureError(f"{outcome.error} (Earlier batches stay written.)")
-            return outcome.first_value or 0
+            return outcome.first_column_sum or 0
 
         return GraphArrays(arrays, values, write)
 

@@ -2,11 +2,15 @@
 
 import argparse
 import itertools
+import reprlib
 import sys
 import time
 from pathlib import Path
 
 from tests.cluster.resource_attacks.run import AttackRun, target_cluster
+
+_ABBREVIATED = reprlib.Repr()
+_ABBREVIATED.maxstring = 600
 
 
 def main() -> int:
@@ -23,7 +27,9 @@ def main() -> int:
         run = AttackRun(cluster)
         for seed in options.replay:
             node, user, attack, output_format = run.draw(seed)
-            print(f"{seed}: {user} at node {node.id}, {output_format}: {attack!r:.2000}")
+            print(f"{seed}: {attack.connections} x {user} at node {node.id}, {output_format}")
+            for name, value in {"query": attack.query, **attack.parameters}.items():
+                print(f"  {name}: {_ABBREVIATED.repr(value)}")
         deadline = time.monotonic() + 60 * options.minutes
         seeds = itertools.takewhile(
             lambda _: time.monotonic() < deadline, itertools.count(options.seed)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import http.client
 import json
 import re
+import time
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from typing import Any
 
@@ -16,7 +18,7 @@ from samyama.testing import Node
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.bolt.connection import PULL, RECORD, RUN
 
-__all__ = ["FORMATS", "send"]
+__all__ = ["FORMATS", "send", "send_all"]
 
 _MEDIA_TYPES = {
     "json": "application/json",
@@ -37,7 +39,7 @@ def send(node: Node, user: str, attack: Attack, output_format: str, timeout_s: f
             ending = _over_http(node, user, attack, output_format, timeout_s)
         else:
             with connect(node, user, timeout_s=timeout_s) as connection:
-                ending = _over_bolt(connection, attack, is_explicit=output_format != "bolt")
+                ending = _over_bolt(connection, attack, timeout_s, is_explicit=output_format != "bolt")
     except BoltFailure as failure:
         ending = failure.code.encode()
     except (ConnectionLost, OSError, http.client.HTTPException):
@@ -47,15 +49,22 @@ def send(node: Node, user: str, attack: Attack, output_format: str, timeout_s: f
     return code[1].decode() if (code := _STATUS_CODE.search(ending)) else "ok"
 
 
-def _over_bolt(connection: BoltConnection, attack: Attack, *, is_explicit: bool) -> bytes | None:
+def send_all(node: Node, user: str, attack: Attack, output_format: str, timeout_s: float) -> list[str]:
+    """Send the attack on all its connections at once."""
+    with ThreadPoolExecutor(attack.connections) as clients:
+        sent = [clients.submit(send, node, user, attack, output_format, timeout_s) for _ in range(attack.connections)]
+    return [outcome.result() for outcome in sent]
+
+
+def _over_bolt(connection: BoltConnection, attack: Attack, timeout_s: float, *, is_explicit: bool) -> bytes | None:
     options = {"db": attack.database}
     if is_explicit:
         connection.begin(**options)
     run = (RUN, attack.query, attack.parameters, {} if is_explicit else options)
     connection.send(run, (PULL, {"n": -1}))
     connection.summary()
-    received_bytes, first_chunk = 0, b""
-    while received_bytes < _RESULT_BYTES_MAX:
+    received_bytes, first_chunk, deadline = 0, b"", time.monotonic() + timeout_s
+    while received_bytes < _RESULT_BYTES_MAX and time.monotonic() < deadline:
         if chunk := connection.receive_raw(int.from_bytes(connection.receive_raw(2))):
             received_bytes += max(len(chunk), 1_000)
             first_chunk = first_chunk or chunk
@@ -83,9 +92,10 @@ def _over_http(
     with closing(http.client.HTTPConnection(node.http, timeout=timeout_s)) as connection:
         connection.request("POST", f"/db/{attack.database}/{path}", json.dumps(body), headers)
         with connection.getresponse() as response:
-            received_bytes, ending = 0, b""
-            while chunk := response.read(1 << 20):
+            received_bytes, ending, deadline = 0, b"", time.monotonic() + timeout_s
+            while chunk := response.read1(1 << 20):
                 ending = (ending + chunk)[-(1 << 16) :]
-                if (received_bytes := received_bytes + len(chunk)) > _RESULT_BYTES_MAX:
+                received_bytes += len(chunk)
+                if received_bytes > _RESULT_BYTES_MAX or time.monotonic() > deadline:
                     return None
             return ending

@@ -15,14 +15,14 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from unittest.mock import patch
 
-from tests.cluster.resource_attacks.clients import FORMATS, send
+from tests.cluster.resource_attacks.clients import FORMATS, send_all
 from tests.cluster.resource_attacks.statements import FIXTURE, Attack, Routine, generate
 from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
 
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltFailure, ConnectionLost
 
-__all__ = ["LIMIT_BYTES", "PEAK_BYTES_MAX", "AttackRun", "take_peak_bytes", "target_cluster"]
+__all__ = ["LIMIT_BYTES", "PEAK_BYTES_MAX", "AttackRun", "becomes_idle", "take_peak_bytes", "target_cluster"]
 
 LIMIT_BYTES = 512_000_000
 PEAK_BYTES_MAX = LIMIT_BYTES * 11 // 10
@@ -30,13 +30,14 @@ PEAK_BYTES_MAX = LIMIT_BYTES * 11 // 10
 PATIENCE_S = 5.0
 #: What attacks have written is deleted this often, so that the graph is sometimes full and sometimes not.
 CLEANUP_INTERVAL_S = 60.0
+IDLE_TIMEOUT_S = 120
 #: The second one runs a Python procedure.
 PROBES = ("SHOW TRANSACTIONS YIELD transactionId", "SHOW INDEXES YIELD name")
 
 
 @contextmanager
 def target_cluster(directory: Path | None, size: int = 3) -> Iterator[Cluster]:
-    """Start the nodes. The user ``writer`` can change the graph, and ``nobody`` has no role."""
+    """Start the nodes. ``writer`` can change the graph, ``restricted`` too but with a denial, and ``nobody`` has no role."""
     with (
         patch.dict(os.environ, SAMYAMA_PASSWORD=PASSWORD),
         secured(size, directory, limits={"memory_bytes_max": LIMIT_BYTES}) as cluster,
@@ -44,6 +45,8 @@ def target_cluster(directory: Path | None, size: int = 3) -> Iterator[Cluster]:
         node = cluster.leader()
         administer(node, *FIXTURE)
         create_user(node, "writer", "publisher")
+        administer(node, "CREATE (:Fixture:Secret)", "CREATE ROLE denied", "DENY TRAVERSE ON GRAPH * NODES Secret TO denied")
+        create_user(node, "restricted", "publisher", "denied")
         create_user(node, "nobody")
         yield cluster
 
@@ -65,6 +68,17 @@ def take_peak_bytes(node: Node) -> int:
             pids = (thread / "children").read_text().split()
             workers_bytes += sum(_memory_bytes(int(pid))["RssAnon"] for pid in pids)
     return max(own["VmHWM"] - own["RssFile"], own["RssAnon"] + workers_bytes)
+
+
+def becomes_idle(node: Node) -> bool:
+    """Return whether all threads of a node sleep in several samples in a row, within ``IDLE_TIMEOUT_S``."""
+    deadline, idle_samples = time.monotonic() + IDLE_TIMEOUT_S, 0
+    while idle_samples < 5 and time.monotonic() < deadline:
+        time.sleep(0.02)
+        with suppress(OSError):
+            stats = [path.read_text() for path in Path(f"/proc/{node.pid}/task").glob("*/stat")]
+            idle_samples = 0 if any(") R " in stat for stat in stats) else idle_samples + 1
+    return idle_samples == 5
 
 
 def _routines(node: Node) -> list[Routine]:
@@ -96,7 +110,7 @@ class AttackRun:
 
     def draw(self, seed: int) -> tuple[Node, str, Attack, str]:
         rng = random.Random(seed)
-        user = rng.choices(("writer", "nobody"), (9, 1))[0]
+        user = rng.choices(("writer", "restricted", "nobody"), (6, 3, 1))[0]
         return (
             rng.choice(self._cluster.nodes),
             user,
@@ -110,6 +124,7 @@ class AttackRun:
             watchers = [threads.submit(task) for task in (self._watch, self._probe, self._clean)]
             try:
                 list(threads.map(self._attack, [remaining] * clients))
+                self._check_idle()
             finally:
                 self._is_over.set()
             for watcher in watchers:
@@ -136,11 +151,17 @@ class AttackRun:
                 if (seed := next(seeds, None)) is None:
                     return
                 self._running.add(seed)
-            outcome = send(*self.draw(seed), PATIENCE_S)
+            outcomes = send_all(*self.draw(seed), PATIENCE_S)
             with self._lock:
                 self._running.remove(seed)
                 self._finished.append(seed)
-                self.outcomes[outcome] += 1
+                self.outcomes[outcomes[0]] += 1
+
+    def _check_idle(self) -> None:
+        """Report statements that keep running after their clients have disconnected."""
+        for node in self._cluster:
+            if node.alive and not becomes_idle(node):
+                self._report(f"node {node.id} is still busy {IDLE_TIMEOUT_S} s after the last attack")
 
     def _watch(self) -> None:
         was_over: dict[int, bool] = {}

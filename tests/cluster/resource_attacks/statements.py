@@ -20,7 +20,10 @@ FIXTURE = (
     "CREATE (:Fixture:Blob {blob: apoc.text.repeat('\\u0001', 1000000)})",
     "CREATE (:Fixture:Floats {embedding: [i IN range(1, 4000) | toFloat(i)]})",
     "CREATE (n:Fixture:Keys) FOREACH (i IN range(1, 200) | SET n[apoc.text.repeat('k', 500) + i] = i)",
+    "CREATE (:Fixture:Long {blob: reduce(s = 'X\\n', i IN range(1, 23) | s + s)})",
+    "MATCH (f:Floats) CREATE (n:Fixture:Packed) FOREACH (i IN range(1, 300) | SET n['f' + i] = f.embedding)",
     "MATCH (a:Fixture), (b:Fixture) CREATE (a)-[:$(apoc.text.repeat('T', 16000)) {w: 1}]->(b)",
+    "CREATE (h:Fixture:Hub) FOREACH (i IN range(1, 20000) | CREATE (h)-[:SPOKE]->(:Fixture))",
     "CREATE INDEX FOR (n:Junk) ON n.ranged",
     "CREATE TEXT INDEX FOR (n:Junk) ON n.text",
     "CREATE FULLTEXT INDEX words FOR (n:Junk) ON EACH [n.words]",
@@ -40,6 +43,8 @@ _ENTITIES = (
     "n",
     "r",
     "p",
+    "n.blob",
+    "n {.*}",
     "labels(n)",
     "properties(n)",
     "apoc.create.vRelationship(n, type(r), {}, n)",
@@ -58,6 +63,10 @@ _CONSUMERS = (
     "CALL apoc.cypher.run('RETURN $v AS v', {v: v}) YIELD value RETURN value",
     "CREATE (j:Junk) SET j += v RETURN j",
     "CREATE (:Junk) RETURN v",
+    "MATCH (j:Junk) WHERE j.ranged IN v RETURN count(j) AS v",
+    "MATCH (j:$any(v)) RETURN count(j) AS v",
+    "CREATE (j:Junk) RETURN apoc.node.degree(j, rand() + v) AS v",
+    "RETURN apoc.map.fromLists([v], [1]) AS v",
     "MERGE (j:Junk {ranged: v}) RETURN j",
     "MERGE (j:Junk {ranged: 0}) SET j['p' + toInteger(rand() * 100)] = v RETURN j",
     *(f"CREATE (j:Junk {{{key}: v}}) RETURN j" for key in ("plain", "text", "words")),
@@ -66,6 +75,18 @@ _CONSUMERS = (
 _NESTINGS = (
     *(("[", "]"), ("{a: ", "}"), ("(", ")"), ("coalesce(", ")"), ("", " + []"), ("", "[0..]")),
     *(("CASE WHEN rand() < 2 THEN ", " END"), ("[_ IN [1] | ", "]"), ("COLLECT { RETURN ", " }")),
+)
+#: Each takes a number of iterations and a predicate, and is a predicate that ends no loop early.
+_LOOPS = (
+    "all(_ IN range(1, {}) WHERE {})",
+    "reduce(a = true, _ IN range(1, {}) | {})",
+    "size([_ IN range(1, {}) WHERE {}]) > 0",
+    "COUNT {{ UNWIND range(1, {}) AS _{depth} FILTER {} }} > 0",
+)
+#: Each is one step, but its cost depends on the data.
+_STEPS = (
+    *("v = v", "{a: 1}[toStringOrNull(v)]", "COUNT { ()-->() }", "COUNT { (:Hub)-->() }"),
+    "COUNT { CALL db.relationshipTypes() YIELD relationshipType }",
 )
 _CLAUSES = (
     *("WITH DISTINCT v", "WITH v ORDER BY rand()", "WITH v, count(*) AS c", "WITH collect(v) AS v"),
@@ -107,6 +128,8 @@ class Routine:
 class Attack:
     query: str
     parameters: dict[str, Any]
+    #: How many clients send it at once.
+    connections: int = 1
 
     @property
     def database(self) -> str:
@@ -128,7 +151,8 @@ class _Generator:
         while self._rng.random() < 0.3:
             query = self._wrap(query)
         mode = self._rng.choices(("", "PROFILE ", "EXPLAIN "), (18, 2, 1))[0]
-        return Attack(f"CYPHER 25 {mode}{query}"[:_QUERY_BYTES_MAX], self._parameters)
+        connections = self._rng.choices((1, self._size(24)), (9, 1))[0]
+        return Attack(f"CYPHER 25 {mode}{query}"[:_QUERY_BYTES_MAX], self._parameters, connections)
 
     def _size(self, largest: int) -> int:
         """The larger of two log-uniform numbers."""
@@ -164,7 +188,7 @@ class _Generator:
 
     def _amplifier(self) -> str:
         rng, size = self._rng, self._size
-        match rng.randrange(9):
+        match rng.randrange(10):
             case 0:
                 before, after = rng.choice(_NESTINGS)
                 depth = size(2_000)
@@ -182,11 +206,17 @@ class _Generator:
                 return f"UNWIND range(1, {size(100_000)}) AS i WITH v"
             case 5:
                 return f"WITH {self._call(is_function=True)} AS v"
+            case 6:
+                step = rng.choice((*_STEPS, self._call(is_function=True)))
+                predicate = f"size([{step}, rand()]) > 0"
+                for depth in range(rng.randint(1, 3)):
+                    predicate = rng.choice(_LOOPS).format(size(2_000), predicate, depth=depth)
+                return f"FILTER {predicate}"
         return f"WITH [i IN range(1, {size(1_000_000)}) | v] AS v"
 
     def _pipeline(self) -> str:
         rng = self._rng
-        label = rng.choice(("Labels", "Blob", "Floats", "Keys"))
+        label = rng.choice(("Labels", "Blob", "Floats", "Keys", "Long", "Packed"))
         clauses = [f"MATCH p = (n:{label})-[r]->() WITH {self._source()} AS v LIMIT 1"]
         clauses += [self._amplifier() for _ in range(rng.choice((0, 1, 1, 1, 2, 2, 3)))]
         match rng.randrange(10):
@@ -261,8 +291,10 @@ class _Generator:
                 depth = self._size(200)
                 return f"{'CALL () { ' * depth}{query}{' } RETURN *' * depth}"
             case 1:
-                rows = f"UNWIND range(1, {self._size(100)}) AS row"
-                return f"{rows} CALL () {{ {query} }} IN TRANSACTIONS OF 7 ROWS RETURN *"
+                rows = f"UNWIND range(1, {self._size(100_000)}) AS row"
+                recovery = self._rng.choice(("", "ON ERROR CONTINUE REPORT STATUS AS status"))
+                batches = f"IN TRANSACTIONS OF {self._size(100_000)} ROWS {recovery}"
+                return f"{rows} CALL () {{ {query} }} {batches} RETURN *"
             case 2:
                 return f"CALL () {{ USE everything.part {query} }} RETURN *"
         parameters = "{" + ", ".join(f"{name}: ${name}" for name in self._parameters) + "}"

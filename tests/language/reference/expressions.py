@@ -342,7 +342,7 @@ def _map_projection(context: Context, node: ast.MapProjection, env: Env) -> Any:
         if value is not None:
             result[key] = evaluate(context, value, env)
         elif key == "*":
-            result |= subject if isinstance(subject, dict) else alive(subject).properties
+            result = (subject if isinstance(subject, dict) else alive(subject).properties) | result
         else:
             result[key] = property_of(subject, key)
     return result

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use samyama_base::allocator::untracked;
+use samyama_base::ticks;
 use samyama_graph::{Graph, KeyId, Value};
 
 use super::membership::Lists;
@@ -53,6 +54,8 @@ pub struct Context<'a> {
     regexes: RegexCache,
     /// See [`Context::check_if_due`].
     check_due: Cell<Option<Instant>>,
+    /// The tick of the last [`Context::check`].
+    checked_tick: Cell<u32>,
     /// See [`Context::check_addition`].
     added_parts: usize,
     /// The lists about which `IN` has asked last.
@@ -110,6 +113,7 @@ impl<'a> Context<'a> {
             random: None,
             regexes: RegexCache::default(),
             check_due: Cell::new(None),
+            checked_tick: Cell::new(ticks::current()),
             added_parts: 0,
             lists: Lists::default(),
             stop: None,
@@ -193,8 +197,8 @@ impl<'a> Context<'a> {
         self.tokens.key(key, self.access.graph())
     }
 
-    /// Returns an error if the statement was cancelled or has used up its time or its memory. Called at every batch, and
-    /// about every thousand iterations of a loop. A statement that has used more than its share of the processor pauses here.
+    /// Returns an error if the statement was cancelled or has used up its time or its memory. Called at every batch, every
+    /// tick and about every thousand steps. A statement that has used more than its share of the processor pauses here.
     pub fn check(&self) -> Result<(), ExecError> {
         if self.cancel.is_raised() || self.stop.as_ref().is_some_and(CancelFlag::is_raised) {
             return Err(ExecError::cancelled());
@@ -206,6 +210,7 @@ impl<'a> Context<'a> {
                 self.wait_limits().wait(pause)?;
             }
         }
+        self.checked_tick.set(ticks::current());
         if self.limits.deadline.is_none() && self.limits.budget.is_none() {
             return Ok(());
         }
@@ -217,6 +222,20 @@ impl<'a> Context<'a> {
             return Err(ExecError::budget_spent());
         }
         Ok(())
+    }
+
+    /// Returns whether the coarse clock has advanced since the last check, however few steps were counted.
+    #[inline]
+    pub(crate) fn has_ticked(&self) -> bool {
+        self.checked_tick.get() != ticks::current()
+    }
+
+    /// Comes before reading the count of a label or type. If entities are hidden from the user, that scans them.
+    pub(crate) fn check_before_count(&self) -> Result<(), ExecError> {
+        if !self.graph().is_restricted() {
+            return Ok(());
+        }
+        if self.limits.budget.is_some() { Err(ExecError::budget_spent()) } else { self.check_if_due() }
     }
 
     /// Comes before an operation whose time grows with the size of its operand. Counting operations does not bound the time between two
@@ -294,7 +313,7 @@ impl<'a> Context<'a> {
     /// Returns whether a Java pattern matches a whole string. Nothing can interrupt a compilation or a match, so long ones leave a
     /// thread that others wait for.
     pub fn matches_regex(&mut self, text: &str, pattern: &Arc<str>) -> Result<bool, ExecError> {
-        let subject = Subject::within(text, pattern, self)?;
+        let subject = Subject::new(text, pattern, &self.memory)?;
         Ok(self.regex_for(&subject, pattern, Matching::Whole)?.is_match(&subject.bytes))
     }
 
@@ -310,7 +329,12 @@ impl<'a> Context<'a> {
         }
         self.check()?;
         let compiled =
-            self.regexes.get(pattern, matching, subject.is_marked(), must_be_quick, &self.memory)?;
+            self.regexes.get(pattern, matching, subject.ending, must_be_quick, &self.memory)?;
+        if compiled.unsupported_line_breaks.iter().any(|&line_break| subject.text.contains(line_break)) {
+            let message = "With the flag `m`, `^` and `$` do not support U+0085, U+2028 or U+2029 in the string, nor a \
+                           carriage return under `(?d)`. Replace those characters first.";
+            return Err(ExecError::argument_error("InvalidArgumentValue", message));
+        }
         let steps = compiled.cost.steps_per_byte.saturating_mul(subject.text.len());
         if steps > REGEX_STEPS_MAX {
             let message = format!(

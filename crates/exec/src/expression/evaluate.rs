@@ -41,10 +41,17 @@ impl ExpressionNode {
         Ok(value)
     }
 
+    #[cold]
+    fn check_and_evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+        context.check()?;
+        self.evaluate(row, context)
+    }
+
     /// Each arm is a single call, so that this function needs little stack. It is called once per level of
     /// nesting, and an unoptimised build reserves separate stack space for the temporary values of every arm.
     pub(crate) fn evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
         match self {
+            _ if context.has_ticked() => self.check_and_evaluate(row, context),
             ExpressionNode::Constant(value) => Ok(value.clone()),
             ExpressionNode::Slot(slot) => Ok(row[*slot].clone()),
             ExpressionNode::SlotProperty(slot, key) => entity::property(&row[*slot], *key, context),
@@ -157,7 +164,7 @@ fn indexed(
     row: &mut [Value],
     context: &mut Context<'_>,
 ) -> Evaluated {
-    let (container, index) = (container.evaluate(row, context)?, index.evaluate(row, context)?);
+    let (container, index) = (container.evaluate(row, context)?, index.operand(row, context)?);
     entity::index(&container, &index, context.graph())
 }
 

@@ -14,14 +14,6 @@ use crate::limits::LIST_LENGTH_MAX;
 use crate::plan::{BinaryOperator, QuantifierKind};
 use crate::value_size::checked;
 
-/// How many iterations may pass before the clock and the cancel flag are checked again.
-const CHECK_EVERY: usize = 1024;
-
-/// Checks the clock and the cancel flag in every `CHECK_EVERY`th iteration.
-fn turn(i: usize, context: &Context<'_>) -> Result<(), ExecError> {
-    if i % CHECK_EVERY == CHECK_EVERY - 1 { context.check() } else { Ok(()) }
-}
-
 pub(super) fn list_literal(
     items: &[ExpressionNode],
     row: &mut [Value],
@@ -51,8 +43,8 @@ pub(super) fn comprehension(
 ) -> Result<Value, ExecError> {
     let Some(items) = list.elements(row, context)? else { return Ok(Value::Null) };
     let mut list = Vec::new();
-    for (i, item) in items.enumerate() {
-        turn(i, context)?;
+    for item in items {
+        context.step()?;
         row[slot] = item;
         if let Some(predicate) = predicate
             && !logic::is_true(&predicate.evaluate(row, context)?)?
@@ -81,8 +73,8 @@ pub(super) fn quantifier(
 ) -> Result<Value, ExecError> {
     let Some(items) = list.elements(row, context)? else { return Ok(Value::Null) };
     let (mut hits, mut unknown) = (0_usize, false);
-    for (i, item) in items.enumerate() {
-        turn(i, context)?;
+    for item in items {
+        context.step()?;
         row[slot] = item;
         match (logic::truth(&predicate.evaluate(row, context)?)?, kind) {
             (Some(false), QuantifierKind::All) | (Some(true), QuantifierKind::None) => {
@@ -116,8 +108,8 @@ pub(super) fn reduce(
     let initial = initial.evaluate(row, context)?;
     let Some(items) = list.elements(row, context)? else { return Ok(Value::Null) };
     row[accumulator] = initial;
-    for (i, item) in items.enumerate() {
-        turn(i, context)?;
+    for item in items {
+        context.step()?;
         row[slot] = item;
         let next = body.evaluate(row, context)?;
         row[accumulator] = next;

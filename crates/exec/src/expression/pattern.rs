@@ -17,7 +17,7 @@ use regex::bytes::{Regex, RegexBuilder};
 
 use super::pattern_class::{ClassItem, named, shorthand};
 use super::pattern_cost::PatternCost;
-use super::pattern_subject::MARKER;
+use super::pattern_subject::{Ending, MARKER, TRAILER};
 use crate::limits::{
     QUICK_OPERAND_LENGTH_MAX, QUICK_REGEX_BYTES_MAX, REGEX_BYTES_MAX, REGEX_TEXT_BYTES_MAX,
     REGEX_UNICODE_SETS_MAX,
@@ -75,11 +75,13 @@ pub(crate) enum Matching {
 pub(crate) struct CompiledPattern {
     pub regex: Arc<Regex>,
     pub cost: PatternCost,
+    /// Line breaks at which a multi-line anchor of the pattern would not behave as in Java.
+    pub unsupported_line_breaks: &'static [char],
 }
 
 /// Compiles a pattern, or returns a message that says what is wrong.
-pub(crate) fn compile(java: &str, matching: Matching, is_marked: bool) -> Result<CompiledPattern, String> {
-    build(&translate(java, matching, is_marked)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
+pub(crate) fn compile(java: &str, matching: Matching, ending: Ending) -> Result<CompiledPattern, String> {
+    build(&translate(java, matching, ending)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
 }
 
 /// Estimates the most memory that [`compile`] needs: a syntax tree, and an automaton for each direction.
@@ -88,25 +90,25 @@ pub(crate) fn compilation_bytes(java: &str) -> usize {
 }
 
 /// Like [`compile`], but returns None if the pattern is wrong or would take more than a few milliseconds.
-pub(crate) fn compile_quickly(java: &str, matching: Matching, is_marked: bool) -> Option<CompiledPattern> {
+pub(crate) fn compile_quickly(java: &str, matching: Matching, ending: Ending) -> Option<CompiledPattern> {
     if java.len() > QUICK_OPERAND_LENGTH_MAX {
         return None;
     }
-    let translated = translate(java, matching, is_marked).ok().filter(|one| one.unicode_sets <= 1)?;
+    let translated = translate(java, matching, ending).ok().filter(|one| one.unicode_sets <= 1)?;
     build(&translated, QUICK_REGEX_BYTES_MAX).ok()
 }
 
 fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<CompiledPattern, regex::Error> {
     let pattern = match translated.matching {
-        Matching::Whole => &format!(r"\A(?:{})\z", translated.out),
+        Matching::Whole => &format!(r"\A(?:{}){}", translated.out, translated.past_markers(r"\z")),
         Matching::Search => &translated.out,
     };
     let regex = RegexBuilder::new(pattern).line_terminator(MARKER).size_limit(bytes_max).build()?;
-    Ok(CompiledPattern { regex: Arc::new(regex), cost: PatternCost::of(pattern)? })
+    Ok(CompiledPattern { regex: Arc::new(regex), cost: PatternCost::of(pattern)?, unsupported_line_breaks: translated.unsupported_line_breaks })
 }
 
 /// Translates the pattern into the syntax of `regex`, or returns a message that says what is wrong.
-fn translate(java: &str, matching: Matching, is_marked: bool) -> Result<Translator<'_>, String> {
+fn translate(java: &str, matching: Matching, ending: Ending) -> Result<Translator<'_>, String> {
     if java.len() > REGEX_TEXT_BYTES_MAX {
         return Err(format!("it is longer than {REGEX_TEXT_BYTES_MAX} bytes"));
     }
@@ -115,8 +117,9 @@ fn translate(java: &str, matching: Matching, is_marked: bool) -> Result<Translat
         flags: Flags::default(),
         depth: 0,
         unicode_sets: 0,
+        unsupported_line_breaks: &[],
         matching,
-        is_marked,
+        ending,
         out: String::new(),
     };
     // The flags that applied before each open group.
@@ -166,8 +169,8 @@ pub(super) struct Translator<'p> {
     /// The number of parts so far that take long to compile.
     unicode_sets: usize,
     matching: Matching,
-    /// Whether the subject has a [`MARKER`] before its final line break.
-    is_marked: bool,
+    unsupported_line_breaks: &'static [char],
+    ending: Ending,
     out: String,
 }
 
@@ -272,9 +275,8 @@ impl Translator<'_> {
             '.' if self.flags.dot_all => "(?s:.)".to_owned(),
             '.' if self.flags.unix_lines => r"[^\n]".to_owned(),
             '.' => format!("[^{LINE_ENDS}]"),
-            '^' if self.flags.multi_line => "(?mR:^)".to_owned(),
+            '^' | '$' if self.flags.multi_line => self.line_anchor(c).to_owned(),
             '^' => r"\A".to_owned(),
-            '$' if self.flags.multi_line => "(?:(?mR:$)|(?m:$))".to_owned(),
             '$' => self.end_anchor()?,
             '[' => self.class()?,
             '\\' => return self.escape(),
@@ -285,21 +287,39 @@ impl Translator<'_> {
     }
 
     fn push_atom(&mut self, atom: &str) {
-        if self.is_marked {
-            self.out.push_str(&format!(r"(?:(?-u:\x{MARKER:X})?{atom})"));
+        self.out.push_str(&self.past_markers(atom));
+    }
+
+    fn past_markers(&self, atom: &str) -> String {
+        if self.ending == Ending::Marked {
+            format!(r"(?:(?-u:[\x{MARKER:X}\x{TRAILER:X}])??{atom})")
         } else {
-            self.out.push_str(atom);
+            atom.to_owned()
+        }
+    }
+
+    /// Translates `^` or `$` under the flag `m`.
+    fn line_anchor(&mut self, anchor: char) -> &'static str {
+        const UNSUPPORTED: [char; 4] = ['\u{85}', '\u{2028}', '\u{2029}', '\r'];
+        let count = self.unsupported_line_breaks.len().max(3 + usize::from(self.flags.unix_lines));
+        self.unsupported_line_breaks = &UNSUPPORTED[..count];
+        match (anchor, self.ending) {
+            ('$', _) => "(?:(?mR:$)|(?m:$))",
+            (_, Ending::Ordinary) => "(?mR:^)",
+            (_, Ending::Empty) => "[a&&b]",
+            // Before a word, another character or the marker: anywhere but before the trailer.
+            (_, Ending::Marked) => r"(?:(?mR:^)(?:\b{start}|\b{end-half}|(?m:$)))",
         }
     }
 
     /// Translates `$` and `\Z`.
     fn end_anchor(&self) -> Result<String, String> {
-        if self.is_marked && self.flags.unix_lines {
+        if self.ending == Ending::Marked && self.flags.unix_lines {
             return Err(
                 r"under `(?d)`, `$` is not supported before a final line break: use `\n?\z`".to_owned()
             );
         }
-        Ok(if self.is_marked { "(?m:$)" } else { r"\z" }.to_owned())
+        Ok(if self.ending == Ending::Marked { "(?m:$)" } else { r"\z" }.to_owned())
     }
 
     /// Returns the character in a form that matches both cases, if the flags say so.
@@ -318,7 +338,7 @@ impl Translator<'_> {
         let c = *self.rest.peek().ok_or("nothing stands behind the last backslash")?;
         let text = match c {
             // `\B` never matches next to a byte that is not UTF-8.
-            'B' if self.is_marked => r"(?:\B|(?m:$)\b{start-half})".to_owned(),
+            'B' if self.ending == Ending::Marked => r"(?:\B|(?m:$)\b{start-half}|\z)".to_owned(),
             'b' | 'B' => format!("\\{c}"),
             'A' | 'G' => r"\A".to_owned(),
             'z' => r"\z".to_owned(),
@@ -417,14 +437,14 @@ impl Translator<'_> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Matching, Translator, compile};
+    use super::{Ending, Matching, Translator, compile};
 
     fn translate(java: &str) -> Result<Translator<'_>, String> {
-        super::translate(java, Matching::Whole, false)
+        super::translate(java, Matching::Whole, Ending::Ordinary)
     }
 
     fn matches(text: &str, java: &str) -> Result<bool, String> {
-        Ok(compile(java, Matching::Whole, false)?.regex.is_match(text.as_bytes()))
+        Ok(compile(java, Matching::Whole, Ending::Ordinary)?.regex.is_match(text.as_bytes()))
     }
 
     /// The expected results are the answers of Neo4j 5.26.

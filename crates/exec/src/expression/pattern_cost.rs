@@ -23,25 +23,41 @@ impl PatternCost {
         let parsed = ParserBuilder::new().utf8(false).build().parse(pattern);
         let tree = parsed.map_err(|error| regex::Error::Syntax(error.to_string()))?;
         let groups = tree.properties().explicit_captures_len();
-        // A class has states for the bytes of each range, but only one of them is active at a time.
-        let states = expanded_size(&tree, |class| match class {
-            Class::Unicode(class) => 8 + 2 * class.ranges().len(),
-            Class::Bytes(_) => 1,
+        let states = expanded_size(&tree, |kind| match kind {
+            HirKind::Class(Class::Unicode(class)) => Some(8 + 2 * class.ranges().len()),
+            _ => None,
         });
         Ok(Self {
-            steps_per_byte: expanded_size(&tree, |_| 1).saturating_mul(1 + groups / GROUPS_PER_STEP),
+            steps_per_byte: expanded_size(&tree, active_trie_states).saturating_mul(1 + groups / GROUPS_PER_STEP),
             search_bytes: states.saturating_mul(GROUP_BYTES * groups),
         })
     }
 }
 
-/// Returns the size of a pattern with its counted repetitions written out.
-fn expanded_size(tree: &Hir, of_class: fn(&Class) -> usize) -> usize {
+/// An alternation of literals is compiled to a trie. At each depth one state is active, and one more for each literal that is a
+/// prefix of another.
+fn active_trie_states(kind: &HirKind) -> Option<usize> {
+    let HirKind::Alternation(branches) = kind else { return None };
+    let literals = branches.iter().map(|branch| match branch.kind() {
+        HirKind::Literal(literal) => Some(&*literal.0),
+        _ => None,
+    });
+    let mut literals: Vec<_> = literals.collect::<Option<_>>()?;
+    literals.sort_unstable();
+    let prefixes = literals.windows(2).filter(|pair| pair[1].starts_with(pair[0])).count();
+    let lengths = literals.iter().map(|literal| literal.len());
+    Some((lengths.clone().max()? * (1 + prefixes)).min(lengths.sum()))
+}
+
+/// Returns the size of a pattern with its counted repetitions written out. `special_size` overrides that of a part.
+fn expanded_size(tree: &Hir, special_size: fn(&HirKind) -> Option<usize>) -> usize {
+    if let Some(size) = special_size(tree.kind()) {
+        return size;
+    }
     let inner =
-        tree.kind().subs().iter().map(|sub| expanded_size(sub, of_class)).fold(0, usize::saturating_add);
+        tree.kind().subs().iter().map(|sub| expanded_size(sub, special_size)).fold(0, usize::saturating_add);
     match tree.kind() {
         HirKind::Literal(literal) => literal.0.len(),
-        HirKind::Class(class) => of_class(class),
         HirKind::Repetition(repetition) => {
             inner.saturating_add(1).saturating_mul(repetition.max.unwrap_or(repetition.min).max(1) as usize)
         }

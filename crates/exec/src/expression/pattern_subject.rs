@@ -3,48 +3,57 @@
 //! In Java, `$` and `\Z` also match before a final line break. The crate `regex` has no look-ahead to express that, but
 //! its multi-line `$` can look for any byte. So a marker byte is inserted before the final line break, and the pattern
 //! is translated to stop at the marker for `$`, and to skip it otherwise.
+//!
+//! Java's multi-line `^` does not match at the end of the input. A trailer byte after the final line break lets it tell.
 
 use std::borrow::Cow;
 use std::ops::Range;
 
 use regex::bytes::Match;
 
-use super::Context;
+use super::Memory;
 use crate::ExecError;
 
-/// Never occurs in UTF-8.
+/// These bytes never occur in UTF-8.
 pub(super) const MARKER: u8 = 0xFF;
+pub(super) const TRAILER: u8 = 0xFE;
+
+/// How a subject ends, if that can matter to the pattern. Each kind needs its own translation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(crate) enum Ending {
+    Ordinary,
+    Empty,
+    /// The final line break is between a [`MARKER`] and a [`TRAILER`].
+    Marked,
+}
 
 pub(crate) struct Subject<'t> {
     pub(crate) text: &'t str,
     /// The text, with the marker if there is one.
     pub(crate) bytes: Cow<'t, [u8]>,
+    pub(crate) ending: Ending,
     marker_offset: Option<usize>,
 }
 
 impl<'t> Subject<'t> {
-    /// Does the same as [`Subject::new`], and first reserves the copy that a marker needs.
-    pub(crate) fn within(text: &'t str, pattern: &str, context: &Context<'_>) -> Result<Self, ExecError> {
-        context.memory.ensure_shared(Self::marker_offset(text, pattern).unwrap_or_default())?;
-        Ok(Self::new(text, pattern))
-    }
-
-    fn marker_offset(text: &str, pattern: &str) -> Option<usize> {
-        text.strip_suffix("\r\n")
+    /// # Errors
+    /// There is no memory for a marked copy.
+    pub(crate) fn new(text: &'t str, pattern: &str, memory: &Memory<'_>) -> Result<Self, ExecError> {
+        let may_have_line_start = || pattern.contains('^') && pattern.contains("(?");
+        let marker_offset = (text.strip_suffix("\r\n"))
             .or_else(|| text.strip_suffix(['\n', '\r', '\u{85}', '\u{2028}', '\u{2029}']))
-            .filter(|_| pattern.contains('$') || pattern.contains(r"\Z"))
-            .map(str::len)
-    }
-
-    pub(crate) fn new(text: &'t str, pattern: &str) -> Self {
-        let marker_offset = Self::marker_offset(text, pattern);
+            .filter(|_| pattern.contains('$') || pattern.contains(r"\Z") || may_have_line_start())
+            .map(str::len);
         let bytes = text.as_bytes();
-        let marked = marker_offset.map(|at| [&bytes[..at], &[MARKER], &bytes[at..]].concat());
-        Self { text, bytes: marked.map_or(Cow::Borrowed(bytes), Cow::Owned), marker_offset }
-    }
-
-    pub(crate) fn is_marked(&self) -> bool {
-        self.marker_offset.is_some()
+        let (ending, bytes) = match marker_offset {
+            Some(at) => {
+                memory.ensure_shared(bytes.len())?;
+                (Ending::Marked, [&bytes[..at], &[MARKER], &bytes[at..], &[TRAILER]].concat().into())
+            }
+            None if text.is_empty() && may_have_line_start() => (Ending::Empty, bytes.into()),
+            None => (Ending::Ordinary, bytes.into()),
+        };
+        Ok(Self { text, bytes, ending, marker_offset })
     }
 
     /// Converts an offset in `text` to one in `bytes`.
@@ -54,7 +63,7 @@ impl<'t> Subject<'t> {
 
     /// Returns the range of `text` that corresponds to a match in `bytes`.
     pub(crate) fn range_of(&self, found: Match<'_>) -> Range<usize> {
-        let in_text = |offset| offset - usize::from(self.is_past_marker(offset));
+        let in_text = |offset| self.text.len().min(offset - usize::from(self.is_past_marker(offset)));
         in_text(found.start())..in_text(found.end())
     }
 

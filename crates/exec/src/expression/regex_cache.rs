@@ -7,6 +7,7 @@ use rustc_hash::FxHashMap;
 
 use super::Memory;
 use super::pattern::{self, CompiledPattern, Matching};
+use super::pattern_subject::Ending;
 use crate::ExecError;
 
 /// A list of keywords that is tried on each row can have this many patterns before they are compiled again and again.
@@ -16,7 +17,7 @@ const BYTES_MAX: usize = 32 << 20;
 
 #[derive(Default)]
 pub(super) struct RegexCache {
-    compiled: FxHashMap<(Arc<str>, Matching, bool), CompiledPattern>,
+    compiled: FxHashMap<(Arc<str>, Matching, Ending), CompiledPattern>,
     /// The memory of the execution when the cache was empty. Whatever has come since counts, because a pattern grows while it is used.
     empty_at_bytes: usize,
 }
@@ -30,7 +31,7 @@ impl RegexCache {
         &mut self,
         java: &Arc<str>,
         matching: Matching,
-        is_marked: bool,
+        ending: Ending,
         must_be_quick: bool,
         memory: &Memory<'_>,
     ) -> Result<&CompiledPattern, ExecError> {
@@ -39,9 +40,9 @@ impl RegexCache {
             self.compiled.retain(|(known, ..), _| known == java);
             self.empty_at_bytes = memory.used_bytes();
         }
-        Ok(match self.compiled.entry((Arc::clone(java), matching, is_marked)) {
+        Ok(match self.compiled.entry((Arc::clone(java), matching, ending)) {
             Entry::Occupied(known) => known.into_mut(),
-            Entry::Vacant(new) => new.insert(compile(java, matching, is_marked, must_be_quick, memory)?),
+            Entry::Vacant(new) => new.insert(compile(java, matching, ending, must_be_quick, memory)?),
         })
     }
 }
@@ -49,18 +50,18 @@ impl RegexCache {
 fn compile(
     java: &str,
     matching: Matching,
-    is_marked: bool,
+    ending: Ending,
     must_be_quick: bool,
     memory: &Memory<'_>,
 ) -> Result<CompiledPattern, ExecError> {
-    if let Some(compiled) = pattern::compile_quickly(java, matching, is_marked) {
+    if let Some(compiled) = pattern::compile_quickly(java, matching, ending) {
         return Ok(compiled);
     }
     if must_be_quick {
         return Err(ExecError::budget_spent());
     }
     memory.ensure_shared(pattern::compilation_bytes(java))?;
-    pattern::compile(java, matching, is_marked).map_err(|problem| {
+    pattern::compile(java, matching, ending).map_err(|problem| {
         ExecError::semantic_error("InvalidRegex", format!("Invalid Regex: {problem} in `{java:.1000}`"))
     })
 }

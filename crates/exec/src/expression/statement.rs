@@ -108,7 +108,7 @@ impl Context<'_> {
     #[inline]
     pub(crate) fn steps(&mut self, count: usize) -> Result<(), ExecError> {
         self.statement.steps += count;
-        if self.statement.steps < crate::limits::STEPS_PER_CHECK { Ok(()) } else { self.pause() }
+        if self.statement.steps < crate::limits::STEPS_PER_CHECK && !self.has_ticked() { Ok(()) } else { self.pause() }
     }
 
     fn pause(&mut self) -> Result<(), ExecError> {

@@ -96,8 +96,8 @@ pub trait InnerTransactions: Send + Sync {
 #[derive(Clone, Debug)]
 pub enum InnerOutcome {
     Committed {
-        /// The first value of its result, if that is an integer.
-        first_value: Option<i64>,
+        /// The sum of the first column of its result, if that has only integers.
+        first_column_sum: Option<i64>,
         counters: Counters,
     },
     /// It has failed with this message, and has certainly changed nothing.

@@ -77,6 +77,11 @@ impl SecurityContext {
         self.rights.as_ref().map_or(ReadScope::Everything, |rights| rights.read_scope())
     }
 
+    /// Does the same as [`Self::read_scope`] for a result of inner queries, whose requirements are not in the plan.
+    pub fn exact_scope(&self) -> ReadScope {
+        self.rights.as_deref().map_or(ReadScope::Everything, ReadScope::exact)
+    }
+
     /// Checks that the user still has these rights.
     ///
     /// # Errors

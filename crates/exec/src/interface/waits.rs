@@ -56,6 +56,11 @@ pub struct CompletedWaits {
 }
 
 impl CompletedWaits {
+    /// Returns whether a procedure of a write has compiled an inner query.
+    pub fn has_plans(&self) -> bool {
+        !self.plans.lock().is_empty()
+    }
+
     /// Begins a run, whose requested sleep is added up from zero.
     pub fn begin_run(&self) {
         self.asked_ms.store(0, Ordering::Relaxed);

@@ -24,6 +24,11 @@ use self::lookups::{Lookups, add_lookup, add_lookups, lookups_of};
 /// What an id and an adjacency take in their hash tables.
 const ID_BYTES: usize = 16;
 const SIDE_BYTES: usize = 96;
+/// Lists of names are searched linearly, and a statement can compute any number of names.
+const NAMES_MAX: usize = 1_024;
+const RESTRICTIONS_PER_SIDE_MAX: usize = 64;
+/// Beyond this size, an adjacency is recorded without its types.
+const SIDE_TYPES_BYTES_MAX: usize = 8 << 20;
 
 /// One thing that a statement read.
 #[derive(Clone, Debug)]
@@ -194,13 +199,16 @@ impl Reads {
 
     fn add_side(&mut self, side: (NodeId, Direction), types: Option<&TypeNames>) {
         let known = self.sides.entry(side).or_insert_with(|| Some(Vec::new()));
-        match (types, known) {
-            (None, known) => *known = None,
-            (Some(types), Some(known)) if !known.contains(types) => {
-                self.side_types_bytes += names_bytes(types.iter());
-                known.push(Arc::clone(types));
+        let Some(restrictions) = known else { return };
+        let bytes = types.map_or(0, |types| names_bytes(types.iter()));
+        let has_room = restrictions.len() < RESTRICTIONS_PER_SIDE_MAX && self.side_types_bytes + bytes <= SIDE_TYPES_BYTES_MAX;
+        match types {
+            Some(types) if restrictions.contains(types) => {}
+            Some(types) if has_room => {
+                self.side_types_bytes += bytes;
+                restrictions.push(Arc::clone(types));
             }
-            (Some(_), _) => {}
+            _ => *known = None,
         }
     }
 
@@ -214,7 +222,8 @@ impl Reads {
         let exceeds = |nodes: usize, relationships: usize| {
             nodes + relationships + self.sides.len() > ReadSet::READS_MAX
         };
-        if exceeds(self.nodes.len_max(), self.relationships.len_max())
+        let names = self.labels.len() + self.types.len() + self.by_label.len() + self.by_type.len();
+        if names > NAMES_MAX || exceeds(self.nodes.len_max(), self.relationships.len_max())
             && exceeds(self.nodes.len(), self.relationships.len())
         {
             self.add_everything();

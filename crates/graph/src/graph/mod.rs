@@ -90,6 +90,8 @@ pub struct Graph {
     pub(crate) fingerprint: u128,
     /// The part of [`Graph::size_bytes`] that labels, properties and names take.
     pub(crate) content_bytes: u64,
+    /// The number of properties that are lists of floats.
+    pub(crate) float_lists: u64,
     /// The sizes of the properties that are long lists of strings.
     pub(crate) long_list_bytes: imbl::OrdMap<size::PropertyId, u64>,
     /// See [`Graph::is_outline`].

@@ -17,6 +17,8 @@ pub enum ReadScope {
     Everything,
     /// A hash of the set of privileges to read. It is stored with answers (`docs/format/answers.md`).
     Restricted(u128),
+    /// A hash of all privileges, for a result that may depend on any of them.
+    Exact(u128),
 }
 
 impl ReadScope {
@@ -26,13 +28,16 @@ impl ReadScope {
         if !is_denied && !ResolvedPrivileges::new(rights, &Tokens::default()).hides() {
             return Self::Everything;
         }
-        let distinct: BTreeSet<u128> = reading().map(hash).collect();
-        Self::Restricted(distinct.into_iter().fold(0, u128::wrapping_add))
+        Self::Restricted(hash_set(reading().map(hash)))
+    }
+
+    pub fn exact(rights: &Rights) -> Self {
+        Self::Exact(hash_set(rights.privileges().iter().map(hash_with_action)))
     }
 
     /// Returns whether this scope certainly includes all that was read with `earlier`.
     pub fn covers(self, earlier: Self) -> bool {
-        self == Self::Everything || self == earlier
+        self == earlier || matches!((self, earlier), (Self::Everything, Self::Restricted(_)))
     }
 }
 
@@ -40,11 +45,21 @@ fn reads(privilege: &Privilege) -> [bool; 2] {
     [Action::Traverse, Action::Read].map(|action| privilege.action.contains(action))
 }
 
+fn hash_set(hashes: impl Iterator<Item = u128>) -> u128 {
+    BTreeSet::from_iter(hashes).into_iter().fold(0, u128::wrapping_add)
+}
+
+fn hash_with_action(privilege: &Privilege) -> u128 {
+    Digest::default().bytes(&hash(privilege).to_le_bytes()).bytes(privilege.action.to_string().as_bytes()).finish()
+}
+
 fn hash(privilege: &Privilege) -> u128 {
     let segment = match &privilege.segment {
         Segment::Nodes(label) => (1, label.as_deref()),
         Segment::Relationships(name) => (2, name.as_deref()),
-        Segment::All | Segment::Glob(_) | Segment::User(_) => (0, None),
+        Segment::Glob(pattern) => (3, Some(&**pattern)),
+        Segment::User(user) => (4, Some(&**user)),
+        Segment::All => (0, None),
     };
     let resource = match &privilege.resource {
         Resource::All => (0, None),

@@ -22,7 +22,37 @@ enum Values {
     Floats(Arc<[f64]>),
     Strings(Arc<[Option<std::sync::Arc<str>>]>),
     FloatLists(Arc<[Option<FloatList>]>),
-    Any(Arc<[Value]>),
+    Any(Arc<[Tagged]>),
+}
+
+/// A value in a column of mixed types. Lists stay packed, or one small write could multiply the size of its neighbors.
+#[derive(Clone)]
+enum Tagged {
+    Plain(Value),
+    Packed(Arc<FloatList>),
+}
+
+const _: () = assert!(size_of::<Tagged>() == size_of::<Value>());
+
+impl Default for Tagged {
+    fn default() -> Self {
+        Self::Plain(Value::Null)
+    }
+}
+
+impl Counted for Tagged {
+    #[inline(always)]
+    fn prefetch_count(&self) {
+        if let Self::Plain(value) = self {
+            value.prefetch_count();
+        }
+    }
+}
+
+impl From<Value> for Tagged {
+    fn from(value: Value) -> Self {
+        FloatList::pack(&value).map_or(Self::Plain(value), |list| Self::Packed(Arc::new(list)))
+    }
 }
 
 impl Counted for PropertyColumn {
@@ -48,7 +78,7 @@ impl PropertyColumn {
             other if let Some(list) = FloatList::pack(&other) => {
                 Values::FloatLists(Arc::from_iter([Some(list)]))
             }
-            other => Values::Any(Arc::from_iter([other])),
+            other => Values::Any(Arc::from_iter([Tagged::Plain(other)])),
         };
         PropertyColumn { key, present: 1 << slot, values }
     }
@@ -76,7 +106,10 @@ impl PropertyColumn {
             Values::FloatLists(all) => {
                 item::<SLOTS, _>(all, self.present, slot).as_ref().map_or(ValueRef::Null, ValueRef::FloatList)
             }
-            Values::Any(all) => item::<SLOTS, _>(all, self.present, slot).into(),
+            Values::Any(all) => match item::<SLOTS, _>(all, self.present, slot) {
+Tagged::Plain(value) => value.into(),
+Tagged::Packed(list) => ValueRef::FloatList(list),
+},
         }
     }
 
@@ -106,10 +139,14 @@ impl PropertyColumn {
             (Values::FloatLists(all), value) if let Some(list) = FloatList::pack(&value) => {
                 *room_for::<SLOTS, _>(all, present, slot) = Some(list);
             }
-            (Values::Any(all), value) => *room_for::<SLOTS, _>(all, present, slot) = value,
+            (Values::Any(all), value) => *room_for::<SLOTS, _>(all, present, slot) = value.into(),
             (_, value) => {
-                let mut all = slots_of(present).map(|slot| self.get(slot).to_value()).collect();
-                *room_for::<SLOTS, _>(&mut all, present, slot) = value;
+                let tagged = |slot| match self.get(slot) {
+ValueRef::FloatList(list) => Tagged::Packed(Arc::new(list.clone())),
+other => Tagged::Plain(other.to_value()),
+};
+let mut all = slots_of(present).map(tagged).collect();
+                *room_for::<SLOTS, _>(&mut all, present, slot) = value.into();
                 self.values = Values::Any(all);
             }
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
-use samyama_exec::expression::functions::apoc::direction_and_type;
+use samyama_exec::expression::functions::apoc::relationship_filter;
 use samyama_exec::expression::functions::excerpt;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Read, Side};
@@ -19,8 +19,7 @@ pub struct RelationshipFilter(Vec<(&'static [Direction], Option<Arc<str>>)>);
 
 impl RelationshipFilter {
     pub fn parse(text: &str) -> Self {
-        let parts = text.split('|').map(direction_and_type);
-        Self(parts.map(|(sides, name)| (sides, name.map(Arc::from))).collect())
+Self(relationship_filter(text).map(|(sides, name)| (sides, name.map(Arc::from))).collect())
     }
 
     /// Returns the steps from a node that the filter allows.

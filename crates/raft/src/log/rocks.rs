@@ -20,6 +20,7 @@ use rocksdb::{
     BoundColumnFamily, DBRecoveryMode, DBWithThreadMode, Direction, IteratorMode, MultiThreaded, Options,
     WriteBatch, WriteOptions,
 };
+use samyama_base::directory::Directory;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
@@ -38,6 +39,8 @@ const DEFAULT: &str = "default";
 /// The log of a node in a RocksDB database.
 pub(crate) struct RocksLog {
     db: Arc<Db>,
+    /// RocksDB reaches its files through this descriptor, so it is dropped after `db`.
+    directory: Arc<Directory>,
     gauges: Arc<Gauges>,
     sync: bool,
     witness: Witness,
@@ -110,9 +113,10 @@ impl RocksLog {
         memory_bytes_max: usize,
     ) -> io::Result<(Recovered, RocksLog)> {
         // RocksDB chooses the permissions of its files, so only the directory keeps others out.
-        samyama_base::directory::Directory::create(path)?;
+        let directory = Arc::new(Directory::create(path)?);
+        let path = &directory.pinned_path();
         // RocksDB writes files when it opens a database.
-        let (room, gauges) = (FreeSpace(path.to_owned()), Arc::<Gauges>::default());
+        let (room, gauges) = (FreeSpace(Arc::clone(&directory)), Arc::<Gauges>::default());
         if let Err(WriteError::NoRoom(why) | WriteError::Failed(why)) = room.check(0, &gauges) {
             return Err(io::Error::new(
                 io::ErrorKind::StorageFull,
@@ -128,7 +132,7 @@ impl RocksLog {
             return Err(other(format!(
                 "the log in {} is damaged: it lacks writes that were acknowledged. Remove this node from the cluster and \
                  add a new one, or restore a backup",
-                path.display()
+                directory.path().display()
             )));
         }
         let expected = [FORMAT, owner].concat();
@@ -137,7 +141,7 @@ impl RocksLog {
             Some(found) if found == expected => {}
             Some(_) => return Err(other("the log belongs to another node, or has another format")),
         }
-        let log = RocksLog { db: Arc::new(db), gauges, sync, witness, room, batches };
+        let log = RocksLog { db: Arc::new(db), directory, gauges, sync, witness, room, batches };
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
             let group = family.parse().map_err(other)?;
@@ -277,7 +281,7 @@ impl RaftLogBackend for RocksLog {
     }
 
     fn reader(&self) -> Arc<dyn EntryReader> {
-        Arc::new(RocksReader { db: Arc::clone(&self.db) })
+        Arc::new(RocksReader { db: Arc::clone(&self.db), _directory: Arc::clone(&self.directory) })
     }
 
     fn gauges(&self) -> Arc<Gauges> {
@@ -291,6 +295,7 @@ impl RaftLogBackend for RocksLog {
 
 struct RocksReader {
     db: Arc<Db>,
+    _directory: Arc<Directory>,
 }
 
 impl EntryReader for RocksReader {

@@ -3,7 +3,9 @@
 //! After a write that has failed, RocksDB takes no further one, and some of its builds end the process. It also cannot
 //! reserve space as the segment files do. So the free space is looked at before each write.
 
-use std::path::PathBuf;
+use std::sync::Arc;
+
+use samyama_base::directory::Directory;
 
 use super::backend::{Gauges, WriteError};
 
@@ -14,7 +16,7 @@ const FREE_BYTES_MIN: u64 = 64 << 20;
 const MARGIN_BYTES: u64 = 4 << 20;
 
 /// The free space of the directory of the log.
-pub(super) struct FreeSpace(pub(super) PathBuf);
+pub(super) struct FreeSpace(pub(super) Arc<Directory>);
 
 impl FreeSpace {
     /// Sets or clears the shortage in `gauges`.
@@ -23,13 +25,13 @@ impl FreeSpace {
     /// [`WriteError::NoRoom`] if a batch of this size must wait.
     pub(super) fn check(&self, batch_bytes: u64, gauges: &Gauges) -> Result<(), WriteError> {
         // If the space cannot be measured, the write itself finds out what is wrong.
-        let Ok(disk) = rustix::fs::statvfs(&self.0) else { return Ok(()) };
+        let Ok(disk) = rustix::fs::fstatvfs(&self.0) else { return Ok(()) };
         let left_bytes = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(batch_bytes);
         let why = || {
             format!(
                 "{}: no room for the log (RocksDB needs {} MiB of free space). Writes are refused until space is freed or \
                  the volume is enlarged",
-                self.0.display(),
+                self.0.path().display(),
                 FREE_BYTES_MIN >> 20
             )
         };

@@ -1,12 +1,13 @@
 //! What all handles of a member share, and the values that its tasks keep up to date for others.
 
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures_util::future::AbortHandle;
+use futures_util::future::{AbortHandle, Either, select};
 use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver;
 use openraft::error::{ClientWriteError, RaftError};
@@ -123,11 +124,14 @@ impl<T: Runtime> MemberState<T> {
                 }
             }
             Some(leader) => {
-                match self
-                    .call(leader, Channel::Read, &Request::ReadIndex, timeout)
-                    .await
-                    .map(Response::decode)
-                {
+                // A deposed leader may never answer.
+                let mut leaders = self.watched.leader.subscribe();
+                let deposed = pin!(leaders.wait_for(|current| *current != Some(leader)));
+                let call = self.call(leader, Channel::Read, &Request::ReadIndex, timeout);
+                let Either::Left((answer, _)) = select(call, deposed).await else {
+                    return Err(ReadError::NoLeader);
+                };
+                match answer.map(Response::decode) {
                     Ok(Ok(Response::ReadIndex { index })) => Ok(index),
                     Ok(_) => Err(ReadError::NoQuorum),
                     Err(_) => Err(ReadError::NoLeader),

@@ -15,7 +15,7 @@ use samyama_exec::{
     Access, Batch, Caller, CancelFlag, ClockAndSeed, CompletedWaits, Counters, ErrorKind, ExecError,
     Execution, Limits, Parameters, Plan, PlanMode, ReadSet, Reservation, Resources, SecurityContext,
 };
-use samyama_graph::{Draft, Effect, Graph, Map, Value, View};
+use samyama_graph::{Draft, Effect, Graph, Map, ReadScope, Value, View};
 
 use self::contained::error_unchanged;
 use self::cores::CORES;
@@ -95,6 +95,11 @@ impl Statement {
         self.program
             .plan()
             .is_none_or(|plan| plan.administration().is_none() || !plan.requirements().is_empty())
+    }
+
+    /// Returns the scope that a user needs to get the rows again under the same key.
+    pub(crate) fn answer_scope(&self) -> ReadScope {
+        if self.waits.has_plans() { self.security.exact_scope() } else { self.security.read_scope() }
     }
 
     /// Returns who runs it, with the metadata that a run has added.

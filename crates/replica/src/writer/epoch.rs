@@ -329,7 +329,7 @@ pub(super) fn keyed(
         return None;
     }
     let mut answers = Vec::new();
-    answer::record(statement.digest, statement.security.read_scope(), result, &mut answers);
+    answer::record(statement.digest, statement.answer_scope(), result, &mut answers);
     Some(on_head.keyed(keys, answers.into(), host))
 }
 

@@ -191,7 +191,7 @@ impl Core {
             transaction.takes_key |= statement.takes_key;
             answer::record(
                 statement.digest,
-                statement.security.read_scope(),
+                statement.answer_scope(),
                 &result,
                 &mut transaction.answers,
             );

@@ -18,6 +18,7 @@ use crate::database::bookmark::{
 };
 use crate::failures::{DATABASE_UNAVAILABLE, invalid};
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, HistoryRequest, WAIT_KEY};
+use crate::limits::DISABLED_CATEGORIES_MAX;
 use crate::node::Settings;
 use crate::node::sessions::check_metadata;
 
@@ -114,6 +115,9 @@ pub fn check(
     node_settings: &Settings,
 ) -> Result<TransactionSettings, Failure> {
     check_metadata(&options.metadata)?;
+    if options.notifications_disabled.len() > DISABLED_CATEGORIES_MAX {
+        return Err(invalid(format!("At most {DISABLED_CATEGORIES_MAX} notification categories can be disabled.")));
+    }
     let database = databases.find(options.database.as_deref())?;
     let level = read_level(&options.metadata, node_settings.level)?;
     let is_replaced =

@@ -457,8 +457,8 @@ impl SessionRegistry {
         let sessions = self.sessions();
         let end = |id: &Value| {
             let Value::String(id) = id else { return (id.clone(), "A transaction id is a text.") };
-            let is_meant = |current: &Current| current.id() == id.as_ref() && is_permitted(id);
-            let is_found = sessions.iter().any(|doing| doing.terminate_if(is_meant));
+            let is_meant = |current: &Current| current.id() == id.as_ref();
+            let is_found = is_permitted(id) && sessions.iter().any(|doing| doing.terminate_if(is_meant));
             (
                 Value::String(Arc::clone(id)),
                 if is_found { "Transaction terminated." } else { "Transaction not found." },

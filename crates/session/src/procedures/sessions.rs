@@ -1,5 +1,7 @@
 //! Procedures about the connections and transactions of this node.
 
+use std::collections::HashSet;
+
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
@@ -8,6 +10,7 @@ use samyama_procedures::native::{Native, Opened, rows};
 use super::privileges::CallerPrivileges;
 use super::{listed, session};
 use crate::failures::as_error;
+use crate::limits::TRANSACTION_IDS_MAX;
 use crate::node::Row;
 
 pub const PROCEDURES: &[Native] = &[
@@ -69,8 +72,17 @@ fn connections(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     listed(context, |_| found)
 }
 
+fn check_id_count(ids: &[Value]) -> Result<(), ExecError> {
+    if ids.len() > TRANSACTION_IDS_MAX {
+        let message = format!("A command takes at most {TRANSACTION_IDS_MAX} transaction ids. Split the list.");
+        return Err(ExecError::argument_error("InvalidArgumentValue", message));
+    }
+    Ok(())
+}
+
 fn transactions(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
+    check_id_count(ids)?;
     let registry = &session(context)?.node_context.registry;
     let found = permitted(context, Action::ShowTransaction, registry.transactions(ids))?;
     listed(context, |_| found)
@@ -78,10 +90,11 @@ fn transactions(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
 
 fn terminate(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
+    check_id_count(ids)?;
     let registry = &session(context)?.node_context.registry;
     let found = permitted(context, Action::TerminateTransaction, registry.transactions(ids))?;
-    let is_permitted = |id: &str| found.iter().any(|row| text(row, "transactionId") == Some(id));
-    listed(context, |_| registry.terminate(ids, is_permitted))
+    let permitted_ids: HashSet<_> = found.iter().filter_map(|row| text(row, "transactionId")).collect();
+    listed(context, |_| registry.terminate(ids, |id| permitted_ids.contains(id)))
 }
 
 fn has_entity(value: &Value) -> bool {

@@ -112,11 +112,14 @@ pub fn not_in_transaction() -> Failure {
     )
 }
 
-fn first_integer(result: &WriteResult) -> Option<i64> {
-    match result.rows.iter().flat_map(Batch::to_rows).next()?.first() {
-        Some(Value::Integer(number)) => Some(*number),
+/// The rows of a failed batch can become much wider when the subquery's columns are added.
+const PADDED_ROWS_PER_CHARGE: usize = 64;
+
+fn first_column_sum(result: &WriteResult) -> Option<i64> {
+    result.rows.iter().flat_map(Batch::to_rows).try_fold(0_i64, |sum, row| match row.first() {
+        Some(Value::Integer(number)) => sum.checked_add(*number),
         _ => None,
-    }
+    })
 }
 
 fn as_value(rows: BatchRows) -> Value {
@@ -373,7 +376,7 @@ impl ClientSession {
                     let outcome = match self.commit_batch(pending, Arc::new(statement), done).await? {
                         _ if interrupt.is_raised() => return Err(Failure::terminated().into()),
                         BatchOutcome::Committed(result, ..) => InnerOutcome::Committed {
-                            first_value: first_integer(&result),
+                            first_column_sum: first_column_sum(&result),
                             counters: result.counters,
                         },
                         BatchOutcome::Failed(failure) => {
@@ -415,16 +418,17 @@ impl ClientSession {
         &self,
         pending: &Pending,
         batched: &Batched,
-        mut rows: BatchRows,
+        rows: BatchRows,
         why: Option<&str>,
         done: &mut BatchesResult,
     ) -> Result<(), Failure> {
         let width = batched.inner.as_ref().map_or(0, |inner| inner.columns().len());
-        for row in &mut rows {
-            row.resize(width, Value::Null);
-            row.extend(batched.status.then(|| status(why.is_some(), false, None, why)));
-        }
-        self.keep(pending, rows, done)
+        let status = batched.status.then(|| status(why.is_some(), false, None, why));
+        let padded = |row: &Vec<Value>| {
+            let columns = row.iter().cloned().chain(std::iter::repeat(Value::Null)).take(width);
+            columns.chain(status.clone()).collect()
+        };
+        rows.chunks(PADDED_ROWS_PER_CHARGE).try_for_each(|rows| self.keep(pending, rows.iter().map(padded).collect(), done))
     }
 
     fn keep(&self, pending: &Pending, rows: BatchRows, done: &mut BatchesResult) -> Result<(), Failure> {

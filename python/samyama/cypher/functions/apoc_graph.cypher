@@ -22,12 +22,12 @@ apoc.node.relationship.exists(node :: NODE, relTypes = '' :: STRING) :: BOOLEAN 
 // The types of the relationships of a node; with `relTypes`, those of them that it has.
 apoc.node.relationship.types(node :: NODE, relTypes = '' :: STRING) :: LIST<STRING> -- RELATIONSHIPS
     CASE WHEN node IS NULL OR coalesce(relTypes, '') = '' THEN `apoc.relationship types`(node)
-    ELSE [one IN split(relTypes, '|') WHERE apoc.node.degree(node, one) > 0 | btrim(one, '<>:` ')] END
+    ELSE [one IN apoc.text.split(relTypes, '[|]') WHERE apoc.node.degree(node, one) > 0 | btrim(one, '<>:` ')] END
 
 // For each of the types and directions, whether the node has such a relationship.
 apoc.node.relationships.exist(node :: NODE, relTypes = '' :: STRING) :: MAP -- RELATIONSHIPS
     CASE WHEN node IS NOT NULL AND relTypes <> ''
-    THEN apoc.map.fromPairs([one IN split(relTypes, '|') | [one, apoc.node.degree(node, one) > 0]]) END
+    THEN apoc.map.fromPairs([one IN apoc.text.split(relTypes, '[|]') | [one, apoc.node.degree(node, one) > 0]]) END
 
 // The same as id().
 apoc.rel.id(rel :: RELATIONSHIP) :: INTEGER

@@ -14,7 +14,8 @@ apoc.map.mget(map :: MAP, keys :: LIST<ANY>, values = [] :: LIST<ANY>, fail = tr
 
 // The same as a map.
 apoc.map.submap(map :: MAP, keys :: LIST<ANY>, values = [] :: LIST<ANY>, fail = true :: BOOLEAN) :: MAP
-    apoc.map.fromLists(keys, apoc.map.mget(map, keys, values, fail))
+    CASE WHEN map IS NOT NULL AND keys IS NOT NULL
+    THEN apoc.map.fromLists(keys, apoc.map.mget(map, keys, values, fail)) END
 
 // Maps or entities by their value for a key. Of several, the last one counts.
 apoc.map.groupBy(values :: LIST<ANY>, key :: STRING) :: MAP -- PROPERTIES

@@ -6,6 +6,7 @@ A privilege on several labels or databases becomes several rows, as SHOW PRIVILE
 from __future__ import annotations
 
 from itertools import product
+from bisect import bisect_left
 from operator import sub
 
 from samyama.cypher import ast
@@ -87,7 +88,8 @@ class Privileges(Clauses):
         return ast.ChangePrivileges(start, end, change, rows, roles)
 
     def _check_combinations(self, start: int, count: int) -> None:
-        longest = max(map(sub, self.ends, self.starts))
+        own = slice(bisect_left(self.starts, start), self.at)
+        longest = max(map(sub, self.ends[own], self.starts[own]))
         count_max = min(COMBINATIONS_MAX, COMBINED_CHARACTERS_MAX // longest)
         if count > count_max:
             message = f"This command has {count} combinations of names, and the limit is {count_max}; split it"

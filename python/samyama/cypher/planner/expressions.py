@@ -329,8 +329,8 @@ class Lowering:
         values: list[p.Expression] = []
         for key, value in node.items:
             if key == "*" and value is None:
-                maps += [p.MapLiteral(keys, values), p.Function("properties", [subject])]
-                keys, values = [], []
+                # Explicit keys take precedence, wherever they stand.
+                maps = [p.Function("properties", [subject])]
                 continue
             keys.append(key)
             values.append(p.Property(subject, key) if value is None else self.lower(value))

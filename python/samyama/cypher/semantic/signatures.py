@@ -152,7 +152,7 @@ apoc.text.base64Encode | String | text :: STRING | STRING | The bytes of UTF-8 i
 apoc.text.base64UrlDecode | String | url :: STRING | STRING | The string that Base64 in the alphabet for URLs stands for.
 apoc.text.base64UrlEncode | String | url :: STRING | STRING | The bytes of UTF-8 in Base64, in the alphabet for URLs.
 apoc.text.charAt | String | text :: STRING, index :: INTEGER | INTEGER | The code point at a position, counted from 0.
-apoc.text.code | String | codepoint :: INTEGER | STRING | The character with a code point.
+apoc.text.code | String | codepoint :: INTEGER | STRING | The character with a code point up to 65535.
 apoc.text.distance | String | text1 :: STRING, text2 :: STRING | INTEGER | The Levenshtein distance.
 apoc.text.format | String | text :: STRING, params :: LIST<ANY> | STRING | Fills in %s, %d, %f, %x and %b as Java does.
 apoc.text.jaroWinklerDistance | String | text1 :: STRING, text2 :: STRING | FLOAT | From 0 for equal strings to 1.

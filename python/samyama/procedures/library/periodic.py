@@ -203,8 +203,11 @@ def commit(context: Context, statement: str, params: Map = EMPTY) -> Iterator[Co
         row.batches += 1
         if done.error is not None:
             row.failed_batches, row.batch_errors = 1, {done.error[:ERROR_CHARACTERS_MAX]: 1}
-        if not done.first_value or done.first_value < 0:
             break
-        row.updates, row.executions = row.updates + done.first_value, row.executions + 1
+        if (updates := done.first_column_sum) is None:
+            raise ProcedureError("the query must return an integer, such as count(*)")
+        if updates <= 0:
+            break
+        row.updates, row.executions = row.updates + updates, row.executions + 1
     row.runtime = int(time.monotonic() - began_s)
     yield row

@@ -60,8 +60,6 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
     wanted = delimiters if isinstance(delimiters, list) else [delimiters]
     if len([_string("split", one) for one in wanted if one is not None]) < len(wanted):
         return None
-    if "" in wanted:
-        return list(text)
     parts, begin, at = [], 0, 0
     while at < len(text):
         found = next((one for one in wanted if one and text.startswith(one, at)), None)
@@ -70,7 +68,8 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
         else:
             parts.append(text[begin:at])
             begin = at = at + len(found)
-    return [*parts, text[begin:]]
+    parts.append(text[begin:])
+    return list("".join(parts)) if "" in wanted else parts
 
 
 def _trimmer(name: str, *, front: bool, back: bool) -> Any:

@@ -89,17 +89,20 @@ pub(super) static FUNCTIONS: &[Function] = &[
             .into())
     }),
     strict("apoc.text.join", 2..=2, join),
-    strict("apoc.map.frompairs", 1..=1, |a, _| {
+    strict("apoc.map.frompairs", 1..=1, |a, c| {
         let pair = |pair: &Value| match list("apoc.map.fromPairs", pair)? {
             [] => Err(wrong_type("apoc.map.fromPairs", "pairs of a key and a value", pair)),
             [key, rest @ ..] => Ok((key.clone(), rest.first().cloned().unwrap_or_default())),
         };
         let pairs: Vec<_> = list("apoc.map.fromPairs", &a[0])?.iter().map(pair).collect::<Result<_, _>>()?;
-        Ok(map_of(pairs))
+        map_of("apoc.map.fromPairs", pairs, c)
     }),
-    strict("apoc.map.fromlists", 2..=2, |a, _| {
+    lenient("apoc.map.fromlists", 2..=2, |a, c| {
         let (keys, values) = (list("apoc.map.fromLists", &a[0])?, list("apoc.map.fromLists", &a[1])?);
-        Ok(map_of(keys.iter().cloned().zip(values.iter().cloned())))
+        if keys.len() != values.len() {
+return Err(ExecError::call_failed("function", "apoc.map.fromLists", "the lists must have the same size"));
+}
+map_of("apoc.map.fromLists", keys.iter().cloned().zip(values.iter().cloned()), c)
     }),
     lenient("apoc.map.merge", 2..=2, |a, _| merged("apoc.map.merge", a)),
     strict("apoc.map.mergelist", 1..=1, |a, _| {
@@ -213,9 +216,18 @@ fn join(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecErr
 }
 
 /// Creates a map. Keys are converted to strings; entries whose key is null are left out.
-fn map_of(pairs: impl IntoIterator<Item = (Value, Value)>) -> Value {
-    let named = pairs.into_iter().filter(|(key, _)| !key.is_null());
-    Map::from_pairs(named.map(|(key, value)| (Arc::from(plain(&key)), value))).into()
+fn map_of(function: &str, pairs: impl IntoIterator<Item = (Value, Value)>, context: &mut Context<'_>) -> Result<Value, ExecError> {
+    let mut entries = Vec::new();
+    for (key, value) in pairs.into_iter().filter(|(key, _)| !key.is_null()) {
+        context.step()?;
+        let key = match key {
+            Value::String(text) => text,
+            Value::List(_) | Value::Map(_) => return Err(wrong_type(function, "scalars as keys", &key)),
+            scalar => plain(&scalar).into(),
+        };
+        entries.push((key, value));
+    }
+    Ok(Map::from_pairs(entries).into())
 }
 
 fn merged(function: &str, maps: &[Value]) -> Result<Value, ExecError> {
@@ -305,9 +317,15 @@ fn relationship_types(node: &Value, context: &mut Context<'_>) -> Result<Value, 
     Ok(names.into())
 }
 
+/// Yields the parts of a filter such as `KNOWS>|<LIKES`. Like Java's `split`, it drops empty parts at the end.
+pub fn relationship_filter(text: &str) -> impl Iterator<Item = (&'static [Direction], Option<&str>)> {
+    let parts = text.trim_end_matches('|').split_terminator('|');
+    parts.chain(text.is_empty().then_some("")).map(direction_and_type)
+}
+
 /// Reads a filter such as `KNOWS`, `KNOWS>`, `<KNOWS`, `>` or `<`. Returns the directions and the
 /// relationship type; None means any type.
-pub fn direction_and_type(text: &str) -> (&'static [Direction], Option<&str>) {
+fn direction_and_type(text: &str) -> (&'static [Direction], Option<&str>) {
     let text = text.trim();
     let name = text.trim_matches(['<', '>', ':']);
     let name = name.strip_prefix('`').and_then(|quoted| quoted.strip_suffix('`')).unwrap_or(name);
@@ -332,9 +350,8 @@ fn degree(
         return Err(deleted_node(*node));
     }
     let mut count = 0;
-    for one in filter.split('|') {
+    for (sides, name) in relationship_filter(filter) {
         context.step()?;
-        let (sides, name) = direction_and_type(one);
         for side in sides.iter().filter(|side| wanted.contains(side)) {
             count += relationships(*node, *side, name, context);
         }

@@ -28,7 +28,7 @@ fn subject_and_regex<'v>(
     let Value::String(pattern) = &arguments[1] else {
         return Err(wrong_type(function, "a String", &arguments[1]));
     };
-    let subject = Subject::within(text, pattern, context)?;
+    let subject = Subject::new(text, pattern, &context.memory)?;
     let regex = Arc::clone(context.regex_for(&subject, pattern, Matching::Search)?);
     Ok((subject, regex))
 }

@@ -65,7 +65,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(found.map_or(Value::Null, |one| Value::Integer(u32::from(one).into())))
     }),
     strict("apoc.text.code", 1..=1, |a, _| {
-        let code = u32::try_from(integer_argument("apoc.text.code", &a[0])?).ok().and_then(char::from_u32);
+        let code = u16::try_from(integer_argument("apoc.text.code", &a[0])?).ok().map(u32::from).and_then(char::from_u32);
         Ok(code.map_or(Value::Null, |one| one.to_string().into()))
     }),
     lenient("apoc.text.format", 2..=2, |a, c| match a {
@@ -147,7 +147,7 @@ fn format(mut rest: &str, values: &[Value], context: &Context<'_>) -> Result<Val
         let end = after.find(|c: char| !matches!(c, '0'..='9' | '-' | '+' | '.')).unwrap_or(after.len());
         let (options, letter) = (&after[..end], after[end..].chars().next().unwrap_or(' '));
         let piece = match letter {
-            '%' => Some("%".to_owned()),
+            '%' => formatted(&"%".into(), options, 's'),
             'n' => Some("\n".to_owned()),
             _ => values.next().and_then(|value| formatted(value, options, letter)),
         };
@@ -170,10 +170,15 @@ fn formatted(value: &Value, options: &str, letter: char) -> Option<String> {
     let size = |digits: &str| digits.parse::<u16>().ok().map(usize::from);
     let width = if width.is_empty() { 0 } else { size(width)? };
     let precision = precision.map_or(Some(None), |digits| size(digits).map(Some))?;
+    let cut = |text: &str| text.chars().take(precision.unwrap_or(usize::MAX)).collect::<String>();
+    if matches!(letter, 's' | 'b') && flags.contains(['0', '+']) {
+        return None;
+    }
     let mut text = match (letter, value) {
-        ('s', _) => java_text("", value).ok()?.chars().take(precision.unwrap_or(usize::MAX)).collect(),
-        ('b', _) => (!matches!(value, Value::Null | Value::Boolean(false))).to_string(),
-        ('d' | 'f' | 'x' | 'X', Value::Null) => "null".to_owned(),
+        ('s', _) => cut(&java_text("", value).ok()?),
+        ('b', _) => cut(&(!matches!(value, Value::Null | Value::Boolean(false))).to_string()),
+        ('d' | 'f' | 'x', Value::Null) => cut("null"),
+        ('X', Value::Null) => cut("NULL"),
         ('d', Value::Integer(number)) => number.to_string(),
         ('x', Value::Integer(number)) => format!("{number:x}"),
         ('X', Value::Integer(number)) => format!("{number:X}"),
@@ -181,13 +186,14 @@ fn formatted(value: &Value, options: &str, letter: char) -> Option<String> {
         ('f', Value::Float(_)) => plain(value),
         _ => return None,
     };
-    if flags.contains('+') && !text.starts_with('-') {
+    let has_sign = !value.is_null() && text != "NaN";
+    if flags.contains('+') && has_sign && !text.starts_with('-') {
         text.insert(0, '+');
     }
     let missing = width.saturating_sub(text.chars().count());
     if flags.contains('-') {
         text.push_str(&" ".repeat(missing));
-    } else if flags.contains('0') {
+    } else if flags.contains('0') && has_sign && !text.ends_with("Infinity") {
         text.insert_str(usize::from(text.starts_with(['-', '+'])), &"0".repeat(missing));
     } else {
         text.insert_str(0, &" ".repeat(missing));
@@ -198,7 +204,11 @@ fn formatted(value: &Value, options: &str, letter: char) -> Option<String> {
 /// Java rounds the shortest decimal form of a float, so 1.005 becomes 1.01, although the float is a little less than that.
 fn rounded_half_up(number: f64, digits: usize) -> String {
     let shortest = number.to_string();
-    let is_tie = shortest.split_once('.').is_some_and(|(_, fraction)| fraction.get(digits..) == Some("5"));
+    let (whole, fraction) = shortest.split_once('.').unwrap_or((&shortest, ""));
+    if fraction.len() <= digits {
+        return if digits == 0 { shortest } else { format!("{whole}.{fraction:0<digits$}") };
+    }
+    let is_tie = &fraction[digits..] == "5";
     let number = if is_tie { number.abs().next_up().copysign(number) } else { number };
     format!("{number:.digits$}")
 }

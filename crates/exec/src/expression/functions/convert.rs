@@ -1,7 +1,11 @@
 //! Conversions between types: `toInteger` and similar functions, with their variants for lists and their
 //! variants that return null instead of an error.
 
+use std::sync::LazyLock;
+
+use regex_syntax::hir::{Class, ClassUnicode, Hir, HirKind};
 use samyama_graph::Value;
+use samyama_graph::fulltext::is_java_whitespace;
 
 use super::{Function, strict, text, wrong_type};
 use crate::ExecError;
@@ -64,11 +68,22 @@ fn to_integer(value: &Value) -> Result<Value, ()> {
         Value::Float(f) => Value::Integer(*f as i64),
         Value::String(s) => match s.parse::<i64>() {
             Ok(integer) => Value::Integer(integer),
-            Err(_) => decimal_to_integer(s)?,
+            Err(_) if s.is_ascii() => decimal_to_integer(s)?,
+            Err(_) => decimal_to_integer(&s.chars().map(ascii_digit).collect::<String>())?,
         },
         Value::Null => Value::Null,
         _ => return Err(()),
     })
+}
+
+/// Converts a decimal digit of any script that Java accepts in an integer. Returns other characters unchanged.
+fn ascii_digit(character: char) -> char {
+    static DIGITS: LazyLock<ClassUnicode> = LazyLock::new(|| match regex_syntax::parse(r"[\d&&\x00-\x{FFFF}]").map(Hir::into_kind) {
+        Ok(HirKind::Class(Class::Unicode(digits))) => digits,
+        other => unreachable!("{other:?}"),
+    });
+    let script = DIGITS.iter().find(|range| (range.start()..=range.end()).contains(&character));
+    script.and_then(|range| char::from_digit(character as u32 - range.start() as u32, 10)).unwrap_or(character)
 }
 
 /// Returns the whole part of a decimal number. It is computed from the digits, because a float cannot
@@ -106,7 +121,7 @@ fn to_float(value: &Value) -> Result<Value, ()> {
     Ok(match value {
         Value::Float(_) => value.clone(),
         Value::Integer(i) => Value::Float(*i as f64),
-        Value::String(s) => parse_float(s.trim()).map_or(Value::Null, Value::Float),
+        Value::String(s) => parse_float(s.trim_matches(|c| c <= ' ')).map_or(Value::Null, Value::Float),
         Value::Null => Value::Null,
         _ => return Err(()),
     })
@@ -126,16 +141,28 @@ fn parse_float(text: &str) -> Option<f64> {
         _ if text.bytes().all(|b| b.is_ascii_digit() || matches!(b, b'.' | b'+' | b'-' | b'e' | b'E')) => {
             text.parse().ok()
         }
-        _ => None,
+        _ => parse_hexadecimal_float(text),
     }
+}
+
+/// Parses a float such as `-0x1.8p3`.
+fn parse_hexadecimal_float(text: &str) -> Option<f64> {
+    let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let (digits, exponent) = unsigned.strip_prefix('0')?.strip_prefix(['x', 'X'])?.split_once(['p', 'P'])?;
+    let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
+    let mantissa = u128::from_str_radix(&format!("+{whole}{fraction}"), 16).ok()?;
+    let exponent = (i64::from(exponent.parse::<i32>().ok()?) - 4 * fraction.len() as i64).clamp(-2_000, 2_000) as i32;
+    // A single power of two could overflow although the result does not.
+    let magnitude = mantissa as f64 * 2_f64.powi(exponent / 2) * 2_f64.powi(exponent - exponent / 2);
+    Some(if text.starts_with('-') { -magnitude } else { magnitude })
 }
 
 fn to_boolean(value: &Value) -> Result<Value, ()> {
     Ok(match value {
         Value::Boolean(_) => value.clone(),
         Value::Integer(i) => Value::Boolean(*i != 0),
-        Value::String(s) if s.trim().eq_ignore_ascii_case("true") => Value::Boolean(true),
-        Value::String(s) if s.trim().eq_ignore_ascii_case("false") => Value::Boolean(false),
+        Value::String(s) if s.trim_matches(is_java_whitespace).eq_ignore_ascii_case("true") => Value::Boolean(true),
+        Value::String(s) if s.trim_matches(is_java_whitespace).eq_ignore_ascii_case("false") => Value::Boolean(false),
         Value::String(_) | Value::Null => Value::Null,
         _ => return Err(()),
     })

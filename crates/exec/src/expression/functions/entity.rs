@@ -51,7 +51,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
                 _ => Ok(Value::Null),
             },
         }
-    }),
+    }).without_copies(),
     strict("type", 1..=1, |a, c| match &a[0] {
         Value::Relationship(id) => {
             let type_id = ends(*id, c)?.type_id;

@@ -58,10 +58,18 @@ pub(crate) struct Function {
     pub(crate) arity: RangeInclusive<usize>,
     /// If an argument is null, the result is null, and the body is not called.
     strict: bool,
+    /// Whether memory for copies of long arguments is reserved before each call.
+    copies_arguments: bool,
     body: Body,
 }
 
 impl Function {
+    /// Marks a function that copies nothing, or reserves only the part that it returns.
+    const fn without_copies(mut self) -> Self {
+        self.copies_arguments = false;
+        self
+    }
+
     /// Returns whether this is `range()`. Where its elements are only iterated over, the
     /// list need not be created.
     pub(crate) fn is_range(&self) -> bool {
@@ -74,10 +82,8 @@ impl Function {
 
     /// Reserves the temporary copies that a function may make of a long string, for its result or an error message.
     fn reserve_copies(&self, argument: &Value, context: &Context<'_>) -> Result<(), ExecError> {
-        // These copy nothing, or reserve only the part that they return.
-        const EXEMPT: [&str; 6] = ["size", "isempty", "left", "right", "substring", "valuetype"];
         match argument {
-            Value::String(text) if text.len() > BYTES_FREE && !EXEMPT.contains(&self.name) => {
+            Value::String(text) if text.len() > BYTES_FREE && self.copies_arguments => {
                 // Changing the case can triple the length of other characters.
                 context.memory.ensure_shared(text.len() * if text.is_ascii() { 3 } else { 8 })
             }
@@ -98,7 +104,7 @@ impl Function {
             context.check_if_long(value).and_then(|()| self.reserve_copies(value, context))
         })?;
         // These functions go through whole values, in which a shared part can occur any number of times.
-        if self.name.starts_with("apoc.") && self.name != "apoc.any.property" {
+        if self.name.starts_with("apoc.") && self.copies_arguments {
             context.memory.ensure(arguments.iter().map(value_bytes).sum())?;
         }
         let result = (self.body)(arguments, context)?;
@@ -113,12 +119,12 @@ impl Function {
 
 /// A function whose result is null if an argument is null.
 const fn strict(name: &'static str, arity: RangeInclusive<usize>, body: Body) -> Function {
-    Function { name, arity, strict: true, body }
+    Function { name, arity, strict: true, copies_arguments: true, body }
 }
 
 /// A function that handles null arguments itself.
 const fn lenient(name: &'static str, arity: RangeInclusive<usize>, body: Body) -> Function {
-    Function { name, arity, strict: false, body }
+    Function { name, arity, strict: false, copies_arguments: true, body }
 }
 
 static TABLE: LazyLock<FxHashMap<&'static str, &'static Function>> = LazyLock::new(|| {

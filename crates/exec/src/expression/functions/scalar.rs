@@ -1,5 +1,7 @@
 //! Functions that belong to no other family: null checks, `timestamp`, maps, types.
 
+use std::cell::LazyCell;
+
 use rustc_hash::FxHashSet;
 use samyama_graph::compare::{equals, identical};
 use samyama_graph::{Map, Value, ValueType, simple_type};
@@ -69,10 +71,11 @@ pub(super) static FUNCTIONS: &[Function] = &[
         };
         context.memory.ensure(value_bytes(&a[0]))?;
         let is_unwanted = |key: &str, value: &Value| {
+            let own_text = LazyCell::new(|| plain(value));
             value.is_null()
                 || keys.iter().any(|one| matches!(one, Value::String(one) if **one == *key))
                 || values.iter().any(|one| {
-                    identical(one, value) || matches!(one, Value::String(text) if **text == *plain(value))
+                    identical(one, value) || matches!(one, Value::String(text) if **text == **own_text)
                 })
         };
         let mut clean = Map::new();
@@ -120,7 +123,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     lenient("linenumber", 0..=0, |_, c| {
         Ok(c.statement.csv.as_ref().map_or(Value::Null, |(_, line)| Value::Integer(*line as i64)))
     }),
-    lenient("valuetype", 1..=1, |a, _| Ok(Value::from(type_text(&a[0])))),
+    lenient("valuetype", 1..=1, |a, _| Ok(Value::from(type_text(&a[0])))).without_copies(),
 ];
 
 /// Returns the graphs of the composite database on which the statement runs: names and properties.

@@ -21,15 +21,15 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("upper", 1..=1, |a, _| string_argument("upper", &a[0]).map(upper_case)),
     strict("char_length", 1..=1, |a, _| length("char_length", &a[0])),
     strict("character_length", 1..=1, |a, _| length("character_length", &a[0])),
-    strict("substring", 2..=3, substring),
+    strict("substring", 2..=3, substring).without_copies(),
     strict("left", 2..=2, |a, c| {
         let (text, count) = (string_argument("left", &a[0])?, count("left", &a[1])?);
         copy_of(&text[..byte_at(text, count)], c)
-    }),
+    }).without_copies(),
     strict("right", 2..=2, |a, c| {
         let (text, count) = (string_argument("right", &a[0])?, count("right", &a[1])?);
         copy_of(&text[byte_at(text, text.chars().count().saturating_sub(count))..], c)
-    }),
+    }).without_copies(),
     strict("trim", 1..=1, |a, _| trim("trim", a, true, true)),
     strict("btrim", 1..=2, |a, _| trim("btrim", a, true, true)),
     strict("ltrim", 1..=2, |a, _| trim("ltrim", a, true, false)),
@@ -207,9 +207,9 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
     };
     // Upper limit for the number of parts.
     context.memory.ensure_list(text.len() + 1)?;
-    if delimiters.contains(&"") {
+    let splits_characters = delimiters.contains(&"");
+    if splits_characters {
         context.memory.ensure_list(2 * text.len())?;
-        return Ok(Value::from(text.chars().map(|c| Value::from(c.to_string())).collect::<Vec<_>>()));
     }
     if let [delimiter] = delimiters[..]
         && let ([byte], Value::String(whole)) = (delimiter.as_bytes(), &arguments[0])
@@ -220,23 +220,30 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
         return Ok(Value::from(list));
     }
     let mut parts = Vec::new();
+    let mut push = |part: &str| {
+        if splits_characters {
+            parts.extend(part.chars().map(|c| Value::from(c.to_string())));
+        } else {
+            parts.push(Value::from(part));
+        }
+    };
     let (mut part_start, mut at) = (0, 0);
-    let (step_bytes, mut compared_bytes) = (delimiters.iter().map(|one| one.len()).sum::<usize>(), 0);
+    let (step_bytes, mut compared_bytes) = (delimiters.iter().map(|delimiter| 1 + delimiter.len()).sum::<usize>(), 0);
     while let Some(c) = text[at..].chars().next() {
         compared_bytes += step_bytes;
         if compared_bytes > QUICK_OPERAND_LENGTH_MAX {
             context.check()?;
             compared_bytes = 0;
         }
-        match delimiters.iter().find(|delimiter| text[at..].starts_with(**delimiter)) {
+        match delimiters.iter().find(|delimiter| !delimiter.is_empty() && text[at..].starts_with(**delimiter)) {
             Some(delimiter) => {
-                parts.push(Value::from(&text[part_start..at]));
+                push(&text[part_start..at]);
                 at += delimiter.len();
                 part_start = at;
             }
             None => at += c.len_utf8(),
         }
     }
-    parts.push(Value::from(&text[part_start..]));
+    push(&text[part_start..]);
     Ok(Value::from(parts))
 }

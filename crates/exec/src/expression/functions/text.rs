@@ -9,10 +9,11 @@ use super::temporal;
 
 const EXCERPT_BYTES: usize = 1_000;
 
-/// Returns the text of a scalar as `toString` gives it. For other values it is the same as [`to_text`].
+/// Returns the text of a scalar as `toString` gives it. For a list or map it is an [`excerpt`], for messages.
 pub(crate) fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.to_string(),
+        Value::List(_) | Value::Map(_) => excerpt(value),
         other => to_text(other),
     }
 }

@@ -10,6 +10,9 @@ use super::text::plain;
 use super::{Function, lenient, string_argument, wrong_type};
 use crate::ExecError;
 
+/// No further placeholders are replaced in a longer message.
+const FILLED_BYTES_MAX: usize = 64 << 10;
+
 pub(super) static FUNCTIONS: &[Function] = &[lenient("apoc.util.validatepredicate", 3..=3, |a, _| {
     validate("function", "apoc.util.validatePredicate", a)?;
     Ok(Value::Boolean(true))
@@ -36,10 +39,10 @@ pub fn validate(what: &str, name: &str, arguments: &[Value]) -> Result<(), ExecE
 /// Replaces `%s`, `%d`, `%b` and `%f` in a message by the parameters, in order. A placeholder without a
 /// parameter stays as it is.
 fn filled(message: &str, parameters: &[Value]) -> String {
-    let mut text = String::with_capacity(message.len());
+    let mut text = String::new();
     let mut parameters = parameters.iter();
     let mut rest = message;
-    while let Some((before, after)) = rest.split_once('%') {
+    while let Some((before, after)) = rest.split_once('%').filter(|_| text.len() < FILLED_BYTES_MAX) {
         text.push_str(before);
         let value = match after.as_bytes().first() {
             Some(b'%') => Some("%".to_owned()),

@@ -61,6 +61,8 @@ impl RowOperator for CountStore {
         if !self.input.next(row, context)? {
             return Ok(false);
         }
+        context.step()?;
+        context.check_before_count()?;
         row[self.slot] = Value::Integer(self.stored(context) as i64);
         Ok(true)
     }

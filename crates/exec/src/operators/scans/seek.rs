@@ -82,6 +82,7 @@ impl Predicates {
             return Ok(smallvec![IndexRange { equal, lower, upper, prefix, fragment, area }]);
         };
         let list = list.evaluate(row, context)?;
+        context.memory.ensure(as_list(&list).len() * (size_of::<IndexRange>() + 3 * size_of::<Value>()))?;
         let mut distinct: Vec<_> =
             as_list(&list).iter().filter(|item| !item.is_null()).cloned().map(Equivalent).collect();
         distinct.sort();

@@ -87,14 +87,8 @@ fn moved(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecError> {
             // Months and days change the local date and keep the local time; seconds
             // are added to the instant.
             let name = zone::name_of(zone);
-            let unmoved = by.months == 0 && by.days == 0;
-            let start = match unmoved {
-                true => parts.instant()?,
-                false => zone::instant_of(&name, days, (nanoseconds / NS_PER_SECOND) as i64)?,
-            };
-            let total = i128::from(start) * i128::from(NS_PER_SECOND)
-                + i128::from(nanoseconds % NS_PER_SECOND)
-                + by_ns;
+            let start = LocalInstant::new(&parts, &name)?.later(by.months, 0, &name)?.later(0, by.days, &name)?;
+            let total = start.instant_ns + by_ns;
             let seconds =
                 i64::try_from(total.div_euclid(i128::from(NS_PER_SECOND))).map_err(|_| out_of_range())?;
             at_instant(seconds, total.rem_euclid(i128::from(NS_PER_SECOND)) as u32, &name).map(Some)
@@ -144,7 +138,7 @@ pub(super) fn between(group: Group, a: &Value, b: &Value) -> Result<Value, ExecE
     }))
 }
 
-/// One of the two values: its local day and time in the common time zone, and its instant.
+/// An instant, with its local day and time in some time zone.
 struct LocalInstant {
     days: i64,
     nanoseconds: u64,
@@ -157,7 +151,11 @@ impl LocalInstant {
         if parts.zone.is_none() {
             return LocalInstant::local(days, nanoseconds, zone);
         }
-        let seconds = parts.instant()?;
+        LocalInstant::at(parts.instant()?, nanoseconds, zone)
+    }
+
+    /// Takes only the fraction of a second from `nanoseconds`.
+    fn at(seconds: i64, nanoseconds: u64, zone: &ZoneName) -> Result<LocalInstant, ExecError> {
         let offset = zone::offset_seconds(&zone::at_instant(zone, seconds)?);
         let ns = nanoseconds % NS_PER_SECOND;
         let (days, nanoseconds) = split(seconds + i64::from(offset), ns as u32);
@@ -178,7 +176,9 @@ impl LocalInstant {
             return Ok(LocalInstant { ..*self });
         }
         let moved = add_months(self.days, months).ok_or_else(|| invalid("a date is out of range"))?;
-        LocalInstant::local(moved + days, self.nanoseconds, zone)
+        let origin = self.instant_ns.div_euclid(NS_PER_SECOND.into()) as i64;
+        let second = (self.nanoseconds / NS_PER_SECOND) as i64;
+        LocalInstant::at(zone::instant_from(origin, zone, checked_days(moved + days)?, second)?, self.nanoseconds, zone)
     }
 }
 

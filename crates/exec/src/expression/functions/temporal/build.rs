@@ -5,7 +5,7 @@ use samyama_graph::{Map, Value};
 use super::civil::*;
 use super::invalid;
 use super::parse::{self, of_civil, of_ordinal};
-use super::parts::{TemporalFields, TemporalKind, assemble, at_instant, split};
+use super::parts::{TemporalFields, TemporalKind, assemble, at_instant, checked_days, split};
 use super::zone::{self, ZoneName};
 use crate::ExecError;
 use crate::expression::Context;
@@ -226,6 +226,8 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
     // the day of the value from which the time is selected, or today.
     let zone_day =
         if kind.has_date() { days } else { time.as_ref().and_then(|parts| parts.days).unwrap_or(today) };
+    let selected_day = date.and_then(|parts| parts.days).unwrap_or(zone_day);
+    let selected_ns = time.as_ref().and_then(|parts| parts.nanoseconds).unwrap_or(0);
     let source = time.and_then(|parts| parts.zone);
     match (kind.has_zone(), source, wanted) {
         (false, _, _) => assemble(kind, days, nanoseconds, &ZoneName::Offset(0)),
@@ -236,10 +238,11 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
         (true, Some(source), None) if kind == TemporalKind::Time => {
             assemble(kind, zone_day, nanoseconds, &ZoneName::Offset(zone::offset_seconds(&source)))
         }
-        (true, Some(source), None) => assemble(kind, days, nanoseconds, &zone::name_of(&source)),
-        (true, Some(source), Some(zone)) => {
-            let second = (nanoseconds / NS_PER_SECOND) as i64;
-            let instant = zone::instant_of(&zone::name_of(&source), zone_day, second)?;
+        (true, Some(source), wanted) => {
+            let source = zone::name_of(&source);
+            let selected = zone::instant_of(&source, checked_days(selected_day)?, (selected_ns / NS_PER_SECOND) as i64)?;
+            let instant = zone::instant_from(selected, &source, checked_days(zone_day)?, (nanoseconds / NS_PER_SECOND) as i64)?;
+            let zone = wanted.unwrap_or(source);
             let ns = (nanoseconds % NS_PER_SECOND) as u32;
             if kind == TemporalKind::DateTime {
                 return at_instant(instant, ns, &zone);

@@ -1,0 +1,39 @@
+//! A coarse clock that costs one load to read, so that inner loops can tell when to check their limits (decision 0911).
+
+use std::io;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+const INTERVAL: Duration = Duration::from_millis(20);
+
+/// Aligned so that it shares no cache line with data that changes more often.
+#[repr(align(128))]
+struct TickCount(AtomicU32);
+
+static COUNT: TickCount = TickCount(AtomicU32::new(0));
+
+/// Returns a number that changes at least every 20 ms while a [`Ticker`] exists.
+#[inline]
+pub fn current() -> u32 {
+    COUNT.0.load(Ordering::Relaxed)
+}
+
+/// Advances the clock until it is dropped. It has its own thread, because statements can occupy all threads of a runtime.
+pub struct Ticker {
+    _stop: mpsc::Sender<()>,
+}
+
+impl Ticker {
+    /// # Errors
+    /// The system cannot start a thread.
+    pub fn start() -> io::Result<Self> {
+        let (stop, stopped) = mpsc::channel();
+        crate::panics::spawn_thread("samyama-tick", move || {
+            while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                COUNT.0.fetch_add(1, Ordering::Relaxed);
+            }
+        })?;
+        Ok(Self { _stop: stop })
+    }
+}
