@@ -131,10 +131,10 @@ fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
     }
     let tag = bytes.take_u8()?;
     let scope = match tag {
-2 => ReadScope::Restricted(bytes.take_borsh()?),
-3 => ReadScope::Exact(bytes.take_borsh()?),
-_ => ReadScope::Everything,
-};
+        2 => ReadScope::Restricted(bytes.take_borsh()?),
+        3 => ReadScope::Exact(bytes.take_borsh()?),
+        _ => ReadScope::Everything,
+    };
     let (rows, records) = match tag {
         0 => (None, EntityRecords::default()),
         1..=3 => {

@@ -276,7 +276,14 @@ struct TransactionFrame {
 impl BodyReader {
     /// With `skips_effects` the reader hands out only [`EntryPiece::End`].
     pub fn new(header: &EntryHeader, skips_effects: bool) -> Self {
-        Self { next: header.first, last: header.last(), skips_effects, open: None, rest: Vec::new(), retry_bytes: 0 }
+        Self {
+            next: header.first,
+            last: header.last(),
+            skips_effects,
+            open: None,
+            rest: Vec::new(),
+            retry_bytes: 0,
+        }
     }
 
     /// Takes the next bytes of the body, and calls `each` with everything that they complete.

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::{Either, select};
 use rand::RngExt;
 use samyama_base::clock::now_ns;
+use tokio::runtime::{Handle, RuntimeFlavor};
 
 use crate::limits::WRITER_BUDGET_MS;
 
@@ -69,12 +70,22 @@ impl Host for Tokio {
     }
 
     fn in_place(&self, work: &mut dyn FnMut()) {
-        tokio::task::block_in_place(work);
+        match Handle::current().runtime_flavor() {
+            RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
+            _ => work(),
+        }
     }
 
     fn budget(&self) -> Instant {
         Instant::now() + Duration::from_millis(WRITER_BUDGET_MS)
     }
+}
+
+/// Calls [`Host::in_place`], and returns the result of `work`.
+pub fn in_place<T>(host: &dyn Host, work: impl FnOnce() -> T) -> T {
+    let (mut work, mut result) = (Some(work), None);
+    host.in_place(&mut || result = work.take().map(|work| work()));
+    result.unwrap_or_else(|| unreachable!("a host runs its work exactly once"))
 }
 
 /// Returns the result of `work`, or None if it takes longer than `limit`.

@@ -1,8 +1,11 @@
 //! Encodes an effect as a tag byte followed by its fields in order.
 
+use std::borrow::Borrow;
+
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
 use super::value::{decode_value, encode_value};
+use crate::store::properties::PropertyStore;
 use crate::{Effect, KeyId, LabelId, NodeId, RelationshipId, TypeId, Value};
 
 /// Appends one effect to `out`.
@@ -98,10 +101,19 @@ fn put_ids(out: &mut Vec<u8>, tag: u8, ids: &[u64]) {
 }
 
 pub(super) fn put_properties(out: &mut Vec<u8>, properties: &[(KeyId, Value)]) {
-    out.put_uint(properties.len() as u64);
-    for (key, value) in properties {
+    put_pairs(out, properties.len(), properties.iter().map(|(key, value)| (*key, value)));
+}
+
+/// Writes the same as [`put_properties`], and unpacks only one value at a time.
+pub(super) fn put_stored_properties(out: &mut Vec<u8>, store: &PropertyStore, id: u64) {
+    put_pairs(out, store.borrowed(id).count(), store.of(id));
+}
+
+fn put_pairs(out: &mut Vec<u8>, count: usize, pairs: impl Iterator<Item = (KeyId, impl Borrow<Value>)>) {
+    out.put_uint(count as u64);
+    for (key, value) in pairs {
         out.put_uint(u64::from(key.0));
-        encode_value(value, out);
+        encode_value(value.borrow(), out);
     }
 }
 

@@ -92,7 +92,7 @@ fn write_nodes(graph: &Graph, sections: &mut Sections<'_>) -> io::Result<()> {
         gaps.put(id, out);
         out.put_uint(node.labels.as_slice().len() as u64);
         node.labels.as_slice().iter().for_each(|label| out.put_uint(u64::from(label.0)));
-        put_properties(out, &graph.node_properties.list(id));
+        put_stored_properties(out, &graph.node_properties, id);
         result = sections.flush_if_full();
     });
     result
@@ -110,7 +110,7 @@ fn write_relationships(graph: &Graph, sections: &mut Sections<'_>) -> io::Result
         for number in [positions.of(ends.start), positions.of(ends.end), ends.type_id.0.into()] {
             out.put_uint(number);
         }
-        put_properties(out, &graph.relationship_properties.list(id));
+        put_stored_properties(out, &graph.relationship_properties, id);
         result = sections.flush_if_full();
     });
     result

@@ -101,10 +101,13 @@ impl Draft {
     /// If the effect does not fit the graph, violates a constraint, or is forbidden for the user of
     /// [`Draft::act_for`]. The draft is then as it was before the call.
     pub fn apply(&mut self, effect: &Effect) -> Result<(), ApplyError> {
-        let inverse = self.undo_log().and_then(|_| self.graph.inverse_of(effect));
+        let overflows = self.undo_log.as_ref().is_some_and(|log| log.would_overflow(&self.graph, effect));
+        let inverse = self.undo_log().filter(|_| !overflows).and_then(|_| self.graph.inverse_of(effect));
         self.apply_for_actor(effect)?;
-        if let (Some(log), Some(inverse)) = (&mut self.undo_log, inverse) {
-            log.push(&inverse);
+        match (&mut self.undo_log, inverse) {
+            (Some(log), Some(inverse)) => log.push(&inverse),
+            (Some(log), None) if overflows => log.overflow(),
+            _ => {}
         }
         Ok(())
     }

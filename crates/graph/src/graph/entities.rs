@@ -1,6 +1,8 @@
 //! Applies the effects that create, change and delete nodes and relationships. `draft.rs` states the rules that
 //! all effects follow.
 
+use smallvec::SmallVec;
+
 use super::draft::{label_fact, property_fact, relationship_fact};
 use super::size::VALUE_BYTES;
 use crate::fingerprint::{Fact, FactHasher};
@@ -44,7 +46,7 @@ impl Graph {
             self.note_label(id, *label, true);
         }
         self.insert_entries(entries, id.0);
-        self.note_properties(Fact::NodeProperty, id.0, &properties, true);
+        self.note_new_properties(Fact::NodeProperty, id.0, &properties);
         self.note(FactHasher::new(Fact::Node).word(id.0).finish(), true);
         self.all_nodes.insert(id.0);
         self.nodes.set(id.0, NodeRecord { labels });
@@ -58,18 +60,15 @@ impl Graph {
         if self.sides.iter().any(|side| side.degree(id, None) > 0) {
             return Err(ApplyError::NodeHasRelationships(id));
         }
-        let (labels, properties) = (node.labels.clone(), self.node_properties.list(id.0));
-        let entries = self.index_entries(&labels, &properties);
-        self.remove_entries(entries, id.0);
+        let labels = node.labels.clone();
+        self.remove_properties(Fact::NodeProperty, &self.indexes_of(&labels), id.0);
         for label in labels.as_slice() {
             self.by_label[usize::from(label.0)].remove(id.0);
             self.note_label(id, *label, false);
         }
-        self.note_properties(Fact::NodeProperty, id.0, &properties, false);
         self.note(FactHasher::new(Fact::Node).word(id.0).finish(), false);
         self.all_nodes.remove(id.0);
         self.nodes.delete(id.0);
-        self.node_properties.remove(id.0, None);
         Ok(())
     }
 
@@ -107,7 +106,7 @@ impl Graph {
             let entries = self.relationship_entries(ends.type_id, &properties);
             self.check_unique(&entries, id.0)?;
             self.insert_entries(entries, id.0);
-            self.note_properties(Fact::RelationshipProperty, id.0, &properties, true);
+            self.note_new_properties(Fact::RelationshipProperty, id.0, &properties);
             self.relationship_properties.insert(id.0, properties.drain(..));
         }
         self.relationships.insert(id.0, ends);
@@ -118,11 +117,8 @@ impl Graph {
 
     pub(crate) fn delete_relationship(&mut self, id: RelationshipId) -> Result<(), ApplyError> {
         let ends = self.relationship(id).ok_or(ApplyError::RelationshipMissing(id))?;
-        let properties = self.relationship_properties.list(id.0);
-        let entries = self.relationship_entries(ends.type_id, &properties);
-        self.remove_entries(entries, id.0);
-        self.note_properties(Fact::RelationshipProperty, id.0, &properties, false);
-        self.relationship_properties.remove(id.0, None);
+        let indexes = self.indexes.about(std::iter::once(EntityKind::Relationship(ends.type_id)));
+        self.remove_properties(Fact::RelationshipProperty, &indexes, id.0);
         self.relationships.delete(id.0);
         let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.sides);
         let left = outgoing.remove(ends.start, ends.type_id, at_start);
@@ -186,7 +182,7 @@ impl Graph {
             self.indexes.get(*number).is_some_and(|index| index.definition.keys.contains(&key))
         });
         if !indexes.is_empty() {
-            let mut properties = self.store_for(fact).list(id);
+            let mut properties = self.indexed_properties(&indexes, self.store(fact), id);
             let gone = self.entries_in(&indexes, &properties);
             properties.retain(|(own, _)| *own != key);
             properties.extend((!value.is_null()).then(|| (key, value.clone())));
@@ -195,20 +191,35 @@ impl Graph {
             self.remove_entries(gone, id);
             self.insert_entries(new, id);
         }
-        let old = self.store_for(fact).get(id, key).to_value();
+        let old = self.store(fact).get(id, key).to_value();
         if !old.is_null() {
             self.note_property(fact, id, key, &old, false);
         }
         if value.is_null() {
-            self.store_for(fact).remove(id, Some(key));
+            self.store_mut(fact).remove(id, Some(key));
         } else {
             self.note_property(fact, id, key, &value, true);
-            self.store_for(fact).insert(id, std::iter::once((key, value)));
+            self.store_mut(fact).insert(id, std::iter::once((key, value)));
         }
         Ok(())
     }
 
-    fn store_for(&mut self, fact: Fact) -> &mut PropertyStore {
+    /// Removes all properties and index entries of an entity. Only one value is unpacked at a time.
+    fn remove_properties(&mut self, fact: Fact, indexes: &Numbers, id: u64) {
+        let entries = self.entries_in(indexes, &self.indexed_properties(indexes, self.store(fact), id));
+        self.remove_entries(entries, id);
+        let keys: SmallVec<[KeyId; 16]> = self.store(fact).borrowed(id).map(|(key, _)| key).collect();
+        for key in keys {
+            self.note_property(fact, id, key, &self.store(fact).get(id, key).to_value(), false);
+        }
+        self.store_mut(fact).remove(id, None);
+    }
+
+    fn store(&self, fact: Fact) -> &PropertyStore {
+        if matches!(fact, Fact::NodeProperty) { &self.node_properties } else { &self.relationship_properties }
+    }
+
+    fn store_mut(&mut self, fact: Fact) -> &mut PropertyStore {
         if matches!(fact, Fact::NodeProperty) {
             &mut self.node_properties
         } else {
@@ -225,7 +236,7 @@ impl Graph {
             return Err(ApplyError::Inconsistent(format!("node {} has label {} already", id.0, label.0)));
         }
         let all = node.labels.with(label);
-        let entries = self.entries_between(&all, &node.labels, &self.node_properties.list(id.0));
+        let entries = self.entries_between(&all, &node.labels, id.0);
         self.check_unique(&entries, id.0)?;
         self.insert_entries(entries, id.0);
         self.relabel(id, label, all, true);
@@ -238,7 +249,7 @@ impl Graph {
             return Err(ApplyError::Inconsistent(format!("node {} has no label {}", id.0, label.0)));
         }
         let rest = node.labels.without(label);
-        let entries = self.entries_between(&node.labels, &rest, &self.node_properties.list(id.0));
+        let entries = self.entries_between(&node.labels, &rest, id.0);
         self.remove_entries(entries, id.0);
         self.relabel(id, label, rest, false);
         Ok(())
@@ -336,9 +347,9 @@ impl Graph {
         self.note_property_size((matches!(fact, Fact::NodeProperty), id, key), value, is_there);
     }
 
-    fn note_properties(&mut self, fact: Fact, id: u64, properties: &Properties, is_there: bool) {
+    fn note_new_properties(&mut self, fact: Fact, id: u64, properties: &Properties) {
         for (key, value) in properties {
-            self.note_property(fact, id, *key, value, is_there);
+            self.note_property(fact, id, *key, value, true);
         }
     }
 }

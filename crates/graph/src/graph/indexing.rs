@@ -8,7 +8,8 @@ use super::draft::{constraint_fact, index_fact};
 use crate::compare::Equivalent;
 use crate::index::schema_catalog::Numbers;
 use crate::index::{Index, IndexKey};
-use crate::store::record::{Labels, Properties, property};
+use crate::store::properties::PropertyStore;
+use crate::store::record::{Labels, Properties, PropertyList, property};
 use crate::{
     ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, IndexDefinition, IndexId, IndexKind,
     KeyId, TypeId, Value, fulltext,
@@ -201,16 +202,22 @@ impl Graph {
 
     /// Returns the entries of a node in those indexes that cover it with the labels `with`, but not with the
     /// labels `without`.
-    pub(crate) fn entries_between(
-        &self,
-        with: &Labels,
-        without: &Labels,
-        properties: &Properties,
-    ) -> IndexEntryKeys {
+    pub(crate) fn entries_between(&self, with: &Labels, without: &Labels, id: u64) -> IndexEntryKeys {
         let mut indexes = self.indexes_of(with);
         let is_new = |index: &Index| !covers_node(&index.definition, without);
         indexes.retain(|number| self.indexes.get(*number).is_some_and(is_new));
-        self.entries_in(&indexes, properties)
+        self.entries_in(&indexes, &self.indexed_properties(&indexes, &self.node_properties, id))
+    }
+
+    /// Returns the properties of an entity that these indexes use. Reading the others could unpack large lists.
+    pub(crate) fn indexed_properties(
+        &self,
+        indexes: &Numbers,
+        store: &PropertyStore,
+        id: u64,
+    ) -> PropertyList {
+        let indexes = indexes.iter().filter_map(|number| self.indexes.get(*number));
+        indexes.flat_map(|index| store.list_of_keys(id, &index.definition.keys)).collect()
     }
 
     pub(crate) fn relationship_entries(&self, type_id: TypeId, properties: &Properties) -> IndexEntryKeys {

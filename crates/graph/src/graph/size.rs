@@ -61,7 +61,9 @@ impl Graph {
         let (store, id, is_readable): (_, _, &dyn Fn(KeyId) -> bool) = match *entity {
             _ if self.float_lists == 0 => return 0,
             Value::Node(id) => (&self.node_properties, id.0, &move |key| self.reads_node_key(id, key)),
-            Value::Relationship(id) => (&self.relationship_properties, id.0, &move |key| self.reads_relationship_key(id, key)),
+            Value::Relationship(id) => {
+                (&self.relationship_properties, id.0, &move |key| self.reads_relationship_key(id, key))
+            }
             _ => return 0,
         };
         let bytes = |(key, value)| match value {
@@ -76,7 +78,8 @@ impl Graph {
         let bytes = property_bytes(value);
         let change = if is_there { u64::saturating_add } else { u64::saturating_sub };
         self.content_bytes = change(self.content_bytes, bytes);
-        let is_float_list = matches!(value, Value::List(items) if matches!(items.first(), Some(Value::Float(_))));
+        let is_float_list =
+            matches!(value, Value::List(items) if matches!(items.first(), Some(Value::Float(_))));
         self.float_lists = change(self.float_lists, is_float_list.into());
         match (is_long_list(value), is_there) {
             (true, true) => _ = self.long_list_bytes.insert(property, bytes),

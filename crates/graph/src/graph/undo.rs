@@ -36,8 +36,22 @@ impl UndoLog {
         self.last_offset = bytes.len();
         (self.encode)(inverse, bytes);
         if bytes.len() > self.bytes_max {
-            self.bytes = None;
+            self.overflow();
         }
+    }
+
+    /// Returns true if a deleted entity's packed lists alone exceed the log, so that they need not be unpacked to find out.
+    pub(super) fn would_overflow(&self, graph: &Graph, effect: &Effect) -> bool {
+        let deleted = match *effect {
+            Effect::DeleteNode { id } => Value::Node(id),
+            Effect::DeleteRelationship { id } => Value::Relationship(id),
+            _ => return false,
+        };
+        graph.unpacked_bytes(&deleted) / size_of::<Value>() * size_of::<f32>() > self.bytes_max
+    }
+
+    pub(super) fn overflow(&mut self) {
+        self.bytes = None;
     }
 
     pub(super) fn replace_last(&mut self, inverse: &Effect) {

@@ -50,7 +50,10 @@ fn hash_set(hashes: impl Iterator<Item = u128>) -> u128 {
 }
 
 fn hash_with_action(privilege: &Privilege) -> u128 {
-    Digest::default().bytes(&hash(privilege).to_le_bytes()).bytes(privilege.action.to_string().as_bytes()).finish()
+    Digest::default()
+        .bytes(&hash(privilege).to_le_bytes())
+        .bytes(privilege.action.to_string().as_bytes())
+        .finish()
 }
 
 fn hash(privilege: &Privilege) -> u128 {

@@ -83,6 +83,11 @@ impl PropertyColumn {
         PropertyColumn { key, present: 1 << slot, values }
     }
 
+    /// Returns an empty column that sorts after all others.
+    pub(crate) fn spare() -> Self {
+        PropertyColumn { key: KeyId(u32::MAX), present: 0, values: Values::Integers(Arc::from_iter([])) }
+    }
+
     pub(crate) fn len(&self) -> usize {
         self.present.count_ones() as usize
     }
@@ -107,9 +112,9 @@ impl PropertyColumn {
                 item::<SLOTS, _>(all, self.present, slot).as_ref().map_or(ValueRef::Null, ValueRef::FloatList)
             }
             Values::Any(all) => match item::<SLOTS, _>(all, self.present, slot) {
-Tagged::Plain(value) => value.into(),
-Tagged::Packed(list) => ValueRef::FloatList(list),
-},
+                Tagged::Plain(value) => value.into(),
+                Tagged::Packed(list) => ValueRef::FloatList(list),
+            },
         }
     }
 
@@ -142,10 +147,10 @@ Tagged::Packed(list) => ValueRef::FloatList(list),
             (Values::Any(all), value) => *room_for::<SLOTS, _>(all, present, slot) = value.into(),
             (_, value) => {
                 let tagged = |slot| match self.get(slot) {
-ValueRef::FloatList(list) => Tagged::Packed(Arc::new(list.clone())),
-other => Tagged::Plain(other.to_value()),
-};
-let mut all = slots_of(present).map(tagged).collect();
+                    ValueRef::FloatList(list) => Tagged::Packed(Arc::new(list.clone())),
+                    other => Tagged::Plain(other.to_value()),
+                };
+                let mut all = slots_of(present).map(tagged).collect();
                 *room_for::<SLOTS, _>(&mut all, present, slot) = value.into();
                 self.values = Values::Any(all);
             }
@@ -163,5 +168,21 @@ let mut all = slots_of(present).map(tagged).collect();
             Values::Any(all) => clear::<SLOTS, _>(all, self.present, slot),
         }
         self.present &= !(1 << slot);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lists_stay_packed_beside_other_types() {
+        let list = Value::from(vec![Value::Float(0.5); 100]);
+        let mut column = PropertyColumn::new(KeyId(0), 0, list.clone());
+        column.set(1, Value::Integer(1));
+        column.set(2, list.clone());
+        for slot in [0, 2] {
+            assert!(matches!(column.get(slot), ValueRef::FloatList(packed) if packed.to_value() == list));
+        }
     }
 }

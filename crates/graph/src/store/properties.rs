@@ -12,8 +12,19 @@ use super::record::PropertyList;
 use super::slots::place;
 use crate::{KeyId, Value, ValueRef};
 
-/// The columns of a page, sorted by key. None of them is empty.
+/// The columns of a page, sorted by key. Only spare ones at the end are empty.
 type PropertyPage = Option<Arc<[PropertyColumn]>>;
+
+/// A page has one spare column for this many others, so that adding or removing a key does not clone all columns of a wide page.
+const COLUMNS_PER_SPARE: usize = 128;
+
+/// Makes a page of columns in any order. Drops the empty ones.
+fn new_page(columns: impl Iterator<Item = PropertyColumn>) -> PropertyPage {
+    let mut columns: Vec<_> = columns.filter(|column| column.len() > 0).collect();
+    columns.sort_by_key(|column| column.key);
+    columns.resize_with(columns.len() + columns.len() / COLUMNS_PER_SPARE, PropertyColumn::spare);
+    (!columns.is_empty()).then(|| columns.into())
+}
 
 #[derive(Clone, Default)]
 pub(crate) struct PropertyStore {
@@ -74,33 +85,49 @@ impl PropertyStore {
         let (page, slot) = place(id);
         let page = self.pages.get_mut(page);
         let columns = page.as_mut().map(own_slice).unwrap_or_default();
-        let mut new = Vec::new();
+        let (mut new, is_single) = (Vec::new(), properties.len() == 1);
         for (key, value) in properties {
             match position(columns, key) {
                 Some(at) => columns[at].set(slot, value),
+                None if is_single && let Some(spare) = columns.last_mut().filter(|last| last.len() == 0) => {
+                    *spare = PropertyColumn::new(key, slot, value);
+                    let at = columns.partition_point(|column| column.key < key);
+                    columns[at..].rotate_right(1);
+                }
                 None => new.push(PropertyColumn::new(key, slot, value)),
             }
         }
         if !new.is_empty() {
-            new.extend_from_slice(columns);
-            new.sort_by_key(|column| column.key);
-            *page = Some(new.into());
+            *page = new_page(columns.iter().cloned().chain(new));
         }
     }
 
     /// Removes one property of an entity, or all of them if `key` is None.
     pub(crate) fn remove(&mut self, id: u64, key: Option<KeyId>) {
         let (number, slot) = place(id);
-        let is_meant = |column: &PropertyColumn| column.has(slot) && key.is_none_or(|key| key == column.key);
-        if !self.columns(number).iter().any(is_meant) {
+        let columns = self.columns(number);
+        let meant = key.map_or(0..columns.len(), |key| position(columns, key).map_or(0..0, |at| at..at + 1));
+        if !columns[meant.clone()].iter().any(|column| column.has(slot)) {
             return;
         }
         let page = self.pages.get_mut(number);
         let columns = page.as_mut().map(own_slice).unwrap_or_default();
-        columns.iter_mut().filter(|column| is_meant(column)).for_each(|column| column.remove(slot));
-        if columns.iter().any(|column| column.len() == 0) {
-            let rest: Vec<_> = columns.iter().filter(|column| column.len() > 0).cloned().collect();
-            if rest.is_empty() { self.pages.remove(number) } else { *page = Some(rest.into()) }
+        let mut has_emptied = false;
+        for column in columns[meant.clone()].iter_mut().filter(|column| column.has(slot)) {
+            column.remove(slot);
+            has_emptied |= column.len() == 0;
+        }
+        if !has_emptied {
+            return;
+        }
+        let spares_max = 2 * (columns.len() / COLUMNS_PER_SPARE);
+        if key.is_some() && columns.iter().rev().take(spares_max).any(|column| column.len() > 0) {
+            columns[meant.start] = PropertyColumn::spare();
+            return columns[meant.start..].rotate_left(1);
+        }
+        *page = new_page(columns.iter().cloned());
+        if page.is_none() {
+            self.pages.remove(number);
         }
     }
 
@@ -121,12 +148,31 @@ mod tests {
 
     use super::*;
 
+    #[test]
+    fn a_wide_page_is_rarely_copied_when_keys_come_and_go() {
+        let (mut store, mut copies) = (PropertyStore::default(), 0);
+        let keys = || (0..5_000).map(|number| KeyId(number * 7 % 5_000));
+        for (is_added, key) in
+            [true, false].into_iter().flat_map(|is_added| keys().map(move |key| (is_added, key)))
+        {
+            assert_eq!(matches!(store.get(0, key), ValueRef::Null), is_added);
+            let before = store.columns(0).as_ptr();
+            if is_added {
+                store.insert(0, [(key, Value::Integer(1))].into_iter())
+            } else {
+                store.remove(0, Some(key))
+            }
+            copies += usize::from(before != store.columns(0).as_ptr());
+        }
+        assert!(store.columns(0).is_empty() && copies < 2_000, "{copies}");
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig::with_cases(60))]
 
         #[test]
         fn every_version_agrees_with_a_map(
-            keys in 1..14_u32,
+            keys in prop_oneof![1..14_u32, 300..400_u32],
             steps in prop::collection::vec((0..130_u64, any::<u32>(), 0..200_i64), 0..1500),
         ) {
             let (mut store, mut model, mut versions) = (PropertyStore::default(), BTreeMap::new(), Vec::new());

@@ -18,7 +18,7 @@ use super::job::{Job, JobKind, Refusal, Transaction, refuse};
 use crate::engine::{self, Failed, RunOn, Statement, WriteResult};
 use crate::entry::WriterEpoch;
 use crate::history::record::Origin;
-use crate::host::Host;
+use crate::host::{Host, in_place};
 use crate::keys::{ForwardKey, Keyed, TransactionKeys};
 use crate::limits::{
     ENTRY_BYTES_TARGET, POOL_CONFLICTS_MAX, WRITER_QUEUE_MAX, WRITER_ROWS_MAX, WRITER_WAIT_MAX,
@@ -201,13 +201,25 @@ impl Core {
             self.give_up(job, refusal);
             return false;
         }
+        let is_heavy = job.transaction().is_some_and(Transaction::is_heavy);
         match job.kind {
             JobKind::Write { .. } => return self.write(job, todo),
-            JobKind::Step { .. } => self.step(job, todo),
-            JobKind::Commit { .. } => self.commit(job),
+            JobKind::Step { .. } => self.handle(is_heavy, |core| core.step(job, todo)),
+            JobKind::Commit { .. } => self.handle(is_heavy, |core| core.commit(job)),
             JobKind::Resolve { key } => self.resolve(job, key),
         }
         false
+    }
+
+    /// Does work for a transaction. If that is heavy, the connections that share this thread do not wait for it.
+    pub(super) fn handle(&mut self, is_heavy: bool, work: impl FnOnce(&mut Self)) {
+        if !is_heavy {
+            return work(self);
+        }
+        in_place(&*Arc::clone(&self.host), || work(self));
+        if let Some(open) = &mut self.open {
+            open.head.avoid_rebuild();
+        }
     }
 
     /// Runs an auto-commit write on the head itself. Returns true if it is done and waits only for the log.
@@ -352,16 +364,11 @@ pub(super) fn run_here(
     // The executor compares this with the real clock, whatever the host is.
     let end = Instant::now() + statement.exclusive_timeout;
     let is_limit = statement.deadline.is_none_or(|own| end < own);
-    let mut result = None;
-    host.in_place(&mut || {
-        result = Some(engine::run_write(host, statement, draft, RunOn::ExclusiveUntil(end)))
-    });
-    match result {
-        Some(Err(failed)) if is_limit && failed.error.kind == ErrorKind::TimedOut => {
+    match in_place(host, || engine::run_write(host, statement, draft, RunOn::ExclusiveUntil(end))) {
+        Err(failed) if is_limit && failed.error.kind == ErrorKind::TimedOut => {
             Err(Failed { error: kept_others_waiting(statement.exclusive_timeout), ..failed })
         }
-        Some(result) => result,
-        None => panic!("a host did not run what it was given"),
+        result => result,
     }
 }
 

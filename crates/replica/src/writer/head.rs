@@ -38,8 +38,8 @@ pub struct Head {
     builder: EntryBuilder,
     /// Ids below these are in use or reserved.
     reserved: (NodeId, RelationshipId),
-    /// Whether a statement has failed since the last entry was sealed.
-    failed_in_batch: bool,
+    /// Whether each statement gets a copy until the entry is sealed.
+    avoids_rebuild: bool,
 }
 
 /// Why a transaction could not be put on the head. The head is unchanged.
@@ -70,7 +70,7 @@ impl Head {
             batch: Vec::new(),
             builder: EntryBuilder::new(epoch, draft.transaction_number() + 1),
             reserved: (draft.next_node_id(), draft.next_relationship_id()),
-            failed_in_batch: false,
+            avoids_rebuild: false,
             draft,
         }
     }
@@ -103,15 +103,19 @@ impl Head {
         self.builder.len()
     }
 
-    /// Remembers the state before a statement. Copies the head if `copy` is set, or if a statement of this
-    /// entry has failed.
+    /// Remembers the state before a statement. Copies the head if `copy` is set, or after [`Head::avoid_rebuild`].
     pub fn mark(&self, copy: bool) -> Mark {
-        Mark((copy || self.failed_in_batch).then(|| self.draft.clone()))
+        Mark((copy || self.avoids_rebuild).then(|| self.draft.clone()))
+    }
+
+    /// Makes sure that the transactions of this entry are not applied again because a later statement fails.
+    pub fn avoid_rebuild(&mut self) {
+        self.avoids_rebuild = true;
     }
 
     /// Undoes everything that was done to the draft since `mark`.
     pub fn rollback(&mut self, mark: Mark) {
-        self.failed_in_batch = true;
+        self.avoid_rebuild();
         self.draft = match mark.0 {
             Some(draft) => draft,
             None => self.rebuild(),
@@ -226,7 +230,7 @@ impl Head {
         );
         let crc = payloads.last().map_or(0, |payload| checksum_of(payload));
         self.batch.clear();
-        self.failed_in_batch = false;
+        self.avoids_rebuild = false;
         self.sealed = self.draft.view();
         self.replica.prepare(PreparedView { header, crc, view: self.sealed.clone() });
         Some((header, payloads))

@@ -309,7 +309,7 @@ impl Writer {
             Message::GoOn => {}
             Message::PoolDone(run, result) => {
                 let mut todo = PendingActions::default();
-                self.core.pool_done(*run, result, &mut todo);
+                self.core.handle(run.transaction.is_heavy(), |core| core.pool_done(*run, result, &mut todo));
                 self.start_pool_runs(todo);
             }
         }
@@ -332,8 +332,10 @@ impl Writer {
             self.metrics.pool_runs.fetch_add(1, Ordering::Relaxed);
             let host = Arc::clone(&self.host);
             self.host.on_pool(Box::new(move || {
+                let began = host.now();
                 let result =
                     engine::run_write(&*host, &run.statement, &mut run.transaction.draft, RunOn::Pool);
+                run.transaction.pool_time += host.now() - began;
                 drop(thread);
                 drop(sender.send(Message::PoolDone(Box::new(run), result)));
             }));

@@ -36,6 +36,7 @@ impl Core {
             reads: ReadSet::default(),
             answered: 0,
             spoilt: false,
+            pool_time: std::time::Duration::ZERO,
             client_key,
             takes_key: false,
             answers: Vec::new(),
@@ -189,12 +190,7 @@ impl Core {
             && let Some(statement) = job.statement()
         {
             transaction.takes_key |= statement.takes_key;
-            answer::record(
-                statement.digest,
-                statement.answer_scope(),
-                &result,
-                &mut transaction.answers,
-            );
+            answer::record(statement.digest, statement.answer_scope(), &result, &mut transaction.answers);
         }
         open.answer(Waiter { transaction: Some(transaction), ..Waiter::new(job, Ok(result)) });
     }
