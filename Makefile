@@ -163,6 +163,7 @@ large-arguments: build ## long: calls that need far more memory or time than the
 	@$(BIN)/python -m tests.language.hostile.large_arguments $(ONLY)
 
 resource-attacks: build ## long: composed attacks on memory, stack and time against three nodes of 512 MB (Linux); MINUTES, SEED
+	@$(BIN)/python -m pytest -m long tests/language/hostile/test_interpreter.py tests/python/embedded/test_host.py
 	@$(BIN)/python -m tests.cluster.resource_attacks --minutes $(MINUTES) --seed $(SEED)
 
 fuzz-parsers: setup ## long: every Rust parser of foreign bytes under libFuzzer, on a small stack; MINUTES for each, ONLY='json csv' (needs a C++ compiler)

@@ -3,9 +3,9 @@
 
 use samyama_graph::Value;
 
+use crate::expression::Memory;
 use crate::expression::functions::temporal::{pattern, zone};
 use crate::expression::functions::{json, temporal_of_text, to_text};
-use crate::expression::Memory;
 use crate::expression::pattern::{Matching, compile};
 use crate::expression::pattern_subject::Subject;
 use crate::operators::csv;

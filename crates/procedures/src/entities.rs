@@ -7,6 +7,9 @@ use samyama_graph::{NodeId, RelationshipId, Value};
 
 use crate::native::{Native, failed, rows};
 
+/// What an entity of a list takes: its read record, and its row or its start of a traversal.
+const ITEM_BYTES: usize = 256;
+
 pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.nodes.get(nodes :: ANY) :: (node :: NODE)",
@@ -66,7 +69,10 @@ fn found(
     };
     match given {
         Value::Null => Ok(Vec::new()),
-        Value::List(items) => items.iter().map(one).collect(),
+        Value::List(items) => {
+            context.ensure_memory(ITEM_BYTES * items.len())?;
+            items.iter().map(one).collect()
+        }
         single => Ok(vec![one(single)?]),
     }
 }

@@ -71,9 +71,7 @@ fn identifying(value: &Value) -> Result<Map, ExecError> {
 
 /// Returns the identifying properties together with those that are only set on a new entity.
 fn with(ident: &Map, more: &Map) -> Map {
-    let mut all = ident.clone();
-    more.iter().for_each(|(key, value)| all.insert(Arc::clone(key), value.clone()));
-    all
+    Map::from_pairs(ident.iter().chain(more.iter()).map(|(key, value)| (Arc::clone(key), value.clone())))
 }
 
 fn miscounted() -> ExecError {

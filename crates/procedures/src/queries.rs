@@ -114,6 +114,9 @@ fn compile(
             return Err(ExecError::type_error("InvalidArgumentValue", what));
         }
     };
+    // A name occurs twice, and quoting can make it six times as long. Up to four copies of the query exist at once.
+    let names_bytes: usize = parameters.iter().map(|(name, _)| 12 * name.len() + 16).sum();
+    context.ensure_memory(4 * (text.len() + names_bytes))?;
     // As in APOC, each parameter is also a variable. Otherwise `MATCH (n) DELETE n` with `{n: node}` would delete all nodes.
     let quoted = parameters.iter().map(|(name, _)| quoted_name(name));
     let variables: Vec<_> = quoted.map(|name| format!("${name} AS {name}")).collect();

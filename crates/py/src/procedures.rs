@@ -262,7 +262,9 @@ impl HostReply {
                 (columns, rows_to_python(py, &rows)?).into_pyobject(py)?.into_any()
             }
             Self::Opaque(values) => values.into_pyobject(py)?,
-            Self::Committed(first_column_sum, counters) => (first_column_sum, counters).into_pyobject(py)?.into_any(),
+            Self::Committed(first_column_sum, counters) => {
+                (first_column_sum, counters).into_pyobject(py)?.into_any()
+            }
             Self::Algorithm(reply) => reply.into_python(py)?,
             Self::Message(text) => text.into_pyobject(py)?.into_any(),
         })

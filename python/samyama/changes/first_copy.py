@@ -14,13 +14,13 @@ __all__ = ["CopyPosition", "read_copy"]
 
 _KEYS = """SHOW CONSTRAINTS YIELD type, entityType, labelsOrTypes, properties WHERE type ENDS WITH 'KEY'
     RETURN entityType, labelsOrTypes[0], properties"""
-#: Each statement has the privileges of its own moment. This fails if they hide a part of the graph.
-_GUARD = "CALL db.cdc.query($cursor) YIELD id WITH count(id) AS changes"
-_NODES = f"""{_GUARD}
-    MATCH (n) WHERE id(n) > $after WITH n ORDER BY id(n)
+#: Each statement has the privileges of its own moment. This fails if they hid a part of the graph from an earlier one.
+_CHECK = """CALL db.cdc.query($cursor) YIELD id WITH count(id) AS changes
+    CALL samyama.seesEverything() YIELD everything
+    CALL apoc.util.validate(NOT everything, 'the initial copy is only for users who may read the whole graph', [])"""
+_NODES = """MATCH (n) WHERE id(n) > $after WITH n ORDER BY id(n)
     RETURN id(n), elementId(n), labels(n), properties(n)"""
-_RELATIONSHIPS = f"""{_GUARD}
-    MATCH (a)-[r]->(b) WHERE id(r) > $after WITH a, r, b ORDER BY id(r)
+_RELATIONSHIPS = """MATCH (a)-[r]->(b) WHERE id(r) > $after WITH a, r, b ORDER BY id(r)
     RETURN id(r), elementId(r), type(r), properties(r),
         [n IN [a, b] | [elementId(n), labels(n), [key IN $keys | n[key]]]]"""
 
@@ -49,6 +49,13 @@ class CopyPosition(NamedTuple):
             ).isdecimal():
                 return cls(cursor, int(tx_id), int(seq), kind, int(last))
         return None
+
+
+def _read_all(transaction: Any, at: CopyPosition, query: str, **parameters: object) -> Any:
+    """Start a query, and return its result if it sees the whole graph."""
+    result = transaction.run(query, parameters)
+    transaction.run(_CHECK, {"cursor": at.cursor}).consume()
+    return result
 
 
 def read_copy(transaction: Any, at: CopyPosition) -> Iterator[Change]:
@@ -84,20 +91,16 @@ def read_copy(transaction: Any, at: CopyPosition) -> Iterator[Change]:
         return Change(str(at), at.tx_id, at.seq - 1, {}, event)
 
     if at.kind == "n":
-        nodes = transaction.run(_NODES, {"cursor": at.cursor, "after": at.last})
-        for id, element_id, labels, properties in nodes:
+        for id, element_id, labels, properties in _read_all(transaction, at, _NODES, after=at.last):
             yield change(
                 "n",
                 id,
                 node(element_id, labels, properties),
                 {"labels": labels, "properties": properties},
             )
-    parameters = {
-        "cursor": at.cursor,
-        "after": at.last if at.kind == "r" else -1,
-        "keys": node_keys,
-    }
-    for id, element_id, name, properties, ends in transaction.run(_RELATIONSHIPS, parameters):
+    last = at.last if at.kind == "r" else -1
+    relationships = _read_all(transaction, at, _RELATIONSHIPS, after=last, keys=node_keys)
+    for id, element_id, name, properties, ends in relationships:
         start, end = (
             node(one, labels, dict(zip(node_keys, values, strict=True)))
             for one, labels, values in ends

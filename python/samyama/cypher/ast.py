@@ -479,8 +479,8 @@ class RemoveLabels(Node):
 @dataclass(slots=True)
 class Merge(Clause):
     path: PathPattern
-    on_create: list[Node] = field(default_factory=list)
-    on_match: list[Node] = field(default_factory=list)
+    on_create: list[Set] = field(default_factory=list)
+    on_match: list[Set] = field(default_factory=list)
 
 
 @dataclass(slots=True)

@@ -263,6 +263,10 @@ def _unescape(text: str, piece: str, start: int) -> str:
             return chr(0x10000 + ((high & 0x3FF) << 10) + (low & 0x3FF))
         if len(escape) > 1:
             number = int(escape[1:], 16)
+            if chr(number) == "\\":
+                # Neo4j would take it as the start of another escape.
+                message = "A backslash in a string cannot be a Unicode escape; write '\\\\'"
+                raise CypherError(text, start + 1 + match.start(), message, e.BAD_UNICODE_ESCAPE)
             if number <= 0x10FFFF and number not in _SURROGATES:
                 return chr(number)
         elif escape != "u":

@@ -1235,6 +1235,8 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     uses_graph: bool = False
     #: The statement shows what ``system`` has, whatever its own database is.
     reads_system: bool = False
+    #: The statement reads only the state of the node that runs it, so it need not wait for replication.
+    is_node_local: bool = False
     #: The plans that run before this one, for ``CALL { } IN TRANSACTIONS``.
     stages: list[Batched] = []
     #: The database that the statement names with USE.

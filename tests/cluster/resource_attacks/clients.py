@@ -39,7 +39,9 @@ def send(node: Node, user: str, attack: Attack, output_format: str, timeout_s: f
             ending = _over_http(node, user, attack, output_format, timeout_s)
         else:
             with connect(node, user, timeout_s=timeout_s) as connection:
-                ending = _over_bolt(connection, attack, timeout_s, is_explicit=output_format != "bolt")
+                ending = _over_bolt(
+                    connection, attack, timeout_s, is_explicit=output_format != "bolt"
+                )
     except BoltFailure as failure:
         ending = failure.code.encode()
     except (ConnectionLost, OSError, http.client.HTTPException):
@@ -49,14 +51,21 @@ def send(node: Node, user: str, attack: Attack, output_format: str, timeout_s: f
     return code[1].decode() if (code := _STATUS_CODE.search(ending)) else "ok"
 
 
-def send_all(node: Node, user: str, attack: Attack, output_format: str, timeout_s: float) -> list[str]:
+def send_all(
+    node: Node, user: str, attack: Attack, output_format: str, timeout_s: float
+) -> list[str]:
     """Send the attack on all its connections at once."""
     with ThreadPoolExecutor(attack.connections) as clients:
-        sent = [clients.submit(send, node, user, attack, output_format, timeout_s) for _ in range(attack.connections)]
+        sent = [
+            clients.submit(send, node, user, attack, output_format, timeout_s)
+            for _ in range(attack.connections)
+        ]
     return [outcome.result() for outcome in sent]
 
 
-def _over_bolt(connection: BoltConnection, attack: Attack, timeout_s: float, *, is_explicit: bool) -> bytes | None:
+def _over_bolt(
+    connection: BoltConnection, attack: Attack, timeout_s: float, *, is_explicit: bool
+) -> bytes | None:
     options = {"db": attack.database}
     if is_explicit:
         connection.begin(**options)

@@ -22,7 +22,14 @@ from tests.cluster.security.tenants import PASSWORD, administer, create_user, se
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltFailure, ConnectionLost
 
-__all__ = ["LIMIT_BYTES", "PEAK_BYTES_MAX", "AttackRun", "becomes_idle", "take_peak_bytes", "target_cluster"]
+__all__ = [
+    "LIMIT_BYTES",
+    "PEAK_BYTES_MAX",
+    "AttackRun",
+    "becomes_idle",
+    "take_peak_bytes",
+    "target_cluster",
+]
 
 LIMIT_BYTES = 512_000_000
 PEAK_BYTES_MAX = LIMIT_BYTES * 11 // 10
@@ -37,7 +44,7 @@ PROBES = ("SHOW TRANSACTIONS YIELD transactionId", "SHOW INDEXES YIELD name")
 
 @contextmanager
 def target_cluster(directory: Path | None, size: int = 3) -> Iterator[Cluster]:
-    """Start the nodes. ``writer`` can change the graph, ``restricted`` too but with a denial, and ``nobody`` has no role."""
+    """Start the nodes. ``writer`` is a publisher, ``restricted`` one with a denial, and ``nobody`` has no role."""
     with (
         patch.dict(os.environ, SAMYAMA_PASSWORD=PASSWORD),
         secured(size, directory, limits={"memory_bytes_max": LIMIT_BYTES}) as cluster,
@@ -45,7 +52,12 @@ def target_cluster(directory: Path | None, size: int = 3) -> Iterator[Cluster]:
         node = cluster.leader()
         administer(node, *FIXTURE)
         create_user(node, "writer", "publisher")
-        administer(node, "CREATE (:Fixture:Secret)", "CREATE ROLE denied", "DENY TRAVERSE ON GRAPH * NODES Secret TO denied")
+        administer(
+            node,
+            "CREATE (:Fixture:Secret)",
+            "CREATE ROLE denied",
+            "DENY TRAVERSE ON GRAPH * NODES Secret TO denied",
+        )
         create_user(node, "restricted", "publisher", "denied")
         create_user(node, "nobody")
         yield cluster
@@ -161,7 +173,9 @@ class AttackRun:
         """Report statements that keep running after their clients have disconnected."""
         for node in self._cluster:
             if node.alive and not becomes_idle(node):
-                self._report(f"node {node.id} is still busy {IDLE_TIMEOUT_S} s after the last attack")
+                self._report(
+                    f"node {node.id} is still busy {IDLE_TIMEOUT_S} s after the last attack"
+                )
 
     def _watch(self) -> None:
         was_over: dict[int, bool] = {}

@@ -1,13 +1,13 @@
 """Statements that once stopped a node or took several times its memory limit, and a sample of generated ones."""
 
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from tests.cluster.resource_attacks.clients import FORMATS, send
+from tests.cluster.resource_attacks.clients import FORMATS, send, send_all
 from tests.cluster.resource_attacks.run import (
     PEAK_BYTES_MAX,
     AttackRun,
+    becomes_idle,
     take_peak_bytes,
     target_cluster,
 )
@@ -15,7 +15,7 @@ from tests.cluster.resource_attacks.statements import Attack
 from tests.cluster.security.tenants import administer, connect
 
 from samyama.testing import Cluster
-from samyama.testing.bolt import BoltFailure
+from samyama.testing.bolt import BoltConnection, BoltFailure
 
 pytestmark = pytest.mark.cluster
 
@@ -37,6 +37,20 @@ AMPLIFIERS = {
         "bolt",
     ),
     "capture groups": (f"RETURN apoc.text.replace('a', '{'(a?)' * 3_000}', '')", "bolt"),
+    "index seek": ("MATCH (j:Junk) WHERE j.ranged IN range(1, 4000000) RETURN count(j)", "bolt"),
+    "read set": (
+        "MATCH (n:Blob) CREATE (j:Junk) RETURN [i IN range(1, 400) | apoc.node.degree(j, i + n.blob)]",
+        "bolt",
+    ),
+    "status of a failed batch": (
+        """UNWIND range(1, 30000) AS i CALL (i) { CALL apoc.util.validate(true, apoc.text.repeat('x', 30000), []) }
+        IN TRANSACTIONS OF 30000 ROWS ON ERROR CONTINUE REPORT STATUS AS s RETURN count(s)""",
+        "bolt",
+    ),
+    "parameter name of an inner query": (
+        r"CALL apoc.cypher.run('RETURN 1', apoc.map.fromLists([reduce(s = '\\', i IN range(1, 24) | s + s)], [1]))",
+        "bolt",
+    ),
     "labels": (LABELS, "bolt"),
     "labels through a composite database": (f"USE everything.part {LABELS}", "bolt"),
     "relationship types": ("MATCH ()-[r]->() RETURN [i IN range(1, 60000) | r] LIMIT 1", "bolt"),
@@ -65,16 +79,63 @@ def test_a_statement_stays_within_the_memory_limit(cluster: Cluster, name: str) 
 
 
 def test_concurrent_readers_of_a_large_property_stay_within_the_memory_limit() -> None:
-    expressions = ("toLower(n.s)", "substring(n.s, 1)", "datetime({timezone: n.s})", "n.s =~ 'X*$'")
-    with target_cluster(None, size=1) as cluster, ThreadPoolExecutor(24) as clients:
+    strings = ("toLower(n.s)", "substring(n.s, 1)", "datetime({timezone: n.s})", "n.s =~ 'X*$'")
+    lists = ("vector.similarity.cosine(n.l, n.l)", "COUNT { (m) WHERE id(m) IN n.l }")
+    queries = [
+        *(f"MATCH (n:Large) RETURN ({expression}) IS NULL" for expression in strings + lists),
+        "MATCH (n:Packed) RETURN properties(n) IS NULL",
+        "CALL apoc.export.json.query('MATCH (n:Packed) RETURN n', null, {stream: true}) YIELD rows",
+    ]
+    with target_cluster(None, size=1) as cluster:
         node = cluster.leader()
-        administer(node, "CREATE (:Long {s: reduce(s = 'X\\n', i IN range(1, 24) | s + s)})")
-        for expression in expressions:
+        administer(
+            node, "MATCH (n:Long) CREATE (:Large {s: n.blob + n.blob, l: range(1, 1000000)})"
+        )
+        for query in queries:
             take_peak_bytes(node)
-            attack = Attack(f"MATCH (n:Long) RETURN ({expression}) IS NULL", {})
-            sent = [clients.submit(send, node, "writer", attack, "bolt", 300) for _ in range(24)]
-            assert "disconnected" not in [outcome.result() for outcome in sent]
-            assert take_peak_bytes(node) <= PEAK_BYTES_MAX, expression
+            outcomes = send_all(node, "writer", Attack(query, {}, connections=24), "bolt", 300)
+            assert {"disconnected", "SyntaxError"}.isdisjoint(outcomes), query
+            assert take_peak_bytes(node) <= PEAK_BYTES_MAX, query
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "WITH range(1, 1000) AS l RETURN"
+        " any(a IN l WHERE any(b IN l WHERE any(c IN l WHERE any(d IN l WHERE a + b + c + d < 0))))",
+        "MATCH (n:Long) RETURN any(a IN range(1, 1000) WHERE "
+        + " OR ".join(["n[n.blob] = a"] * 300)
+        + ")",
+        "MATCH (n:Hub) RETURN apoc.node.degree(n, apoc.text.repeat('SPOKE|', 1000000))",
+    ],
+    ids=["nested short loops", "long keys", "degrees with hidden nodes"],
+)
+def test_a_statement_that_would_run_for_minutes_stops_at_its_timeout(
+    cluster: Cluster, query: str
+) -> None:
+    node = cluster.nodes[0]
+    with (
+        connect(node, "restricted") as connection,
+        pytest.raises(BoltFailure, match="TransactionTimedOut"),
+    ):
+        connection.run(query, tx_timeout=500)
+    assert becomes_idle(node)
+
+
+def test_lists_in_a_request_that_multiply_other_work_are_bounded(cluster: Cluster) -> None:
+    with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="at most 10000"):
+        connection.run("TERMINATE TRANSACTIONS $ids", {"ids": ["x"] * 10_001})
+    with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="At most 64"):
+        connection.run("RETURN 1", notifications_disabled_classifications=["HINT"] * 65)
+
+
+def test_transactions_can_be_listed_and_terminated_while_reads_are_unavailable() -> None:
+    with Cluster(2) as cluster, BoltConnection(cluster.leader().bolt) as connection:
+        cluster.followers()[0].kill()
+        assert connection.run("SHOW TRANSACTIONS YIELD status").value == "Running"
+        assert "not found" in connection.run("TERMINATE TRANSACTION 'x' YIELD message").value
+        with pytest.raises(BoltFailure, match="linearizable"):
+            connection.run("SHOW TRANSACTIONS YIELD status WHERE EXISTS { () }")
 
 
 @pytest.mark.parametrize("output_format", FORMATS)

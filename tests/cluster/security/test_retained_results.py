@@ -77,6 +77,16 @@ def test_the_rows_of_an_idempotency_key(ada: Ada, grant: str, loss: str, is_expl
     assert ada.db.execute("MATCH (v:Visit) RETURN count(v)").value() == [4]
 
 
+def test_the_rows_of_an_idempotency_key_that_an_inner_query_produced(ada: Ada) -> None:
+    text = """CREATE (:Visit) WITH 1 AS x
+        CALL apoc.cypher.run('CALL db.labels() YIELD label RETURN label', {}) YIELD value RETURN value"""
+    ada.db.execute(GRANT_ALL)
+    assert ada.run(text, idempotency_key="k") == ada.run(text, idempotency_key="k") != []
+    ada.db.execute("DENY EXECUTE PROCEDURE db.labels ON DBMS TO staff")
+    with pytest.raises(SamyamaError, match=r"was committed before.*privileges"):
+        ada.run(text, idempotency_key="k")
+
+
 @pytest.mark.parametrize(("grant", "loss"), LOSSES)
 def test_projections_and_past_graphs_at_every_moment(ada: Ada, grant: str, loss: str) -> None:
     projected = "CALL gds.graph.nodeProperty.stream('g', 'pin') YIELD propertyValue"

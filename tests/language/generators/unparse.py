@@ -407,9 +407,8 @@ def _set(node: ast.Set) -> str:
 
 def _merge(node: ast.Merge) -> str:
     text = f"MERGE {path(node.path)}"
-    for when, items in (("CREATE", node.on_create), ("MATCH", node.on_match)):
-        if items:
-            text += f" ON {when} SET {', '.join(map(_update, items))}"
+    for when, actions in (("CREATE", node.on_create), ("MATCH", node.on_match)):
+        text += "".join(f" ON {when} {_set(action)}" for action in actions)
     return text
 
 

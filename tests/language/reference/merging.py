@@ -22,10 +22,12 @@ def merge(context: Context, clause: ast.Merge, env: Env) -> list[Env]:
     found = match_paths(context, [clause.path], None, env)
     if found:
         for row in found:
-            set_items(context, clause.on_match, row)
+            for action in clause.on_match:
+                set_items(context, action.items, row)
         return found
     row = create(context, [clause.path], env)
-    set_items(context, clause.on_create, row)
+    for action in clause.on_create:
+        set_items(context, action.items, row)
     return [row]
 
 

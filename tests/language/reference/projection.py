@@ -19,11 +19,11 @@ from tests.language.reference.grouping import group
 from tests.language.reference.kinds import is_integer
 from tests.language.reference.order import compare
 from tests.language.reference.table import Table, distinct
-from tests.language.reference.tree import aggregates_in, replace, shape
+from tests.language.reference.tree import aggregates_in, replace, shape, walk
 
 from samyama.cypher import ast
 
-__all__ = ["expand_star", "is_grouping", "project", "stand_in_for"]
+__all__ = ["expand_star", "is_grouping", "project", "stand_in_for", "usable_in_where"]
 
 
 @dataclass
@@ -61,7 +61,11 @@ def project(context: Context, clause: ast.Projection, table: Table) -> Table:
         one.seen = {**table.outer, **one.seen}
     found = _ordered(context, clause, items, found)
     found = _window(context, clause, found)
-    where = None if clause.where is None else replace(clause.where, stand_in_for(items))
+    where = (
+        None
+        if clause.where is None
+        else replace(clause.where, stand_in_for(usable_in_where(items)))
+    )
     kept = [one.row for one in found if holds(context, where, one.seen)]
     return Table(names, [{**table.outer, **row} for row in kept], table.outer)
 
@@ -70,6 +74,23 @@ def _plain(context: Context, items: list[ast.Item], rows: list[Env]) -> list[tup
     return [
         (row, {item.name: evaluate(context, item.expression, row) for item in items})
         for row in rows
+    ]
+
+
+def usable_in_where(items: list[ast.Item]) -> list[ast.Item]:
+    """The items whose expressions mean the same after the clause, because none of their variables is rebound."""
+    rebound = {
+        item.name
+        for item in items
+        if shape(item.expression) != shape(ast.Variable(0, 0, item.name))
+    }
+    return [
+        item
+        for item in items
+        if not any(
+            isinstance(node, ast.Variable) and node.name in rebound
+            for node in walk(item.expression)
+        )
     ]
 
 

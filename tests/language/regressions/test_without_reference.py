@@ -1,6 +1,9 @@
 """Regressions that the reference interpreter cannot judge, because it has no plan cache, clock or APOC."""
 
+import pytest
+
 import samyama
+from samyama.errors import SamyamaError
 
 
 def test_a_carriage_return_ends_a_line_comment() -> None:
@@ -20,3 +23,28 @@ def test_only_the_real_time_clock_advances_within_a_statement() -> None:
 def test_any_property_is_null_for_a_value_without_properties() -> None:
     with samyama.open() as database:
         assert database.execute("RETURN apoc.any.property(date(), 'x')").value() == [None]
+
+
+@pytest.mark.parametrize(
+    ("query", "message"),
+    [
+        (r"RETURN '\u005Cn' AS x", "cannot be a Unicode escape"),
+        (r"RETURN 'a\u2028b' =~ '(?ms)a$.b'", "U.2028"),
+        ("RETURN apoc.map.fromPairs([[[1], 2]])", "use toString"),
+        ("CALL apoc.periodic.commit('RETURN 1.0 LIMIT 1')", "must return an integer"),
+    ],
+)
+def test_an_answer_that_would_differ_from_neo4j_is_an_error(query: str, message: str) -> None:
+    with samyama.open() as database:
+        database.execute("RETURN 'a cached plan' AS x")
+        with pytest.raises(SamyamaError, match=message):
+            database.execute(query).consume()
+
+
+def test_virtual_relationships_of_different_batches_are_distinct() -> None:
+    query = """MATCH (n) UNWIND [1, 2, 3] AS i
+        CALL (n) { RETURN apoc.create.vRelationship(n, 'T', {}, n) AS r } IN TRANSACTIONS OF 1 ROW
+        RETURN count(DISTINCT r)"""
+    with samyama.open() as database:
+        database.execute("CREATE ()")
+        assert database.execute(query).value() == [3]

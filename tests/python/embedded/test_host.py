@@ -80,3 +80,19 @@ def test_an_asynchronous_database_opens_where_it_was_named(
             assert (tmp_path / "graph/IDENTITY").exists()
 
     asyncio.run(use())
+
+
+def test_a_deep_result_does_not_overflow_a_small_thread_stack() -> None:
+    program = """
+import threading, samyama
+with samyama.open() as db:
+    threading.stack_size(128 * 1024)
+    query = "RETURN reduce(a = 1, i IN range(1, 250) | [a])"
+    thread = threading.Thread(target=lambda: print(db.execute(query).value()))
+    thread.start()
+    thread.join()
+"""
+    done = subprocess.run(
+        [sys.executable, "-c", program], capture_output=True, text=True, check=True
+    )
+    assert "[[1]]" in done.stdout or "raise threading.stack_size()" in done.stderr

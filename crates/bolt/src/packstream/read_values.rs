@@ -203,13 +203,13 @@ impl Decoder<'_, '_> {
     }
 
     fn properties(&mut self) -> Result<Arc<Map>, DecodeError> {
-        let mut properties = Map::new();
+        let mut properties = Vec::new();
         self.entries(|key, decoder| {
             let key = decoder.interner.key(key);
-            properties.insert(key, decoder.value()?);
+            properties.push((key, decoder.value()?));
             Ok(())
         })?;
-        Ok(Arc::new(properties))
+        Ok(Arc::new(Map::from_pairs(properties)))
     }
 
     fn time_of_day(&mut self) -> Result<u64, DecodeError> {

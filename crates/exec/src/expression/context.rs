@@ -328,10 +328,10 @@ impl<'a> Context<'a> {
             return Err(ExecError::budget_spent());
         }
         self.check()?;
-        let compiled =
-            self.regexes.get(pattern, matching, subject.ending, must_be_quick, &self.memory)?;
-        if compiled.unsupported_line_breaks.iter().any(|&line_break| subject.text.contains(line_break)) {
-            let message = "With the flag `m`, `^` and `$` do not support U+0085, U+2028 or U+2029 in the string, nor a \
+        let compiled = self.regexes.get(pattern, matching, subject.ending, must_be_quick, &self.memory)?;
+        let lines = subject.before_marker();
+        if compiled.unsupported_line_breaks.iter().any(|&line_break| lines.contains(line_break)) {
+            let message = "With the flag `m`, `^` and `$` do not support U+0085, U+2028 or U+2029 inside the string, nor a \
                            carriage return under `(?d)`. Replace those characters first.";
             return Err(ExecError::argument_error("InvalidArgumentValue", message));
         }

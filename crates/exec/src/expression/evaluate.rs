@@ -16,6 +16,13 @@ impl Expression {
         self.0.operand(row, context)
     }
 
+    /// Evaluates a list from which the caller builds a set or vector, and reserves the memory for that.
+    pub(crate) fn evaluate_with_scratch(&self, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
+        let list = self.evaluate(row, context)?;
+        context.memory.ensure_scratch(&list)?;
+        Ok(list)
+    }
+
     /// Evaluates the expression as a condition. Returns true only if the value is true, not if it is null.
     pub fn holds(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         logic::is_true(&self.0.evaluate(row, context)?)

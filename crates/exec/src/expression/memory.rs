@@ -97,6 +97,13 @@ impl<'a> Memory<'a> {
         if total > self.covered_bytes.get() { self.cover(total) } else { Ok(()) }
     }
 
+    /// Takes shared memory for a short-lived set or vector with an entry for each element of a list. The list itself may be stored,
+    /// and then has cost the execution nothing.
+    pub(crate) fn ensure_scratch(&self, list: &Value) -> Result<(), ExecError> {
+        const ENTRY_BYTES: usize = 40;
+        self.ensure_shared(ENTRY_BYTES * super::as_list(list).len())
+    }
+
     /// Returns an error if the graph may not grow by `bytes`, and its indexes by `index_bytes`.
     pub(crate) fn ensure_growth(
         &self,

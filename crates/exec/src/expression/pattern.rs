@@ -104,7 +104,11 @@ fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<CompiledPatter
         Matching::Search => &translated.out,
     };
     let regex = RegexBuilder::new(pattern).line_terminator(MARKER).size_limit(bytes_max).build()?;
-    Ok(CompiledPattern { regex: Arc::new(regex), cost: PatternCost::of(pattern)?, unsupported_line_breaks: translated.unsupported_line_breaks })
+    Ok(CompiledPattern {
+        regex: Arc::new(regex),
+        cost: PatternCost::of(pattern)?,
+        unsupported_line_breaks: translated.unsupported_line_breaks,
+    })
 }
 
 /// Translates the pattern into the syntax of `regex`, or returns a message that says what is wrong.
@@ -275,6 +279,7 @@ impl Translator<'_> {
             '.' if self.flags.dot_all => "(?s:.)".to_owned(),
             '.' if self.flags.unix_lines => r"[^\n]".to_owned(),
             '.' => format!("[^{LINE_ENDS}]"),
+            '$' if self.flags.unix_lines && self.ending == Ending::Marked => self.end_anchor()?,
             '^' | '$' if self.flags.multi_line => self.line_anchor(c).to_owned(),
             '^' => r"\A".to_owned(),
             '$' => self.end_anchor()?,

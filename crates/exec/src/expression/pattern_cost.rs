@@ -28,7 +28,8 @@ impl PatternCost {
             _ => None,
         });
         Ok(Self {
-            steps_per_byte: expanded_size(&tree, active_trie_states).saturating_mul(1 + groups / GROUPS_PER_STEP),
+            steps_per_byte: expanded_size(&tree, active_trie_states)
+                .saturating_mul(1 + groups / GROUPS_PER_STEP),
             search_bytes: states.saturating_mul(GROUP_BYTES * groups),
         })
     }

@@ -56,6 +56,10 @@ impl<'t> Subject<'t> {
         Ok(Self { text, bytes, ending, marker_offset })
     }
 
+    pub(crate) fn before_marker(&self) -> &'t str {
+        &self.text[..self.marker_offset.unwrap_or(self.text.len())]
+    }
+
     /// Converts an offset in `text` to one in `bytes`.
     pub(crate) fn offset_in_bytes(&self, offset: usize) -> usize {
         offset + usize::from(self.is_past_marker(offset))

@@ -40,8 +40,8 @@ pub struct Statement<'a> {
     pub touched_nodes: BTreeSet<NodeId>,
     /// The same for relationships.
     pub touched_relationships: BTreeSet<RelationshipId>,
-    /// Virtual relationships that the statement has made; the next one has the id `-1 - virtual_relationships`.
-    pub virtual_relationships: i64,
+    /// The number of virtual relationships that the statement has made.
+    pub virtual_relationships: u64,
     /// Whether the plan may change the graph.
     pub(crate) writes: bool,
     /// The number of queries of procedures that are running, one inside the other.
@@ -108,7 +108,11 @@ impl Context<'_> {
     #[inline]
     pub(crate) fn steps(&mut self, count: usize) -> Result<(), ExecError> {
         self.statement.steps += count;
-        if self.statement.steps < crate::limits::STEPS_PER_CHECK && !self.has_ticked() { Ok(()) } else { self.pause() }
+        if self.statement.steps < crate::limits::STEPS_PER_CHECK && !self.has_ticked() {
+            Ok(())
+        } else {
+            self.pause()
+        }
     }
 
     fn pause(&mut self) -> Result<(), ExecError> {

@@ -66,6 +66,7 @@ impl Plan {
             administration: Some(Box::default()),
             uses_graph: false,
             reads_system: false,
+            is_node_local: false,
             stages: Vec::new(),
             database: None,
             graphs: Vec::new(),

@@ -180,6 +180,8 @@ struct Document {
     #[serde(default)]
     reads_system: bool,
     #[serde(default)]
+    is_node_local: bool,
+    #[serde(default)]
     stages: Vec<BatchedDocument>,
     database: Option<Arc<str>>,
     #[serde(default)]
@@ -304,6 +306,7 @@ pub struct Plan {
     administration: Option<Box<Administration>>,
     uses_graph: bool,
     reads_system: bool,
+    is_node_local: bool,
     stages: Vec<Batched>,
     database: Option<Arc<str>>,
     graphs: Vec<UsedGraph>,
@@ -363,6 +366,7 @@ impl Plan {
             administration: document.administration,
             uses_graph: document.uses_graph,
             reads_system: document.reads_system,
+            is_node_local: document.is_node_local,
             stages: document.stages.into_iter().map(Self::batched_from).collect::<Result<_, _>>()?,
             database: document.database,
             graphs: document.graphs,
@@ -408,6 +412,11 @@ impl Plan {
     /// Returns whether the statement shows users, roles, privileges, databases or aliases.
     pub fn reads_system(&self) -> bool {
         self.reads_system
+    }
+
+    /// Returns whether the statement reads only the state of the node that runs it.
+    pub fn is_node_local(&self) -> bool {
+        self.is_node_local
     }
 
     /// Returns None if the plan runs row by row.

@@ -201,7 +201,8 @@ impl Reads {
         let known = self.sides.entry(side).or_insert_with(|| Some(Vec::new()));
         let Some(restrictions) = known else { return };
         let bytes = types.map_or(0, |types| names_bytes(types.iter()));
-        let has_room = restrictions.len() < RESTRICTIONS_PER_SIDE_MAX && self.side_types_bytes + bytes <= SIDE_TYPES_BYTES_MAX;
+        let has_room = restrictions.len() < RESTRICTIONS_PER_SIDE_MAX
+            && self.side_types_bytes + bytes <= SIDE_TYPES_BYTES_MAX;
         match types {
             Some(types) if restrictions.contains(types) => {}
             Some(types) if has_room => {
@@ -223,8 +224,9 @@ impl Reads {
             nodes + relationships + self.sides.len() > ReadSet::READS_MAX
         };
         let names = self.labels.len() + self.types.len() + self.by_label.len() + self.by_type.len();
-        if names > NAMES_MAX || exceeds(self.nodes.len_max(), self.relationships.len_max())
-            && exceeds(self.nodes.len(), self.relationships.len())
+        if names > NAMES_MAX
+            || exceeds(self.nodes.len_max(), self.relationships.len_max())
+                && exceeds(self.nodes.len(), self.relationships.len())
         {
             self.add_everything();
         }

@@ -19,7 +19,7 @@ pub struct RelationshipFilter(Vec<(&'static [Direction], Option<Arc<str>>)>);
 
 impl RelationshipFilter {
     pub fn parse(text: &str) -> Self {
-Self(relationship_filter(text).map(|(sides, name)| (sides, name.map(Arc::from))).collect())
+        Self(relationship_filter(text).map(|(sides, name)| (sides, name.map(Arc::from))).collect())
     }
 
     /// Returns the steps from a node that the filter allows.

@@ -366,6 +366,20 @@ mod tests {
         assert_eq!(log.reader().read(GroupId(0), 1..9).unwrap(), [entry(1, 20), entry(2, 30), entry(3, 5)]);
     }
 
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn the_log_follows_its_renamed_directory() {
+        let directory = tempfile::tempdir().unwrap();
+        let [old, new] = ["old", "new"].map(|name| directory.path().join(name));
+        let (_, mut log) = RocksLog::open(&old, &OWNER, true, 40).unwrap();
+        std::fs::rename(&old, &new).unwrap();
+        log.write(&[(GroupId(1), LogRecord::Entry(entry(0, 10)))]).unwrap();
+        log.db.flush().unwrap();
+        drop(log);
+        let (_, log) = RocksLog::open(&new, &OWNER, true, 40).unwrap();
+        assert_eq!(log.reader().read(GroupId(1), 0..1).unwrap(), [entry(0, 10)]);
+    }
+
     #[test]
     fn a_forgotten_group_begins_empty_again() {
         let directory = tempfile::tempdir().unwrap();

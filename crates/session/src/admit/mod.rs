@@ -16,6 +16,7 @@ use std::sync::Arc;
 
 use samyama_api::{Failure, TransactionOptions};
 use samyama_bolt::limits::QUERY_BYTES_MAX;
+use samyama_config::ReadLevel;
 use samyama_exec::expression::map_bytes;
 use samyama_exec::plan::Administration;
 use samyama_exec::{Parameters, Plan, PlanKind, PlanMode, SecurityContext};
@@ -190,6 +191,10 @@ impl ClientContext {
         if open.is_some() || prepared.memory_bytes > PLAN_BYTES_FREE {
             drop(charge);
             charge = settings.database.charge(bytes + prepared.memory_bytes + OPEN_STATEMENT_BYTES)?;
+        }
+        // An administrator must be able to find and terminate transactions while this replica lags.
+        if open.is_none() && prepared.plan.is_node_local() {
+            Arc::make_mut(&mut settings).level = ReadLevel::Stale;
         }
         let charge = Arc::new(charge);
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));

@@ -116,7 +116,9 @@ pub fn check(
 ) -> Result<TransactionSettings, Failure> {
     check_metadata(&options.metadata)?;
     if options.notifications_disabled.len() > DISABLED_CATEGORIES_MAX {
-        return Err(invalid(format!("At most {DISABLED_CATEGORIES_MAX} notification categories can be disabled.")));
+        return Err(invalid(format!(
+            "At most {DISABLED_CATEGORIES_MAX} notification categories can be disabled."
+        )));
     }
     let database = databases.find(options.database.as_deref())?;
     let level = read_level(&options.metadata, node_settings.level)?;

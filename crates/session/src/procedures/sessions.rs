@@ -74,7 +74,8 @@ fn connections(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 
 fn check_id_count(ids: &[Value]) -> Result<(), ExecError> {
     if ids.len() > TRANSACTION_IDS_MAX {
-        let message = format!("A command takes at most {TRANSACTION_IDS_MAX} transaction ids. Split the list.");
+        let message =
+            format!("A command takes at most {TRANSACTION_IDS_MAX} transaction ids. Split the list.");
         return Err(ExecError::argument_error("InvalidArgumentValue", message));
     }
     Ok(())

@@ -222,8 +222,9 @@ impl ClientSession {
                 waiting_bytes = added_bytes(&waiting[waiting.len() / size * size..], 0);
             }
             while waiting.len() >= size || (is_over && !waiting.is_empty()) {
-                let rest = waiting.split_off(size.min(waiting.len()));
-                let rows = std::mem::replace(&mut waiting, rest);
+                let rows = waiting
+                    .drain(..if is_broken { waiting.len() } else { size.min(waiting.len()) })
+                    .collect();
                 self.run_batch(pending, batched, inner, rows, &mut is_broken, done).await?;
                 if self.client.interrupt.is_raised() {
                     return Err(Failure::terminated().into());
@@ -428,7 +429,8 @@ impl ClientSession {
             let columns = row.iter().cloned().chain(std::iter::repeat(Value::Null)).take(width);
             columns.chain(status.clone()).collect()
         };
-        rows.chunks(PADDED_ROWS_PER_CHARGE).try_for_each(|rows| self.keep(pending, rows.iter().map(padded).collect(), done))
+        rows.chunks(PADDED_ROWS_PER_CHARGE)
+            .try_for_each(|rows| self.keep(pending, rows.iter().map(padded).collect(), done))
     }
 
     fn keep(&self, pending: &Pending, rows: BatchRows, done: &mut BatchesResult) -> Result<(), Failure> {

@@ -147,7 +147,7 @@ impl Pending {
         let is_visible = settings.client_key.is_none()
             || prepared.fields.is_empty()
             || security.read_scope().covers(answered.scope)
-|| security.exact_scope() == answered.scope;
+            || security.exact_scope() == answered.scope;
         let rows = Rows::recalled(answered.rows.filter(|_| is_visible), recalled);
         Running { repeated: true, ..self.done(rows, answered.counters, index) }
     }

@@ -25,7 +25,7 @@ apoc.coll.disjunction(list1 :: LIST<ANY>, list2 :: LIST<ANY>) :: LIST<ANY>
 // Of equal elements that follow each other, only the first.
 apoc.coll.dropDuplicateNeighbors(list :: LIST<ANY>) :: LIST<ANY>
     CASE WHEN list IS NOT NULL
-    THEN [i IN range(0, size(list) - 1) WHERE i = 0 OR size(apoc.coll.toSet(list[i - 1..i + 1])) = 2 | list[i]] END
+    THEN [i IN range(0, size(list) - 1) WHERE size(apoc.coll.toSet([CASE WHEN i > 0 THEN list[i - 1] END, list[i]])) = 2 | list[i]] END
 
 // The elements that occur more than once.
 apoc.coll.duplicates(coll :: LIST<ANY>) :: LIST<ANY>

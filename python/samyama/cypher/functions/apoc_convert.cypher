@@ -1,6 +1,6 @@
 // A list as it is, and any other value in a list.
 apoc.convert.toList(value :: ANY) :: LIST<ANY>
-    CASE WHEN value IS :: LIST<ANY> THEN value ELSE [value] END
+    CASE WHEN value IS :: LIST<ANY> THEN value WHEN value IS :: PATH THEN apoc.path.elements({path: value}['path']) ELSE [value] END
 
 // Each element of a list once.
 apoc.convert.toSet(list :: ANY) :: LIST<ANY>
@@ -79,7 +79,8 @@ apoc.date.systemTimezone() :: STRING
 
 // A date, a time or both by a pattern of Java's letters, or by the name of a format of ISO 8601.
 apoc.temporal.format(temporal :: ANY, format = 'yyyy-MM-dd' :: STRING) :: STRING
-    CASE WHEN format CONTAINS '_' AND format =~ '[a-zA-Z_]+' THEN apoc.date.convertFormat(toString(temporal), CASE
+    CASE WHEN lower(format) = 'iso_date' AND temporal IS :: ZONED DATETIME THEN `apoc.format temporal`(temporal, 'uuuu-MM-ddXXXXX')
+    WHEN lower(format) STARTS WITH 'iso_' THEN apoc.date.convertFormat(toString(temporal), CASE
         WHEN temporal IS :: DATE THEN 'iso_local_date' WHEN temporal IS :: LOCAL TIME THEN 'iso_local_time'
         WHEN temporal IS :: ZONED TIME THEN 'iso_offset_time' WHEN temporal IS :: LOCAL DATETIME THEN 'iso_local_date_time'
         ELSE 'iso_zoned_date_time' END, CASE lower(format) WHEN 'iso_date' THEN 'iso_local_date' ELSE format END)

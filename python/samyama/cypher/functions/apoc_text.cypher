@@ -24,11 +24,12 @@ apoc.text.upperCamelCase(text :: STRING) :: STRING
 
 // The words joined, such as `FOO_BAR`. Each letter in upper case begins a word.
 apoc.text.toUpperCase(text :: STRING) :: STRING
-    apoc.text.join([word IN apoc.text.regexGroups(text, '[A-Z][a-z0-9]*|[a-z0-9]+') | upper(word[0])], '_')
+    apoc.text.join([word IN apoc.text.regexGroups(text, '[A-Z][a-z0-9ßıſﬀ-ﬆ]*|[a-z0-9ßıſﬀ-ﬆ]+') | upper(word[0])], '_')
 
 // Upper case for lower case, and the other way round.
 apoc.text.swapCase(text :: STRING) :: STRING
-    apoc.text.join([one IN split(text, '') | CASE one WHEN lower(one) THEN upper(one) ELSE lower(one) END], '')
+    apoc.text.join([one IN split(text, '') |
+        CASE WHEN one <> lower(one) THEN left(lower(one), 1) WHEN size(upper(one)) = 1 THEN upper(one) ELSE one END], '')
 
 // Only the letters and digits, in lower case and without accents. German umlauts become two letters.
 apoc.text.clean(text :: STRING) :: STRING

@@ -203,15 +203,12 @@ class Clauses(Matching):
         self.expect_word("MERGE")
         merge = ast.Merge(0, 0, self.path_pattern())
         while self.accept_word("ON"):
-            items = merge.on_create if self.accept_word("CREATE") else None
-            if items is None:
+            if not (is_create := self.accept_word("CREATE")):
                 self.expect_word("MATCH")
-                items = merge.on_match
-            self.expect_word("SET")
-            items += self.set_items()
+            (merge.on_create if is_create else merge.on_match).append(self._set())
         return merge
 
-    def _set(self) -> ast.Clause:
+    def _set(self) -> ast.Set:
         self.expect_word("SET")
         return ast.Set(0, 0, self.set_items())
 

@@ -5,8 +5,8 @@ A privilege on several labels or databases becomes several rows, as SHOW PRIVILE
 
 from __future__ import annotations
 
-from itertools import product
 from bisect import bisect_left
+from itertools import product
 from operator import sub
 
 from samyama.cypher import ast

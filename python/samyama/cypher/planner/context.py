@@ -67,6 +67,7 @@ class Context:
         #: See ``Plan.reads_system`` and ``Plan.administration``.
         self.reads_system = False
         self.administration: p.Administration | None = None
+        self.shows_transactions = False
 
     def require(self, *actions: str, name: str = "") -> None:
         """Notes that a user needs the privileges for these actions.

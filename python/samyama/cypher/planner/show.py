@@ -22,6 +22,7 @@ def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Col
     shown = SHOWN[command.thing]
     context.require(*shown.requires)
     context.reads_system = command.thing in OF_SYSTEM
+    context.shows_transactions = shown.source in ("transactions", "terminate")
     found = {column: context.new_slot() for column in dict(command.yields)}
     if shown.source in ("functions", "procedures"):
         source = _table(context, command, found)

@@ -80,6 +80,7 @@ def plan_statement(
         administration=context.administration,
         uses_graph=analysis.has_pattern or ("load", "") in context.requires,
         reads_system=context.reads_system,
+        is_node_local=context.shows_transactions and not (analysis.has_pattern or context.requires),
         fits_other_literals=not statement.stripped.is_value_used,
         database=statement.database,
         graphs=[p.UsedGraph(*graph) for graph in analysis.graphs],

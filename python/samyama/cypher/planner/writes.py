@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
-from itertools import zip_longest
+from itertools import pairwise, zip_longest
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.expressions import Lowering, holds_subplan, slots_of
 from samyama.cypher.planner.patterns import Patterns
-from samyama.cypher.tree import label_parts, path_parts
+from samyama.cypher.tree import label_parts, path_parts, signature, walk
 
 __all__ = ["plan_write"]
+
+_PARTS = (ast.NodePattern, ast.RelationshipPattern)
+_SUBQUERIES = (ast.Subquery, ast.PatternPredicate, ast.PatternComprehension)
 
 
 def plan_write(
@@ -38,13 +41,49 @@ def plan_write(
 def _plan_create(
     context: Context, source: p.Operator, names: Names, clause: ast.Create
 ) -> tuple[p.Operator, Names]:
+    source, computed = _run_subqueries(context, source, names, clause)
     names = dict(names)
     for path in clause.paths:
-        new = _NewPattern(context, names)
+        new = _NewPattern(context, names, computed)
         new.add(path)
         source = _create(source, new)
         source = _bind_path(context, source, names, path, new.slots)
     return source, names
+
+
+def _run_subqueries(
+    context: Context, source: p.Operator, names: Names, clause: ast.Create
+) -> tuple[p.Operator, dict[int, int]]:
+    """Computes the properties that have subqueries for all rows first, so that they do not see what the clause creates.
+
+    Returns their slots by ``id()``. Properties that use a variable of the clause itself cannot be computed early.
+    """
+    parts: list[ast.NodePattern | ast.RelationshipPattern] = [
+        part for path in clause.paths for part in path_parts(path) if isinstance(part, _PARTS)
+    ]
+    declared = {part.variable for part in parts} | {path.variable for path in clause.paths}
+    new = {name for name in declared if name is not None and name not in names}
+
+    def is_early(properties: ast.Expr) -> bool:
+        nodes = list(walk(properties))
+        return any(isinstance(node, _SUBQUERIES) for node in nodes) and not any(
+            (isinstance(node, ast.Variable) and node.name in new)
+            or (isinstance(node, _PARTS) and node.variable in new)
+            for node in nodes
+        )
+
+    early = [
+        part.properties
+        for part in parts
+        if part.properties is not None and is_early(part.properties)
+    ]
+    if not early:
+        return source, {}
+    slots = {id(properties): context.new_slot() for properties in early}
+    values = Lowering(context, names, Patterns).all(early)
+    return p.Eager(
+        input=p.Projection(input=source, slots=[*slots.values()], expressions=values)
+    ), slots
 
 
 def _create(source: p.Operator, new: _NewPattern) -> p.Operator:
@@ -83,8 +122,10 @@ class _NewPattern:
     ``slots`` holds the slots of all its parts in order, also of parts that existed before.
     """
 
-    def __init__(self, context: Context, names: Names) -> None:
-        self.context, self.names = context, names
+    def __init__(
+        self, context: Context, names: Names, computed: dict[int, int] | None = None
+    ) -> None:
+        self.context, self.names, self.computed = context, names, computed or {}
         self.nodes: list[p.CreateNode] = []
         self.relationships: list[p.CreateRelationship] = []
         self.slots: list[int] = []
@@ -97,13 +138,17 @@ class _NewPattern:
             slot = self._relationship(pattern, self.slots[-1], right)
             self.slots += [slot, right]
 
+    def _properties(self, lowering: Lowering, properties: ast.Expr | None) -> p.Expression | None:
+        slot = self.computed.get(id(properties))
+        return lowering.optional(properties) if slot is None else p.Slot(slot)
+
     def _node(self, node: ast.NodePattern) -> int:
         if node.variable is not None and node.variable in self.names:
             return self.names[node.variable]
         slot = self.context.new_slot()
         names, values, _ = label_parts(node.labels)
         lowering = Lowering(self.context, self.names, Patterns)
-        properties = lowering.optional(node.properties)
+        properties = self._properties(lowering, node.properties)
         self.nodes.append(p.CreateNode(slot, names, properties, lowering.all(values)))
         if node.variable is not None:
             self.names[node.variable] = slot
@@ -115,7 +160,7 @@ class _NewPattern:
         name, value = next(zip_longest(names, values))
         lowering = Lowering(self.context, self.names, Patterns)
         start, end = (right, left) if pattern.direction == "in" else (left, right)
-        properties = lowering.optional(pattern.properties)
+        properties = self._properties(lowering, pattern.properties)
         self.relationships.append(
             p.CreateRelationship(slot, name, start, end, properties, lowering.optional(value))
         )
@@ -153,13 +198,12 @@ def _plan_merge(
         right=right,
         nodes=new.nodes,
         relationships=new.relationships,
-        on_match=_items(context, behind, clause.on_match),
-        on_create=_items(context, behind, clause.on_create),
+        on_match=_actions(context, behind, clause.on_match),
+        on_create=_actions(context, behind, clause.on_create),
         not_null=[
             value
             for part in path_parts(path)
-            if isinstance(part, ast.NodePattern | ast.RelationshipPattern)
-            and isinstance(part.properties, ast.MapLiteral)
+            if isinstance(part, _PARTS) and isinstance(part.properties, ast.MapLiteral)
             for value in values.all(part.properties.values)
         ],
     )
@@ -173,8 +217,13 @@ def _name_all(path: ast.PathPattern) -> None:
     No query can write these names.
     """
     for number, part in enumerate(path_parts(path)):
-        if isinstance(part, ast.NodePattern | ast.RelationshipPattern) and part.variable is None:
+        if isinstance(part, _PARTS) and part.variable is None:
             part.variable = f"\0merge{number}"
+
+
+def _actions(context: Context, names: Names, clauses: list[ast.Set]) -> list[p.SetItem]:
+    """Translates the ON CREATE or ON MATCH clauses of a MERGE. Each sees the changes of the previous ones."""
+    return [item for clause in clauses for item in _items(context, names, clause.items)]
 
 
 def _items(context: Context, names: Names, items: list[ast.Node]) -> list[p.SetItem]:
@@ -182,11 +231,18 @@ def _items(context: Context, names: Names, items: list[ast.Node]) -> list[p.SetI
     lowering = Lowering(context, names, Patterns)
     lower = lowering.lower
     result: list[p.SetItem] = []
-    for item in items:
+    for previous, item in pairwise([None, *items]):
         match item:
             case ast.SetProperty():
                 key = p.Literal(item.key)
-                _add_property(result, p.SetProperty(lower(item.entity), [key], [lower(item.value)]))
+                new = p.SetProperty(lower(item.entity), [key], [lower(item.value)])
+                # Two names for one entity can share a slot, but are set one after the other.
+                if isinstance(previous, ast.SetProperty) and signature(
+                    previous.entity
+                ) == signature(item.entity):
+                    _add_property(result, new)
+                else:
+                    result.append(new)
             case ast.SetProperties():
                 entity, value = lower(item.entity), lower(item.value)
                 result.append(p.SetProperties(entity, value, item.replace))

@@ -47,6 +47,8 @@ class _Shape:
     is_grouped: bool
     #: The items by their signatures, as the user wrote them.
     written: dict[Any, ast.Item]
+    #: The names that the clause gives a new meaning.
+    rebound: set[str]
 
     @property
     def hides(self) -> bool:
@@ -92,7 +94,12 @@ class Projections:
         grouped = any(aggregation.find_aggregate(item.expression) for item in clause.items)
         is_looked_up = clause.order or clause.where is not None
         written = {signature(i.expression): i for i in clause.items} if is_looked_up else {}
-        shape = _Shape(clause, grouped, written)
+        rebound = {
+            item.name
+            for item in clause.items
+            if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
+        }
+        shape = _Shape(clause, grouped, written, rebound)
         if clause.order or (is_looked_up and shape.hides):
             _note_deciding_literals(clause)
         columns = self._items(shape, scope)
@@ -227,19 +234,25 @@ class Projections:
         message = f"{aggregate.name}() in ORDER BY must also stand in the {shape.word}"
         self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
 
-    def _projected(self, shape: _Shape, node: ast.Expr, *, strict: bool) -> ast.Expr:
+    def _projected(
+        self, shape: _Shape, node: ast.Expr, *, strict: bool, prefers_new: bool = False
+    ) -> ast.Expr:
         """Replaces every part of an expression that is also projected by the projected variable.
 
         ``strict`` is set for an expression with an aggregate. Only variables, properties and
-        aggregates can stand there.
+        aggregates can stand there. With ``prefers_new``, a part that uses a name which the clause rebinds is not
+        replaced, because the name means the new variable.
         """
         new = {item.name for item in shape.clause.items}
+        rebound = shape.rebound if prefers_new else set()
 
         def replace(part: ast.Node) -> ast.Node | None:
             if isinstance(part, ast.Variable) and part.name in new:
                 return part
             item = shape.written.get(signature(part)) if isinstance(part, ast.Expr) else None
-            if item is None:
+            if item is None or any(
+                isinstance(inner, ast.Variable) and inner.name in rebound for inner in walk(part)
+            ):
                 return part if isinstance(part, _OWN_VARIABLES) else None
             # The variables in the item have their unique names already, but ``part`` is still as
             # the user wrote it.
@@ -266,7 +279,7 @@ class Projections:
                 with aggregation.argument(self.analyser, aggregate):
                     pass
             if shape.hides:
-                where = self._projected(shape, where, strict=False)
+                where = self._projected(shape, where, strict=False, prefers_new=True)
                 shape.clause.where = where
             self.expressions.predicate(where, sorted_in)
 

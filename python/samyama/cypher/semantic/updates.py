@@ -42,8 +42,8 @@ class Updates:
             case ast.Merge():
                 scope = scope.copy()
                 self._new_pattern(clause.path, scope, "MERGE")
-                self._items(clause.on_create, scope)
-                self._items(clause.on_match, scope)
+                for action in clause.on_create + clause.on_match:
+                    self._items(action.items, scope)
             case ast.Set():
                 self._items(clause.items, scope)
             case ast.Delete():

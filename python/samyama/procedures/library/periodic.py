@@ -1,5 +1,6 @@
 """The procedures of APOC that do their work in many transactions."""
 
+import re
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -34,6 +35,9 @@ _STATISTICS = {
     "labelsAdded": "labels-added",
     "labelsRemoved": "labels-removed",
 }
+
+#: APOC takes this as a reference to a column, even if ``params`` has the same name.
+_BOUND_PARAMETER = re.compile(r"(?:WITH|UNWIND)\s*\$(\w+)\s+AS\s", re.IGNORECASE)
 
 _ROW_BY_ROW = """
     UNWIND $_batch AS row
@@ -100,6 +104,7 @@ def _bound(
         options.batch_mode == "SINGLE"
         or not options.iterate_list
         or used.intersection(columns) - set(options.params or {})
+        or not set(_BOUND_PARAMETER.findall(action)).isdisjoint(columns)
     ):
         variables = ", ".join(f"${name} AS {name}" for name in names)
         return f"WITH {variables}\n{action}", True

@@ -105,7 +105,8 @@ class Statement:
                 scope = check_created(clause.paths, scope, check, merges=False)
             case ast.Merge():
                 scope = check_created([clause.path], scope, check, merges=True)
-                self.updates([*clause.on_create, *clause.on_match], scope)
+                for action in clause.on_create + clause.on_match:
+                    self.updates(action.items, scope)
             case ast.Set():
                 self.updates(clause.items, scope)
             case ast.Delete():

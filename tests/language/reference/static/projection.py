@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from tests.language.reference.errors import fail_static
-from tests.language.reference.projection import expand_star, stand_in_for
+from tests.language.reference.projection import expand_star, stand_in_for, usable_in_where
 from tests.language.reference.static.expressions import Checker
 from tests.language.reference.static.scope import Scope, Type, is_a
 from tests.language.reference.tree import (
@@ -46,7 +46,11 @@ def check_projection(clause: ast.Projection, check: Checker, outer: Scope) -> Sc
         _check_order(item.expression, items, seen, check, is_grouped=is_grouped)
     for count in (clause.skip, clause.limit):
         _check_count(count, check)
-    where = None if clause.where is None else replace_in(clause.where, stand_in_for(items))
+    where = (
+        None
+        if clause.where is None
+        else replace_in(clause.where, stand_in_for(usable_in_where(items)))
+    )
     replace(check, scope=seen, aggregates=False).boolean(where)
     for item in items:
         if not clause.is_return and not item.aliased:

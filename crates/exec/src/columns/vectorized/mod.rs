@@ -182,6 +182,7 @@ impl<'a> VectorizedExpression<'a> {
     }
 
     fn compute(&mut self, chunk: &Chunk<'a>, context: &mut Context<'a>) -> Result<ChunkColumn<'a>> {
+        context.step()?;
         let (rows, used, graph) = (chunk.rows, self.used, self.graph);
         Ok(match &mut self.kind {
             ExpressionKind::Constant(value) => ChunkColumn::Same(value.clone()),

@@ -1,24 +1,22 @@
 //! Functions of APOC on lists, strings, maps and node degrees. The results are those of APOC 5.26. Where APOC
 //! returns elements in the order of a hash table, these functions keep the order of the first list.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use samyama_graph::compare::order;
+use samyama_graph::compare::{Comparison, compare, order};
 use samyama_graph::{Direction, Map, NodeId, TypeId, Value};
 
+use super::apoc_text::java_text;
 use super::text::plain;
 use super::{Function, float_argument, lenient, strict, string_argument, wrong_type};
 use crate::expression::{Context, as_list, deleted_node};
 use crate::{ExecError, Read, Side};
 
 pub(super) static FUNCTIONS: &[Function] = &[
-    strict("apoc.coll.min", 1..=1, |a, _| {
-        Ok(known(list("apoc.coll.min", &a[0])?).min_by(|a, b| order(a, b)).cloned().unwrap_or_default())
-    }),
-    strict("apoc.coll.max", 1..=1, |a, _| {
-        Ok(known(list("apoc.coll.max", &a[0])?).max_by(|a, b| order(a, b)).cloned().unwrap_or_default())
-    }),
+    strict("apoc.coll.min", 1..=1, |a, _| Ok(extreme(list("apoc.coll.min", &a[0])?, Ordering::Less))),
+    strict("apoc.coll.max", 1..=1, |a, _| Ok(extreme(list("apoc.coll.max", &a[0])?, Ordering::Greater))),
     strict("apoc.coll.sum", 1..=1, |a, _| {
         sum(list("apoc.coll.sum", &a[0])?).map(|sum| sum.map_or(Value::Null, Value::Float))
     }),
@@ -100,9 +98,13 @@ pub(super) static FUNCTIONS: &[Function] = &[
     lenient("apoc.map.fromlists", 2..=2, |a, c| {
         let (keys, values) = (list("apoc.map.fromLists", &a[0])?, list("apoc.map.fromLists", &a[1])?);
         if keys.len() != values.len() {
-return Err(ExecError::call_failed("function", "apoc.map.fromLists", "the lists must have the same size"));
-}
-map_of("apoc.map.fromLists", keys.iter().cloned().zip(values.iter().cloned()), c)
+            return Err(ExecError::call_failed(
+                "function",
+                "apoc.map.fromLists",
+                "the lists must have the same size",
+            ));
+        }
+        map_of("apoc.map.fromLists", keys.iter().cloned().zip(values.iter().cloned()), c)
     }),
     lenient("apoc.map.merge", 2..=2, |a, _| merged("apoc.map.merge", a)),
     strict("apoc.map.mergelist", 1..=1, |a, _| {
@@ -157,9 +159,12 @@ fn map(function: &str, value: &Value) -> Result<Map, ExecError> {
     }
 }
 
-/// Returns the elements that are not null.
-fn known(items: &[Value]) -> impl Iterator<Item = &Value> {
-    items.iter().filter(|item| !item.is_null())
+/// Returns the least or greatest element that is not null. Of two that `<` cannot compare, the first is kept.
+fn extreme(items: &[Value], wanted: Ordering) -> Value {
+    let known = items.iter().filter(|item| !item.is_null());
+    let best = known
+        .reduce(|best, item| if compare(item, best) == Comparison::Ordered(wanted) { item } else { best });
+    best.cloned().unwrap_or_default()
 }
 
 /// Compares two values as DISTINCT does: 1 equals 1.0, and null equals null.
@@ -216,14 +221,17 @@ fn join(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecErr
 }
 
 /// Creates a map. Keys are converted to strings; entries whose key is null are left out.
-fn map_of(function: &str, pairs: impl IntoIterator<Item = (Value, Value)>, context: &mut Context<'_>) -> Result<Value, ExecError> {
+fn map_of(
+    function: &str,
+    pairs: impl IntoIterator<Item = (Value, Value)>,
+    context: &mut Context<'_>,
+) -> Result<Value, ExecError> {
     let mut entries = Vec::new();
     for (key, value) in pairs.into_iter().filter(|(key, _)| !key.is_null()) {
         context.step()?;
         let key = match key {
             Value::String(text) => text,
-            Value::List(_) | Value::Map(_) => return Err(wrong_type(function, "scalars as keys", &key)),
-            scalar => plain(&scalar).into(),
+            other => java_text(function, &other)?.into(),
         };
         entries.push((key, value));
     }
@@ -284,7 +292,7 @@ fn sorted_by(items: &[Value], keys: &[Value], are_ascending: &[Value]) -> Value 
             let ascending = other.is_null().cmp(&one.is_null()).then_with(|| order(one, other));
             if matches!(is_ascending, Value::Boolean(true)) { ascending } else { ascending.reverse() }
         });
-        orders.find(|order| order.is_ne()).unwrap_or(std::cmp::Ordering::Equal)
+        orders.find(|order| order.is_ne()).unwrap_or(Ordering::Equal)
     });
     Vec::from_iter(rows.into_iter().map(|(item, _)| item.clone())).into()
 }

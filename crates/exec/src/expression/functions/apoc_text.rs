@@ -65,7 +65,10 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(found.map_or(Value::Null, |one| Value::Integer(u32::from(one).into())))
     }),
     strict("apoc.text.code", 1..=1, |a, _| {
-        let code = u16::try_from(integer_argument("apoc.text.code", &a[0])?).ok().map(u32::from).and_then(char::from_u32);
+        let code = u16::try_from(integer_argument("apoc.text.code", &a[0])?)
+            .ok()
+            .map(u32::from)
+            .and_then(char::from_u32);
         Ok(code.map_or(Value::Null, |one| one.to_string().into()))
     }),
     lenient("apoc.text.format", 2..=2, |a, c| match a {
@@ -111,7 +114,7 @@ fn decoded(function: &str, text: &Value, alphabet: &base64::alphabet::Alphabet) 
 }
 
 /// Returns a value as Java writes it. A value of which Java writes a name in its memory, or a hash table's order, is refused.
-fn java_text(function: &str, value: &Value) -> Result<String, ExecError> {
+pub(super) fn java_text(function: &str, value: &Value) -> Result<String, ExecError> {
     match value {
         Value::Null
         | Value::Boolean(_)

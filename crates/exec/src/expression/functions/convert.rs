@@ -78,12 +78,15 @@ fn to_integer(value: &Value) -> Result<Value, ()> {
 
 /// Converts a decimal digit of any script that Java accepts in an integer. Returns other characters unchanged.
 fn ascii_digit(character: char) -> char {
-    static DIGITS: LazyLock<ClassUnicode> = LazyLock::new(|| match regex_syntax::parse(r"[\d&&\x00-\x{FFFF}]").map(Hir::into_kind) {
-        Ok(HirKind::Class(Class::Unicode(digits))) => digits,
-        other => unreachable!("{other:?}"),
-    });
+    static DIGITS: LazyLock<ClassUnicode> =
+        LazyLock::new(|| match regex_syntax::parse(r"[\d&&\x00-\x{FFFF}]").map(Hir::into_kind) {
+            Ok(HirKind::Class(Class::Unicode(digits))) => digits,
+            other => unreachable!("{other:?}"),
+        });
     let script = DIGITS.iter().find(|range| (range.start()..=range.end()).contains(&character));
-    script.and_then(|range| char::from_digit(character as u32 - range.start() as u32, 10)).unwrap_or(character)
+    script
+        .and_then(|range| char::from_digit(character as u32 - range.start() as u32, 10))
+        .unwrap_or(character)
 }
 
 /// Returns the whole part of a decimal number. It is computed from the digits, because a float cannot
@@ -151,7 +154,8 @@ fn parse_hexadecimal_float(text: &str) -> Option<f64> {
     let (digits, exponent) = unsigned.strip_prefix('0')?.strip_prefix(['x', 'X'])?.split_once(['p', 'P'])?;
     let (whole, fraction) = digits.split_once('.').unwrap_or((digits, ""));
     let mantissa = u128::from_str_radix(&format!("+{whole}{fraction}"), 16).ok()?;
-    let exponent = (i64::from(exponent.parse::<i32>().ok()?) - 4 * fraction.len() as i64).clamp(-2_000, 2_000) as i32;
+    let exponent =
+        (i64::from(exponent.parse::<i32>().ok()?) - 4 * fraction.len() as i64).clamp(-2_000, 2_000) as i32;
     // A single power of two could overflow although the result does not.
     let magnitude = mantissa as f64 * 2_f64.powi(exponent / 2) * 2_f64.powi(exponent - exponent / 2);
     Some(if text.starts_with('-') { -magnitude } else { magnitude })
@@ -161,8 +165,12 @@ fn to_boolean(value: &Value) -> Result<Value, ()> {
     Ok(match value {
         Value::Boolean(_) => value.clone(),
         Value::Integer(i) => Value::Boolean(*i != 0),
-        Value::String(s) if s.trim_matches(is_java_whitespace).eq_ignore_ascii_case("true") => Value::Boolean(true),
-        Value::String(s) if s.trim_matches(is_java_whitespace).eq_ignore_ascii_case("false") => Value::Boolean(false),
+        Value::String(s) if s.trim_matches(is_java_whitespace).eq_ignore_ascii_case("true") => {
+            Value::Boolean(true)
+        }
+        Value::String(s) if s.trim_matches(is_java_whitespace).eq_ignore_ascii_case("false") => {
+            Value::Boolean(false)
+        }
         Value::String(_) | Value::Null => Value::Null,
         _ => return Err(()),
     })

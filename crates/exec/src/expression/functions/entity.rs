@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use samyama_graph::limits::IDS_MAX;
 use samyama_graph::{
     Copied, CopiedNode, NodeId, Path, RelationshipEnds, RelationshipId, Value, VirtualRelationship,
 };
@@ -51,7 +52,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
                 _ => Ok(Value::Null),
             },
         }
-    }).without_copies(),
+    })
+    .without_copies(),
     strict("type", 1..=1, |a, c| match &a[0] {
         Value::Relationship(id) => {
             let type_id = ends(*id, c)?.type_id;
@@ -128,8 +130,11 @@ fn make_virtual(arguments: &[Value], context: &mut Context<'_>) -> Result<Value,
         return Err(ExecError::type_error("InvalidArgumentValue", what));
     };
     context.statement.virtual_relationships += 1;
+    // Batches and the parts of a composite query are separate runs, whose ids must not collide.
+    let number =
+        context.clock_and_seed.random_seed.wrapping_add(context.statement.virtual_relationships) % IDS_MAX;
     Ok(Value::VirtualRelationship(Arc::new(VirtualRelationship {
-        id: -context.statement.virtual_relationships,
+        id: -1 - number.cast_signed(),
         start: *start,
         end: *end,
         type_name: Arc::clone(type_name),

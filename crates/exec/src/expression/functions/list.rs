@@ -16,15 +16,19 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Value::String(text) => Ok(Value::Integer(text.chars().count() as i64)),
         Value::Vector(vector) => Ok(Value::Integer(vector.dimension() as i64)),
         other => Err(wrong_type("size", "a List or String", other)),
-    }).without_copies(),
+    })
+    .without_copies(),
     strict("isempty", 1..=1, |a, _| match &a[0] {
         Value::List(items) => Ok(Value::Boolean(items.is_empty())),
         Value::Map(map) => Ok(Value::Boolean(map.is_empty())),
         Value::String(text) => Ok(Value::Boolean(text.is_empty())),
         other => Err(wrong_type("isEmpty", "a List, Map or String", other)),
-    }).without_copies(),
-    strict("head", 1..=1, |a, _| Ok(list("head", &a[0])?.first().cloned().unwrap_or_default())),
-    strict("last", 1..=1, |a, _| Ok(list("last", &a[0])?.last().cloned().unwrap_or_default())),
+    })
+    .without_copies(),
+    strict("head", 1..=1, |a, _| Ok(list("head", &a[0])?.first().cloned().unwrap_or_default()))
+        .without_copies(),
+    strict("last", 1..=1, |a, _| Ok(list("last", &a[0])?.last().cloned().unwrap_or_default()))
+        .without_copies(),
     strict("tail", 1..=1, |a, c| {
         let items = as_list(&a[0]);
         c.memory.ensure_list(items.len())?;

@@ -80,13 +80,15 @@ impl Function {
         self.name == list::CONCATENATE
     }
 
-    /// Reserves the temporary copies that a function may make of a long string, for its result or an error message.
+    /// Reserves the temporary copies that a function may make of a long string or list, for its result or an error message.
     fn reserve_copies(&self, argument: &Value, context: &Context<'_>) -> Result<(), ExecError> {
         match argument {
-            Value::String(text) if text.len() > BYTES_FREE && self.copies_arguments => {
+            _ if !self.copies_arguments => Ok(()),
+            Value::String(text) if text.len() > BYTES_FREE => {
                 // Changing the case can triple the length of other characters.
                 context.memory.ensure_shared(text.len() * if text.is_ascii() { 3 } else { 8 })
             }
+            Value::List(_) => context.memory.ensure_scratch(argument),
             Value::Map(fields) => fields
                 .iter()
                 .map(|(_, field)| field)

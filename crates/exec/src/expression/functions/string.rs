@@ -25,11 +25,13 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("left", 2..=2, |a, c| {
         let (text, count) = (string_argument("left", &a[0])?, count("left", &a[1])?);
         copy_of(&text[..byte_at(text, count)], c)
-    }).without_copies(),
+    })
+    .without_copies(),
     strict("right", 2..=2, |a, c| {
         let (text, count) = (string_argument("right", &a[0])?, count("right", &a[1])?);
         copy_of(&text[byte_at(text, text.chars().count().saturating_sub(count))..], c)
-    }).without_copies(),
+    })
+    .without_copies(),
     strict("trim", 1..=1, |a, _| trim("trim", a, true, true)),
     strict("btrim", 1..=2, |a, _| trim("btrim", a, true, true)),
     strict("ltrim", 1..=2, |a, _| trim("ltrim", a, true, false)),
@@ -228,14 +230,16 @@ fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecEr
         }
     };
     let (mut part_start, mut at) = (0, 0);
-    let (step_bytes, mut compared_bytes) = (delimiters.iter().map(|delimiter| 1 + delimiter.len()).sum::<usize>(), 0);
+    let (step_bytes, mut compared_bytes) =
+        (delimiters.iter().map(|delimiter| 1 + delimiter.len()).sum::<usize>(), 0);
     while let Some(c) = text[at..].chars().next() {
         compared_bytes += step_bytes;
         if compared_bytes > QUICK_OPERAND_LENGTH_MAX {
             context.check()?;
             compared_bytes = 0;
         }
-        match delimiters.iter().find(|delimiter| !delimiter.is_empty() && text[at..].starts_with(**delimiter)) {
+        match delimiters.iter().find(|delimiter| !delimiter.is_empty() && text[at..].starts_with(**delimiter))
+        {
             Some(delimiter) => {
                 push(&text[part_start..at]);
                 at += delimiter.len();

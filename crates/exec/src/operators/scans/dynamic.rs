@@ -35,7 +35,7 @@ impl DynamicLookup {
     }
 
     fn choose(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Candidates, ExecError> {
-        let labels = names_in(&self.labels.evaluate(row, context)?)?;
+        let labels = names_in(&self.labels.evaluate_with_scratch(row, context)?)?;
         let graph = context.graph();
         let indexes =
             labels.iter().filter_map(|name| Some((name, graph.label(name)?))).flat_map(|(name, label)| {

@@ -64,7 +64,7 @@ impl NodeScan {
             }
             NodeSelection::Dynamic(lookup) => lookup.candidates(row, context)?,
             NodeSelection::ByIds(ids) => {
-                let mut ids: Vec<_> = ids_in(&ids.evaluate(row, context)?).map(NodeId).collect();
+                let mut ids: Vec<_> = ids_in(&ids.evaluate_with_scratch(row, context)?).map(NodeId).collect();
                 ids.iter().for_each(|id| context.note(|| Read::Node(*id)));
                 ids.retain(|id| context.graph().node_exists(*id));
                 Candidates::Found(ids)

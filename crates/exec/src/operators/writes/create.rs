@@ -62,12 +62,11 @@ fn known_keys(entries: &[(Arc<str>, ExpressionNode)], context: &Context<'_>) -> 
     let mut properties = Vec::with_capacity(entries.len());
     for (name, _) in entries {
         let key = context.graph().property_key(name)?;
-        if properties.iter().any(|(other, _)| *other == key) {
-            return None;
-        }
         properties.push((key, Value::Null));
     }
-    Some(properties)
+    let mut keys: smallvec::SmallVec<[KeyId; 16]> = properties.iter().map(|(key, _)| *key).collect();
+    keys.sort_unstable();
+    keys.is_sorted_by(|a, b| a < b).then_some(properties)
 }
 
 /// Returns the properties of a map, node or relationship. Any other value is an error.

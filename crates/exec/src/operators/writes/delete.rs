@@ -111,8 +111,8 @@ fn leave_behind(deleted: NodeId, context: &mut Context<'_>) -> Result<(), ExecEr
         for id in kept {
             // A self-loop is listed in both directions.
             let Some(ends) = context.graph().relationship(id) else { continue };
+            context.memory.ensure(context.graph().unpacked_bytes(&Value::Relationship(id)))?;
             let properties: Vec<_> = context.graph().relationship_properties(id).collect();
-            context.memory.check()?;
             context.statement.deleted_relationships.insert(id, ends);
             context.statement.dangling.insert(id, Dangling { ends, deleted, properties });
             context.apply(Effect::DeleteRelationship { id })?;

@@ -29,7 +29,7 @@ impl DynamicNames {
         }
         let mut all = self.plain.clone();
         for value in &self.values {
-            all.extend(names_in(&value.evaluate(row, context)?)?);
+            all.extend(names_in(&value.evaluate_with_scratch(row, context)?)?);
         }
         Ok(Cow::Owned(all))
     }

@@ -81,6 +81,7 @@ impl ExportedNode {
         if !graph.node_exists(id) {
             return Err(not_stored(context));
         }
+        context.ensure_memory(graph.unpacked_bytes(&Value::Node(id)))?;
         let mut labels: Vec<_> = graph.labels(id).map(|label| Arc::clone(graph.label_name(label))).collect();
         labels.sort();
         let named =
@@ -106,6 +107,7 @@ impl ExportedRelationship {
         context.step()?;
         let graph = context.graph_for(Read::Relationship(id));
         let ends = graph.relationship(id).ok_or_else(|| not_stored(context))?;
+        context.ensure_memory(graph.unpacked_bytes(&Value::Relationship(id)))?;
         let named = graph
             .relationship_properties(id)
             .map(|(key, value)| (Arc::clone(graph.property_key_name(key)), value));

@@ -313,6 +313,8 @@ fn string_value(text: &str, quote: char) -> (usize, Option<String>) {
             None => break,
         }
         let code = text.get(at + 2..at + 6).filter(|hex| hex.bytes().all(|b| b.is_ascii_hexdigit()));
+        // The compiler rejects an escaped backslash.
+        valid &= !code.is_some_and(|hex| hex.eq_ignore_ascii_case("005c"));
         match code.and_then(|hex| u32::from_str_radix(hex, 16).ok()).and_then(char::from_u32) {
             Some(character) => {
                 value.push(character);

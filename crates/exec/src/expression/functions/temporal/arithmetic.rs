@@ -87,7 +87,8 @@ fn moved(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecError> {
             // Months and days change the local date and keep the local time; seconds
             // are added to the instant.
             let name = zone::name_of(zone);
-            let start = LocalInstant::new(&parts, &name)?.later(by.months, 0, &name)?.later(0, by.days, &name)?;
+            let start =
+                LocalInstant::new(&parts, &name)?.later(by.months, 0, &name)?.later(0, by.days, &name)?;
             let total = start.instant_ns + by_ns;
             let seconds =
                 i64::try_from(total.div_euclid(i128::from(NS_PER_SECOND))).map_err(|_| out_of_range())?;
@@ -178,7 +179,11 @@ impl LocalInstant {
         let moved = add_months(self.days, months).ok_or_else(|| invalid("a date is out of range"))?;
         let origin = self.instant_ns.div_euclid(NS_PER_SECOND.into()) as i64;
         let second = (self.nanoseconds / NS_PER_SECOND) as i64;
-        LocalInstant::at(zone::instant_from(origin, zone, checked_days(moved + days)?, second)?, self.nanoseconds, zone)
+        LocalInstant::at(
+            zone::instant_from(origin, zone, checked_days(moved + days)?, second)?,
+            self.nanoseconds,
+            zone,
+        )
     }
 }
 

@@ -168,7 +168,7 @@ struct Base {
 }
 
 impl Base {
-    fn of(map: &Map) -> Result<Base, ExecError> {
+    fn of(map: &Map, epoch: Option<TemporalFields>) -> Result<Base, ExecError> {
         let part = |key: &str| -> Result<Option<TemporalFields>, ExecError> {
             let Some(value) = map.get(key) else { return Ok(None) };
             let parts =
@@ -181,7 +181,7 @@ impl Base {
                 Err(wrong_type(key, "a value that has what is selected", value))
             }
         };
-        let (whole, date, time) = (part("datetime")?.or(epoch(map)?), part("date")?, part("time")?);
+        let (whole, date, time) = (part("datetime")?.or(epoch), part("date")?, part("time")?);
         if whole.is_some() && (date.is_some() || time.is_some()) {
             return Err(invalid("a whole date and time cannot be selected together with `date` or `time`"));
         }
@@ -189,8 +189,8 @@ impl Base {
     }
 }
 
-/// Returns the instant that `epochSeconds` or `epochMillis` gives, in UTC.
-fn epoch(map: &Map) -> Result<Option<TemporalFields>, ExecError> {
+/// Returns the instant that `epochSeconds` or `epochMillis` gives, in a time zone.
+fn epoch(map: &Map, zone: &ZoneName) -> Result<Option<TemporalFields>, ExecError> {
     let (seconds, millis) = match (map.get("epochSeconds"), map.get("epochMillis")) {
         (None, None) => return Ok(None),
         (Some(seconds), None) => (integer_argument("epochSeconds", seconds)?, 0),
@@ -202,8 +202,7 @@ fn epoch(map: &Map) -> Result<Option<TemporalFields>, ExecError> {
             return Err(invalid("epochMillis cannot be selected together with epochSeconds"));
         }
     };
-    let (days, nanoseconds) = split(seconds, millis as u32 * 1_000_000);
-    Ok(Some(TemporalFields { days: Some(days), nanoseconds: Some(nanoseconds), zone: Some(zone::UTC) }))
+    Ok(TemporalFields::of(&at_instant(seconds, millis as u32 * 1_000_000, zone)?))
 }
 
 /// Creates a value from the components in a map.
@@ -214,7 +213,9 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
         return at(kind, now_ns, zone);
     }
     check_keys(kind, map)?;
-    let Base { date, time } = Base::of(map)?;
+    let epoch = epoch(map, wanted.as_ref().unwrap_or(&ZoneName::Offset(0)))?;
+    let epoch_seconds = epoch.as_ref().map(TemporalFields::instant).transpose()?;
+    let Base { date, time } = Base::of(map, epoch)?;
     let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
     let days = if kind.has_date() { date_of(map, date.as_ref().and_then(|parts| parts.days))? } else { 0 };
     if kind.has_date() && date.is_none() && TIME_KEYS.iter().any(|key| map.contains_key(key)) {
@@ -240,8 +241,14 @@ fn from_map(kind: TemporalKind, map: &Map, now_ns: i128) -> Result<Value, ExecEr
         }
         (true, Some(source), wanted) => {
             let source = zone::name_of(&source);
-            let selected = zone::instant_of(&source, checked_days(selected_day)?, (selected_ns / NS_PER_SECOND) as i64)?;
-            let instant = zone::instant_from(selected, &source, checked_days(zone_day)?, (nanoseconds / NS_PER_SECOND) as i64)?;
+            let selected =
+                zone::instant_of(&source, checked_days(selected_day)?, (selected_ns / NS_PER_SECOND) as i64)?;
+            let instant = zone::instant_from(
+                epoch_seconds.unwrap_or(selected),
+                &source,
+                checked_days(zone_day)?,
+                (nanoseconds / NS_PER_SECOND) as i64,
+            )?;
             let zone = wanted.unwrap_or(source);
             let ns = (nanoseconds % NS_PER_SECOND) as u32;
             if kind == TemporalKind::DateTime {

@@ -98,7 +98,7 @@ fn truncated(unit: &str, days: Option<i64>, nanoseconds: u64) -> Result<(i64, u6
 fn truncated_date(unit: &str, days: Option<i64>) -> Result<i64, ExecError> {
     let Some(days) = days else { return Err(invalid(format!("a time cannot be truncated to '{unit}'"))) };
     let civil = civil_of(days);
-    let year = |step: i64| days_of(Civil { year: civil.year.div_euclid(step) * step, month: 1, day: 1 });
+    let year = |step: i64| days_of(Civil { year: civil.year / step * step, month: 1, day: 1 });
     Ok(match unit {
         "millennium" => year(1000),
         "century" => year(100),

@@ -92,7 +92,12 @@ pub(super) fn instant_of(zone: &ZoneName, days: i64, second_of_day: i64) -> Resu
 }
 
 /// Like [`instant_of`] for a local time that was derived from another instant. If the time occurs twice, it keeps that offset.
-pub(super) fn instant_from(origin_seconds: i64, zone: &ZoneName, days: i64, second_of_day: i64) -> Result<i64, ExecError> {
+pub(super) fn instant_from(
+    origin_seconds: i64,
+    zone: &ZoneName,
+    days: i64,
+    second_of_day: i64,
+) -> Result<i64, ExecError> {
     let [first, last] = instants_of(zone, days, second_of_day)?;
     let offset_at = |seconds| at_instant(zone, seconds).map(|zone| offset_seconds(&zone));
     Ok(if first != last && offset_at(last)? == offset_at(origin_seconds)? { last } else { first })
