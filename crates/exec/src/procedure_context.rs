@@ -102,6 +102,10 @@ impl ProcedureContext for CallContext<'_, '_> {
         self.context.check()
     }
 
+    fn check_if_ticked(&self) -> Result<(), ExecError> {
+        self.context.check_if_ticked()
+    }
+
     fn check_before_count(&self) -> Result<(), ExecError> {
         self.context.check_before_count()
     }

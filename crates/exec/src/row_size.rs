@@ -81,6 +81,7 @@ fn add_entities(value: &Value, graph: &Graph, sum: &mut usize, bytes_max: usize)
         }
         _ => 0,
     };
-    *sum += bytes;
+    // The memory limit is also what bounds the time of encoding a row.
+    *sum += bytes + graph.excess_columns(value);
     if *sum > bytes_max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
 }

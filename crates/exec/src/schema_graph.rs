@@ -59,24 +59,26 @@ pub fn node_properties(graph: &Graph, label: LabelId) -> Properties {
     let indexes: Vec<_> = graph.indexes_on(entity).filter(|one| one.entity == entity).map(keys).collect();
     let constraints: Vec<_> =
         graph.constraints_on(entity).map(|one| Value::String(Arc::clone(&one.name))).collect();
-    vec![
+    let mut properties = vec![
         (Arc::from("name"), Value::String(Arc::clone(graph.label_name(label)))),
-        (Arc::from("count"), Value::Integer(graph.label_count(label) as i64)),
         (Arc::from("indexes"), indexes.into()),
         (Arc::from("constraints"), constraints.into()),
-    ]
+    ];
+    properties.extend(count_property(graph, || graph.label_count(label)));
+    properties
 }
 
 /// Returns the properties of the relationship that represents a type: the type's name, and the number of such
 /// relationships that start at a node with the label `start`.
 pub fn relationship_properties(graph: &Graph, start: LabelId, type_id: TypeId) -> Properties {
-    let count = graph.pattern_count(start, Direction::Outgoing, Some(type_id));
+    let count = count_property(graph, || graph.pattern_count(start, Direction::Outgoing, Some(type_id)));
     let name = || Value::String(Arc::clone(graph.relationship_type_name(type_id)));
-    vec![
-        (Arc::from("name"), name()),
-        (Arc::from("type"), name()),
-        (Arc::from("count"), Value::Integer(count as i64)),
-    ]
+    [(Arc::from("name"), name()), (Arc::from("type"), name())].into_iter().chain(count).collect()
+}
+
+/// Returns None for a restricted user. Their counts need a scan, and rows are encoded without a time limit.
+fn count_property(graph: &Graph, count: impl FnOnce() -> u64) -> Option<(Arc<str>, Value)> {
+    (!graph.is_restricted()).then(|| (Arc::from("count"), Value::Integer(count() as i64)))
 }
 
 /// Returns a property of an entity of the schema graph. Returns None if `value` is anything else.

@@ -5,9 +5,10 @@ use std::time::Duration;
 /// A statement that still runs on the writer after this time is rolled back, and runs on the pool instead.
 pub const WRITER_BUDGET_MS: u64 = 5;
 
-/// Beyond either of these, the other tasks of the writer's thread are moved away before the writer handles a transaction.
+/// Beyond any of these, the other tasks of the writer's thread are moved away before the writer handles a transaction.
 pub const LIGHT_POOL_TIME_MAX: Duration = Duration::from_millis(50);
 pub const LIGHT_EFFECTS_MAX: usize = 4_096;
+pub const LIGHT_READS_BYTES_MAX: usize = 64 << 10;
 
 /// A write with more rows than this in a parameter goes to the pool without a first attempt on the writer.
 pub const WRITER_ROWS_MAX: usize = 4_000;

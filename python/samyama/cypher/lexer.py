@@ -179,7 +179,7 @@ def _unquote(text: str, piece: str, at: int) -> str:
     """
 
     def replace(match: re.Match[str]) -> str:
-        return _unescape(text, f"'{match[0]}'", at) if len(match[1]) > 1 else match[0]
+        return _unescape(text, f"'{match[0]}'", at, is_name=True) if len(match[1]) > 1 else match[0]
 
     name = _ESCAPE.sub(replace, piece[1:-1].replace("``", "`"))
     if "\0" in name:
@@ -247,7 +247,7 @@ def _add_typeset(tokens: Tokens, piece: str, start: int, end: int) -> None:
     tokens.add(OPERATOR, piece, TYPESET[piece], start, end)
 
 
-def _unescape(text: str, piece: str, start: int) -> str:
+def _unescape(text: str, piece: str, start: int, *, is_name: bool = False) -> str:
     """Returns the value of a string token.
 
     An escape that Cypher does not know stays as written: ``'\\d'`` is a backslash and a d.
@@ -263,7 +263,7 @@ def _unescape(text: str, piece: str, start: int) -> str:
             return chr(0x10000 + ((high & 0x3FF) << 10) + (low & 0x3FF))
         if len(escape) > 1:
             number = int(escape[1:], 16)
-            if chr(number) == "\\":
+            if chr(number) == "\\" and not is_name:
                 # Neo4j would take it as the start of another escape.
                 message = "A backslash in a string cannot be a Unicode escape; write '\\\\'"
                 raise CypherError(text, start + 1 + match.start(), message, e.BAD_UNICODE_ESCAPE)

@@ -98,6 +98,14 @@ def test_concurrent_readers_of_a_large_property_stay_within_the_memory_limit() -
             assert take_peak_bytes(node) <= PEAK_BYTES_MAX, query
 
 
+def test_a_range_index_that_would_unpack_all_embeddings_is_rejected() -> None:
+    load = "MATCH (f:Floats) UNWIND range(1, 400) AS i CREATE (:Embedded {v: f.embedding})"
+    with target_cluster(None, size=1) as cluster:
+        administer(cluster.leader(), *[load] * 12)
+        with pytest.raises(BoltFailure, match="memory"):
+            administer(cluster.leader(), "CREATE INDEX FOR (n:Embedded) ON n.v")
+
+
 @pytest.mark.parametrize(
     "query",
     [

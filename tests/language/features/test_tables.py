@@ -85,7 +85,7 @@ def test_every_function_runs() -> None:
                 names = [argument.name for argument in one.arguments[:count]]
                 given = ", ".join(NEEDED.get(name, "null") for name in names)
                 query = f"{use}RETURN {one.name}({given}) AS x"
-                if one.name.endswith((".truncate", ".fromEpoch", ".fromEpochMillis")):
+                if one.name.endswith((".truncate", ".fromEpoch", ".fromEpochMillis", ".fromLists")):
                     # As in Neo4j, these reject null.
                     with pytest.raises(samyama.errors.QueryError, match="got Null"):
                         db.execute(query).consume()

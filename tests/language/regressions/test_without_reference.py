@@ -30,7 +30,7 @@ def test_any_property_is_null_for_a_value_without_properties() -> None:
     [
         (r"RETURN '\u005Cn' AS x", "cannot be a Unicode escape"),
         (r"RETURN 'a\u2028b' =~ '(?ms)a$.b'", "U.2028"),
-        ("RETURN apoc.map.fromPairs([[[1], 2]])", "use toString"),
+        ("RETURN apoc.map.fromPairs([[[1], 2]])", "scalars as keys"),
         ("CALL apoc.periodic.commit('RETURN 1.0 LIMIT 1')", "must return an integer"),
     ],
 )

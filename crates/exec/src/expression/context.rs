@@ -230,6 +230,10 @@ impl<'a> Context<'a> {
         self.checked_tick.get() != ticks::current()
     }
 
+    pub(crate) fn check_if_ticked(&self) -> Result<(), ExecError> {
+        if self.has_ticked() { self.check() } else { Ok(()) }
+    }
+
     /// Comes before reading the count of a label or type. If entities are hidden from the user, that scans them.
     pub(crate) fn check_before_count(&self) -> Result<(), ExecError> {
         if !self.graph().is_restricted() {

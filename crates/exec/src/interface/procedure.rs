@@ -136,6 +136,9 @@ pub trait ProcedureContext {
     /// Fails if the statement was terminated or has used up its time.
     fn check(&self) -> Result<(), ExecError>;
 
+    /// Calls [`Self::check`] about every 20 ms. It is cheap enough for an inner loop.
+    fn check_if_ticked(&self) -> Result<(), ExecError>;
+
     /// Comes before reading the count of a label or type. If entities are hidden from the user, that scans them.
     fn check_before_count(&self) -> Result<(), ExecError>;
 

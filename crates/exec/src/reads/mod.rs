@@ -26,8 +26,8 @@ const ID_BYTES: usize = 16;
 const SIDE_BYTES: usize = 96;
 /// Lists of names are searched linearly, and a statement can compute any number of names.
 const NAMES_MAX: usize = 1_024;
-const RESTRICTIONS_PER_SIDE_MAX: usize = 64;
-/// Beyond this size, an adjacency is recorded without its types.
+/// Beyond these sizes, for one adjacency and for all, it is recorded without its types.
+const ONE_SIDE_TYPES_BYTES_MAX: usize = 4 << 10;
 const SIDE_TYPES_BYTES_MAX: usize = 8 << 20;
 
 /// One thing that a statement read.
@@ -201,7 +201,8 @@ impl Reads {
         let known = self.sides.entry(side).or_insert_with(|| Some(Vec::new()));
         let Some(restrictions) = known else { return };
         let bytes = types.map_or(0, |types| names_bytes(types.iter()));
-        let has_room = restrictions.len() < RESTRICTIONS_PER_SIDE_MAX
+        let has_room = names_bytes(restrictions.iter().flat_map(|types| types.iter())) + bytes
+            <= ONE_SIDE_TYPES_BYTES_MAX
             && self.side_types_bytes + bytes <= SIDE_TYPES_BYTES_MAX;
         match types {
             Some(types) if restrictions.contains(types) => {}

@@ -7,7 +7,7 @@ use crate::fulltext::{Analyzer, texts};
 use crate::index::Index;
 use crate::index::schema_catalog::Numbers;
 use crate::index::trigrams::TEXT_BYTES_MAX;
-use crate::{Effect, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, Value};
+use crate::{Effect, EntityKind, FloatList, Graph, IndexDefinition, IndexKind, KeyId, Value};
 
 /// What an entry of an index takes for one value. Entries count twice, because they are collected and sorted before they are
 /// moved into their tree.
@@ -122,6 +122,8 @@ fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
         }
         (IndexKind::Vector { .. }, Value::List(numbers)) => VECTOR_BYTES + numbers.len(),
         (IndexKind::Vector { .. }, Value::Vector(vector)) => VECTOR_BYTES + 5 * vector.dimension(),
+        // The index keeps an unpacked copy.
+        (_, Value::List(items)) if FloatList::pack(value).is_some() => ENTRY_BYTES + size_of_val(&items[..]),
         (_, Value::Integer(_)) => INTEGER_ENTRY_BYTES,
         (_, Value::Point(_)) => 2 * ENTRY_BYTES,
         _ => ENTRY_BYTES,

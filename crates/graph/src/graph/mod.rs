@@ -92,6 +92,8 @@ pub struct Graph {
     pub(crate) content_bytes: u64,
     /// The number of properties that are lists of floats.
     pub(crate) float_lists: u64,
+    /// See [`Graph::has_cheap_effects`].
+    pub(crate) large_values: u64,
     /// The sizes of the properties that are long lists of strings.
     pub(crate) long_list_bytes: imbl::OrdMap<size::PropertyId, u64>,
     /// See [`Graph::is_outline`].

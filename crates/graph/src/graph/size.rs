@@ -1,7 +1,8 @@
 //! The size of a graph's data, for quotas and format limits. It depends only on the content, so it is the same on every member.
 
 use crate::limits::ENTITY_BYTES_MAX;
-use crate::{ApplyError, Effect, Graph, KeyId, NodeId, Value, ValueRef};
+use crate::store::slots::place;
+use crate::{ApplyError, Effect, Graph, IndexDefinition, IndexKind, KeyId, NodeId, Value, ValueRef};
 
 /// What a node or relationship counts without its properties, and a name without its bytes.
 pub(super) const ENTITY_BYTES: u64 = 64;
@@ -15,6 +16,10 @@ const PAIR_BYTES: u64 = 32;
 const FEW_NAMES_MAX: usize = 256;
 /// An effect that changes no more counts of pairs than this at a node is cheap.
 const FEW_PAIRS_MAX: usize = 16;
+
+const FEW_KEYS_MAX: usize = 1_024;
+const FEW_INDEXES_MAX: usize = 64;
+const SMALL_VALUE_BYTES_MAX: u64 = 2 << 10;
 
 /// The size of a list with more strings than this is remembered, so that writes to other properties do not scan it.
 const SHORT_LIST_LENGTH_MAX: usize = 64;
@@ -81,6 +86,7 @@ impl Graph {
         let is_float_list =
             matches!(value, Value::List(items) if matches!(items.first(), Some(Value::Float(_))));
         self.float_lists = change(self.float_lists, is_float_list.into());
+        self.large_values = change(self.large_values, (bytes > SMALL_VALUE_BYTES_MAX).into());
         match (is_long_list(value), is_there) {
             (true, true) => _ = self.long_list_bytes.insert(property, bytes),
             (true, false) => _ = self.long_list_bytes.remove(&property),
@@ -91,6 +97,27 @@ impl Graph {
     /// Returns whether a new relationship or label can take long, because it is counted for each label or type of its nodes.
     pub fn has_many_names(&self) -> bool {
         self.by_label.len() + self.by_type.len() > FEW_NAMES_MAX
+    }
+
+    /// Returns whether a small effect takes little time. An effect of a few bytes can index, hash or free stored values of any size.
+    pub fn has_cheap_effects(&self) -> bool {
+        let has_terms =
+            |index: &IndexDefinition| matches!(index.kind, IndexKind::Fulltext { .. } | IndexKind::Text);
+        self.large_values == 0
+            && !self.has_many_names()
+            && self.token_counts().2 as usize <= FEW_KEYS_MAX
+            && self.indexes().nth(FEW_INDEXES_MAX).is_none()
+            && !self.indexes().any(has_terms)
+    }
+
+    /// Returns how many columns beyond the usual number have to be searched to list the properties of a node or relationship.
+    pub fn excess_columns(&self, entity: &Value) -> usize {
+        let columns = match *entity {
+            Value::Node(id) => self.node_properties.columns(place(id.0).0),
+            Value::Relationship(id) => self.relationship_properties.columns(place(id.0).0),
+            _ => return 0,
+        };
+        columns.len().saturating_sub(FEW_KEYS_MAX)
     }
 
     /// Returns whether an effect that was checked against limits on `before` can take much more time and memory on this graph.
@@ -110,6 +137,22 @@ impl Graph {
             Effect::DeleteRelationship { id } => self
                 .relationship(id)
                 .is_some_and(|ends| has_more_labels(ends.start) || has_more_labels(ends.end)),
+            _ => false,
+        }
+    }
+}
+
+impl Effect {
+    /// Returns whether the effect stores a value after which [`Graph::has_cheap_effects`] is false.
+    pub fn stores_large_value(&self) -> bool {
+        let is_large = |value| property_bytes(value) > SMALL_VALUE_BYTES_MAX;
+        match self {
+            Effect::CreateNode { properties, .. } | Effect::CreateRelationship { properties, .. } => {
+                properties.iter().any(|(_, value)| is_large(value))
+            }
+            Effect::SetNodeProperty { value, .. } | Effect::SetRelationshipProperty { value, .. } => {
+                is_large(value)
+            }
             _ => false,
         }
     }

@@ -1,5 +1,6 @@
 //! The procedures of vector indexes: the search for the nearest vectors, and the wait for the background work.
 
+use std::cell::OnceCell;
 use std::time::Duration;
 
 use samyama_exec::procedure::ProcedureContext;
@@ -67,16 +68,21 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
     let options = Options::read(options, nodes, context.graph_for(Read::Schema))?;
     let graph = graph_for_index(&index, &options.filtered_keys, context);
     context.check()?;
+    let failure = OnceCell::new();
+    let may_continue = || {
+        failure.get().is_none()
+            && context.check_if_ticked().map_err(|error| failure.get_or_init(|| error)).is_ok()
+    };
     let search = VectorSearch {
         query,
         count,
         is_exact: options.is_exact,
         candidates: options.candidates,
         among: options.among.as_deref(),
-        filter: &|id| options.accepts(graph, index.entity, id),
+        filter: &|id| may_continue() && options.accepts(graph, index.entity, id),
     };
     let found = graph.nearest_vectors(index.id, search, &|| context.check())?;
-    ranked_rows(found, nodes)
+    failure.into_inner().map_or_else(|| ranked_rows(found, nodes), Err)
 }
 
 pub(crate) fn vector_of(value: &Value) -> Result<Vector, ExecError> {

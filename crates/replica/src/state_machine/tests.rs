@@ -328,3 +328,18 @@ fn recovery_copies_no_pages_and_publishes_only_at_its_end() {
     };
     assert!(10 * copied_bytes(true) < copied_bytes(false));
 }
+
+#[test]
+fn a_small_entry_is_not_quick_if_it_can_touch_a_large_value() {
+    for (length, is_quick) in [(10, true), (1_000, false)] {
+        let key = Effect::CreateToken { kind: TokenKind::PropertyKey, id: 0, name: "list".into() };
+        let properties = vec![(KeyId(0), vec![Value::Integer(1); length].into())];
+        let create = vec![key, Effect::CreateNode { id: NodeId(0), labels: Vec::new(), properties }];
+        let mut machine = Machine::new(ReplicaState::new(), false);
+        for (number, effects) in (1..).zip([create, vec![Effect::DeleteNode { id: NodeId(0) }]]) {
+            let batch = vec![committed(number, LEADER, entry(EPOCH, number, &[effects]))];
+            assert_eq!(machine.is_quick(&batch), is_quick);
+            machine.apply(batch);
+        }
+    }
+}

@@ -14,7 +14,7 @@ use super::head::HeadError;
 use crate::engine::{Statement, WriteResult};
 use crate::history::record::Origin;
 use crate::keys::{AppliedTransaction, ForwardKey};
-use crate::limits::{LIGHT_EFFECTS_MAX, LIGHT_POOL_TIME_MAX};
+use crate::limits::{LIGHT_EFFECTS_MAX, LIGHT_POOL_TIME_MAX, LIGHT_READS_BYTES_MAX};
 
 /// An open explicit transaction. Between statements its session keeps it; during a statement the writer has it.
 pub struct Transaction {
@@ -56,7 +56,9 @@ pub struct Transaction {
 impl Transaction {
     /// Returns whether validating it and applying its effects again may take too long for a serving thread.
     pub(super) fn is_heavy(&self) -> bool {
-        self.pool_time > LIGHT_POOL_TIME_MAX || self.effects.len() > LIGHT_EFFECTS_MAX
+        self.pool_time > LIGHT_POOL_TIME_MAX
+            || self.effects.len() > LIGHT_EFFECTS_MAX
+            || self.reads.memory_bytes() > LIGHT_READS_BYTES_MAX
     }
 
     /// Estimates the memory that it keeps between two statements. A lock has a second copy of the reads.

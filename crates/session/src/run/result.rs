@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use samyama_api::{OutputMemory, RecordSink};
+use samyama_base::ticks;
 use samyama_bolt::Dialect;
 use samyama_bolt::packstream::write_record;
 use samyama_exec::{Batch, ExecError, Reservation};
@@ -175,9 +176,10 @@ impl Rows {
             }
             let end = batch.rows.min(self.skip.saturating_add(usize::try_from(left).unwrap_or(usize::MAX)));
             let mut next = if discard { end } else { self.skip };
+            let tick = ticks::current();
             self.source.with(|entities| {
                 // A single row may be very large, so the buffer is checked after each row.
-                while next < end && !records.is_full() {
+                while next < end && !records.is_full() && ticks::current() == tick {
                     records.record(batch.row(next), entities);
                     next += 1;
                 }
@@ -188,6 +190,9 @@ impl Rows {
             if !discard && records.flush_if_full().await.is_err() {
                 // The client has gone away, so the statement has to end.
                 return Err(ExecError::cancelled());
+            }
+            if ticks::current() != tick {
+                tokio::task::yield_now().await;
             }
         }
     }

@@ -30,11 +30,11 @@ coll.sort(list :: LIST<ANY>) :: LIST<ANY>
 
 // The last element in the order of ORDER BY, in which null is the greatest value.
 coll.max(list :: LIST<ANY>) :: ANY
-    CASE WHEN all(x IN list WHERE x IS NOT NULL) THEN apoc.coll.max(list) END
+    last(apoc.coll.sort(list))
 
 // The first element in the order of ORDER BY.
 coll.min(list :: LIST<ANY>) :: ANY
-    apoc.coll.min([x IN list WHERE x IS NOT NULL])
+    head(apoc.coll.sort(list))
 
 // The number of the elements of a list, of the keys of a map, or of the nodes and relationships of a path.
 cardinality(input :: MAP | LIST<ANY> | PATH) :: INTEGER

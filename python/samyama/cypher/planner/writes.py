@@ -64,22 +64,19 @@ def _run_subqueries(
     declared = {part.variable for part in parts} | {path.variable for path in clause.paths}
     new = {name for name in declared if name is not None and name not in names}
 
-    def is_early(properties: ast.Expr) -> bool:
-        nodes = list(walk(properties))
+    def is_early(value: ast.Expr) -> bool:
+        nodes = list(walk(value))
         return any(isinstance(node, _SUBQUERIES) for node in nodes) and not any(
             (isinstance(node, ast.Variable) and node.name in new)
             or (isinstance(node, _PARTS) and node.variable in new)
             for node in nodes
         )
 
-    early = [
-        part.properties
-        for part in parts
-        if part.properties is not None and is_early(part.properties)
-    ]
+    maps = [part.properties for part in parts if isinstance(part.properties, ast.MapLiteral)]
+    early = [value for properties in maps for value in properties.values if is_early(value)]
     if not early:
         return source, {}
-    slots = {id(properties): context.new_slot() for properties in early}
+    slots = {id(value): context.new_slot() for value in early}
     values = Lowering(context, names, Patterns).all(early)
     return p.Eager(
         input=p.Projection(input=source, slots=[*slots.values()], expressions=values)
@@ -139,8 +136,15 @@ class _NewPattern:
             self.slots += [slot, right]
 
     def _properties(self, lowering: Lowering, properties: ast.Expr | None) -> p.Expression | None:
-        slot = self.computed.get(id(properties))
-        return lowering.optional(properties) if slot is None else p.Slot(slot)
+        if not self.computed or not isinstance(properties, ast.MapLiteral):
+            return lowering.optional(properties)
+        values = [
+            p.Slot(self.computed[id(value)])
+            if id(value) in self.computed
+            else lowering.lower(value)
+            for value in properties.values
+        ]
+        return p.MapLiteral(properties.keys, values)
 
     def _node(self, node: ast.NodePattern) -> int:
         if node.variable is not None and node.variable in self.names:

@@ -55,8 +55,8 @@ apoc.coll.avg | List | coll :: LIST<ANY> | FLOAT | Average of numbers; null of a
 apoc.coll.contains | List | coll :: LIST<ANY>, value :: ANY | BOOLEAN | Whether the value is there; never for null.
 apoc.coll.indexOf | List | coll :: LIST<ANY>, value :: ANY | INTEGER | Where the value stands first, from 0; -1 if it does not.
 apoc.coll.intersection | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | What stands in both lists, each once.
-apoc.coll.max | List | values :: LIST<ANY> | ANY | Greatest value, by the order of ORDER BY.
-apoc.coll.min | List | values :: LIST<ANY> | ANY | Least value, by the order of ORDER BY.
+apoc.coll.max | List | values :: LIST<ANY> | ANY | Greatest value that is not null.
+apoc.coll.min | List | values :: LIST<ANY> | ANY | Least value that is not null.
 apoc.coll.pairs | List | list :: LIST<ANY> | LIST<ANY> | Each element with the next one; the last with null.
 apoc.coll.pairsMin | List | list :: LIST<ANY> | LIST<ANY> | Each element with the next one.
 apoc.coll.removeAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | The first list without what stands in the second.

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use samyama_graph::compare::{Comparison, compare, order};
 use samyama_graph::{Direction, Map, NodeId, TypeId, Value};
 
-use super::apoc_text::java_text;
+use super::json::scalar_text;
 use super::text::plain;
 use super::{Function, float_argument, lenient, strict, string_argument, wrong_type};
+use crate::expression::statement::is_simple;
 use crate::expression::{Context, as_list, deleted_node};
 use crate::{ExecError, Read, Side};
 
@@ -231,7 +232,8 @@ fn map_of(
         context.step()?;
         let key = match key {
             Value::String(text) => text,
-            other => java_text(function, &other)?.into(),
+            scalar if is_simple(&scalar) => scalar_text(&scalar).into(),
+            other => return Err(wrong_type(function, "scalars as keys", &other)),
         };
         entries.push((key, value));
     }

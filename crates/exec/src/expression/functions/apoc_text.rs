@@ -114,7 +114,7 @@ fn decoded(function: &str, text: &Value, alphabet: &base64::alphabet::Alphabet) 
 }
 
 /// Returns a value as Java writes it. A value of which Java writes a name in its memory, or a hash table's order, is refused.
-pub(super) fn java_text(function: &str, value: &Value) -> Result<String, ExecError> {
+fn java_text(function: &str, value: &Value) -> Result<String, ExecError> {
     match value {
         Value::Null
         | Value::Boolean(_)

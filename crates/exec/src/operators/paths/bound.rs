@@ -1,5 +1,6 @@
 //! Matches a relationship pattern against a relationship or a list of relationships that is already bound.
 
+use rustc_hash::FxHashSet;
 use samyama_graph::{NodeId, RelationshipId, Value};
 
 use crate::expression::Context;
@@ -42,10 +43,15 @@ impl Bound {
         self.pairs.clear();
         let Some(ids) = self.ids(row) else { return Ok(()) };
         let length = ids.len() as u64;
-        let repeated = ids.iter().enumerate().any(|(at, id)| ids[..at].contains(id));
-        let used = ids.iter().any(|id| is_used(*id, &self.exclude, row));
-        if repeated || used || (self.is_list && !(self.min..=self.max).contains(&length)) {
+        if self.is_list && !(self.min..=self.max).contains(&length) {
             return Ok(());
+        }
+        let mut seen = FxHashSet::default();
+        for id in &ids {
+            context.step()?;
+            if is_used(*id, &self.exclude, row) || (self.is_list && !seen.insert(*id)) {
+                return Ok(());
+            }
         }
         for start in self.candidates(&ids, row, context)? {
             if let Some(end) = self.walk_along(start, &ids, context)

@@ -5,7 +5,7 @@
 //! relationships as well ([`Dangling`]).
 
 use rustc_hash::FxHashSet;
-use samyama_base::allocator::untracked;
+use samyama_base::allocator::measured;
 use samyama_graph::{Direction, Effect, NodeId, RelationshipId, Value};
 
 use crate::expression::statement::Dangling;
@@ -76,10 +76,11 @@ impl PendingDeletes {
         self.relationships.sort_unstable();
         self.relationships.dedup();
         // These are changes of the transaction, which have a limit of their own.
-        untracked(|| {
+        let ((), reserved_bytes) = measured(|| {
             context.statement.deleted_relationships.reserve(self.relationships.len());
             context.statement.effects.reserve(self.relationships.len());
         });
+        context.memory.keep_changes(reserved_bytes)?;
         for id in self.relationships {
             context.step()?;
             // The relationship may already be deleted.

@@ -68,15 +68,18 @@ impl<'a> Searcher<'a> {
     /// An entity must match every `Must` and no `MustNot`. If there is no `Must`, it has to match a `Should`.
     fn boolean(&self, clauses: &[Clause]) -> Result<Hits, ExecError> {
         let (mut required, mut optional, mut excluded) = (None, HitUnion::default(), HitUnion::default());
-        let mut clauses: Vec<_> = clauses.iter().collect();
         // The rarest required term comes first, so that the other lists are only asked about its entities.
-        clauses.sort_by_cached_key(|clause| match (&clause.occur, &clause.query) {
+        let rarity = |clause: &Clause| match (&clause.occur, &clause.query) {
             (Occur::Must, Query::Field(_, FieldQuery::Term(term))) => {
                 self.fields.iter().map(|field| field.reader.postings(term).count()).sum()
             }
             _ => usize::MAX,
-        });
-        for clause in clauses {
+        };
+        let ranked =
+            clauses.iter().map(|clause| self.context.check_if_ticked().map(|()| (rarity(clause), clause)));
+        let mut ranked: Vec<_> = ranked.collect::<Result<_, _>>()?;
+        ranked.sort_by_key(|(rarity, _)| *rarity);
+        for (_, clause) in ranked {
             let mut hits = self.hits(&clause.query, required.as_ref())?;
             if clause.boost != 1.0 {
                 hits.iter_mut().for_each(|hit| hit.1 = hit.1.min(f32::MAX) * clause.boost);
@@ -107,6 +110,7 @@ fn constant<'a>(
         if number.is_multiple_of(CHECK_EVERY) {
             context.check()?;
         }
+        context.check_if_ticked()?;
         list.inspect(|list| list.map_into(&mut ids, |posting| posting.id()));
         ids.drain(..).for_each(|id| *bitmap.entry(id / 64).or_default() |= 1 << (id % 64));
     }
@@ -138,7 +142,9 @@ impl<'a> FieldScorer<'a> {
             }
             FieldQuery::Phrase { terms, slop } => {
                 let lists: Vec<_> = terms.iter().map(|(term, _)| self.reader.postings(term)).collect();
-                let (weight, mut hits) = (lists.iter().map(|list| self.idf(list.count())).sum(), Hits::new());
+                let weights =
+                    lists.iter().map(|list| self.context.check_if_ticked().map(|()| self.idf(list.count())));
+                let (weight, mut hits) = (weights.sum::<Result<_, _>>()?, Hits::new());
                 phrase::for_each_match(
                     self.reader,
                     terms,
