@@ -6,7 +6,7 @@ use std::time::Duration;
 pub const WRITER_BUDGET_MS: u64 = 5;
 
 /// Beyond any of these, the other tasks of the writer's thread are moved away before the writer handles a transaction.
-pub const LIGHT_POOL_TIME_MAX: Duration = Duration::from_millis(50);
+pub const LIGHT_RUN_TIME_MAX: Duration = Duration::from_millis(50);
 pub const LIGHT_EFFECTS_MAX: usize = 4_096;
 pub const LIGHT_READS_BYTES_MAX: usize = 64 << 10;
 

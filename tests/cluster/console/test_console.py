@@ -65,6 +65,14 @@ def test_a_newcomer_changes_the_first_password_draws_a_graph_and_does_without_ne
             page.get_by_role("button", name="Begin a graph of your own").click()
             page.get_by_role("button", name="Run", exact=True).click()
             expect(page.get_by_text("2 nodes, 1 relationship")).to_be_visible()
+            console.run(
+                "CREATE (:Seen)-[:R]->(:Seen), (:Seen:Hidden);"
+                " DENY TRAVERSE ON GRAPH * NODES Hidden TO PUBLIC; RETURN 7"
+            )
+            expect(page.get_by_role("cell")).to_have_text(["7"])
+            page.get_by_role("link", name="Schema").click()
+            expect(page.get_by_role("row", name="(:Seen)-[:R]->(:Seen) 1")).to_be_visible()
+            page.go_back()
             for loss, chosen in (
                 ("DENY ACCESS ON DATABASE neo4j TO PUBLIC; CREATE DATABASE shop WAIT", "shop"),
                 ("DROP DATABASE neo4j; STOP DATABASE shop", "system"),

@@ -48,3 +48,13 @@ def test_virtual_relationships_of_different_batches_are_distinct() -> None:
     with samyama.open() as database:
         database.execute("CREATE ()")
         assert database.execute(query).value() == [3]
+
+
+def test_a_seek_scans_once_in_a_transaction_that_is_older_than_its_index() -> None:
+    with samyama.open() as database, database.session(default_access_mode="READ") as session:
+        database.execute("UNWIND range(1, 100000) AS i CREATE (:N {id: i})")
+        transaction = session.begin_transaction()
+        transaction.run("RETURN 1").consume()
+        database.execute("CREATE INDEX FOR (n:N) ON n.id")
+        query = "MATCH (n:N) WHERE n.id IN range(-200000, 2) + [7.0, 'a', null] RETURN n.id"
+        assert transaction.run(query).value() == [1, 2, 7]

@@ -148,8 +148,12 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
         6 => Value::Bytes(Arc::from(bytes.take_bytes()?)),
         7 => {
             let count = bytes.take_count()?;
-            let items: Result<Vec<_>, _> = (0..count).map(|_| decode_at(bytes, depth + 1)).collect();
-            Value::from(items?)
+            // Spare capacity would make the list larger on a follower than on the leader that admitted it.
+            let mut items = Vec::with_capacity(count);
+            for _ in 0..count {
+                items.push(decode_at(bytes, depth + 1)?);
+            }
+            Value::from(items)
         }
         8 => {
             let mut map = Map::new();

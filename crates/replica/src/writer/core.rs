@@ -201,7 +201,12 @@ impl Core {
             self.give_up(job, refusal);
             return false;
         }
-        let is_heavy = job.transaction().is_some_and(Transaction::is_heavy);
+        // A statement on the current head needs no rebase, and moving tasks would cost more than running it.
+        let head = self.open.as_ref().map(|open| open.head.number());
+        let is_heavy = job.transaction().is_some_and(|transaction| {
+            let is_current = !transaction.spoilt && Some(transaction.base()) == head;
+            (!is_current || matches!(job.kind, JobKind::Commit { .. })) && transaction.is_heavy()
+        });
         match job.kind {
             JobKind::Write { .. } => return self.write(job, todo),
             JobKind::Step { .. } => self.handle(is_heavy, |core| core.step(job, todo)),

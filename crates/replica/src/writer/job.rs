@@ -14,7 +14,7 @@ use super::head::HeadError;
 use crate::engine::{Statement, WriteResult};
 use crate::history::record::Origin;
 use crate::keys::{AppliedTransaction, ForwardKey};
-use crate::limits::{LIGHT_EFFECTS_MAX, LIGHT_POOL_TIME_MAX, LIGHT_READS_BYTES_MAX};
+use crate::limits::{LIGHT_EFFECTS_MAX, LIGHT_READS_BYTES_MAX, LIGHT_RUN_TIME_MAX};
 
 /// An open explicit transaction. Between statements its session keeps it; during a statement the writer has it.
 pub struct Transaction {
@@ -33,8 +33,8 @@ pub struct Transaction {
     pub(super) answered: u32,
     /// The draft contains changes of a statement that was taken back, so it has to be built again.
     pub(super) spoilt: bool,
-    /// How long its statements have run on the pool.
-    pub(super) pool_time: Duration,
+    /// How long its statements have run.
+    pub(super) run_time: Duration,
     /// The client's idempotency key.
     pub(super) client_key: Option<Arc<str>>,
     /// What its statements were answered so far (`crate::answer`). It is kept only with an idempotency key.
@@ -56,7 +56,7 @@ pub struct Transaction {
 impl Transaction {
     /// Returns whether validating it and applying its effects again may take too long for a serving thread.
     pub(super) fn is_heavy(&self) -> bool {
-        self.pool_time > LIGHT_POOL_TIME_MAX
+        self.run_time > LIGHT_RUN_TIME_MAX
             || self.effects.len() > LIGHT_EFFECTS_MAX
             || self.reads.memory_bytes() > LIGHT_READS_BYTES_MAX
     }

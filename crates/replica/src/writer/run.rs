@@ -335,7 +335,7 @@ impl Writer {
                 let began = host.now();
                 let result =
                     engine::run_write(&*host, &run.statement, &mut run.transaction.draft, RunOn::Pool);
-                run.transaction.pool_time += host.now() - began;
+                run.transaction.run_time += host.now() - began;
                 drop(thread);
                 drop(sender.send(Message::PoolDone(Box::new(run), result)));
             }));

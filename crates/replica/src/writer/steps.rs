@@ -36,7 +36,7 @@ impl Core {
             reads: ReadSet::default(),
             answered: 0,
             spoilt: false,
-            pool_time: std::time::Duration::ZERO,
+            run_time: std::time::Duration::ZERO,
             client_key,
             takes_key: false,
             answers: Vec::new(),
@@ -77,7 +77,10 @@ impl Core {
         let last_resort = job.conflicts >= POOL_CONFLICTS_MAX;
         let start = Start::now(&open.head, (0, 0));
         transaction.draft.reserve_ids(start.node, start.relationship);
-        match run_here(&*self.host, &statement, &mut transaction.draft, last_resort) {
+        let began = self.host.now();
+        let result = run_here(&*self.host, &statement, &mut transaction.draft, last_resort);
+        transaction.run_time += self.host.now() - began;
+        match result {
             Err(failed) if engine::is_budget_spent(&failed.error) => {
                 self.move_to_pool(job, statement, transaction, todo)
             }

@@ -131,6 +131,11 @@ impl Iterator for Range {
         self.next = found.wrapping_add(self.step);
         Some(found)
     }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        let left = usize::try_from(self.left).ok();
+        (left.unwrap_or(usize::MAX), left)
+    }
 }
 
 /// Returns the numbers of `range()` for these arguments.

@@ -11,6 +11,7 @@ use samyama_graph::{
 };
 use smallvec::SmallVec;
 
+use crate::ExecError;
 use crate::expression::Context;
 
 /// The index is asked for this many entities at first. `PROFILE` counts one hit for each such number of entries.
@@ -38,7 +39,7 @@ pub(crate) struct IndexCursor {
     found: Vec<u64>,
     at: usize,
     /// If there may be more entities: the graph as it was at `open`, because the statement may change the index meanwhile.
-    rest: Option<Box<(Graph, IndexRanges)>>,
+    rest: Option<Box<(IndexId, Graph, IndexRanges)>>,
 }
 
 impl IndexCursor {
@@ -52,21 +53,24 @@ impl IndexCursor {
         &mut self,
         ranges: IndexRanges,
         descending: Option<bool>,
-        graph: &Graph,
+        context: &Context<'_>,
         resolve: impl FnOnce() -> Option<(EntityKind, SmallVec<[KeyId; 2]>)>,
-    ) {
+    ) -> Result<(), ExecError> {
         self.close();
+        let graph = context.graph();
         if self.target.as_ref().is_none_or(|(_, epoch)| *epoch != graph.schema_epoch()) {
             self.target = resolve().map(|(entity, keys)| {
                 let index = ordered_index(graph, entity, &keys);
                 (Target { entity, keys, index, descending }, graph.schema_epoch())
             });
         }
-        if let Some((target, _)) = &self.target
-            && !target.read(graph, &ranges, FIRST_COUNT, &mut self.found)
-        {
-            self.rest = Some(Box::new((graph.clone(), ranges)));
+        let Some((target, _)) = &self.target else { return Ok(()) };
+        match target.index {
+            None => self.found = target.scan(&ranges, context)?,
+            Some(index) if target.read(index, graph, &ranges, FIRST_COUNT, &mut self.found) => {}
+            Some(index) => self.rest = Some(Box::new((index, graph.clone(), ranges))),
         }
+        Ok(())
     }
 
     #[inline]
@@ -82,7 +86,7 @@ impl IndexCursor {
     fn read_more(&mut self, context: &mut Context<'_>) {
         let (Some(rest), Some((target, _))) = (self.rest.take(), &self.target) else { return };
         self.found.clear();
-        if !target.read(&rest.0, &rest.1, self.at.saturating_mul(GROWTH), &mut self.found) {
+        if !target.read(rest.0, &rest.1, &rest.2, self.at.saturating_mul(GROWTH), &mut self.found) {
             self.rest = Some(rest);
         }
         context.statement.hits += (self.found.len() / FIRST_COUNT) as u64;
@@ -91,11 +95,14 @@ impl IndexCursor {
 
 impl Target {
     /// Fills the empty `out` with the first entities, at least `count` of them if there are as many. Returns whether those are all.
-    fn read(&self, graph: &Graph, ranges: &[IndexRange], count: usize, out: &mut Vec<u64>) -> bool {
-        let Some(index) = self.index else {
-            self.scan(graph, ranges, out);
-            return true;
-        };
+    fn read(
+        &self,
+        index: IndexId,
+        graph: &Graph,
+        ranges: &[IndexRange],
+        count: usize,
+        out: &mut Vec<u64>,
+    ) -> bool {
         for range in ranges {
             let (before, descending) = (out.len(), self.descending == Some(true));
             // An index also finds lists and maps that contain nulls. They are not equal under Cypher's `=`.
@@ -113,7 +120,8 @@ impl Target {
         true
     }
 
-    fn scan(&self, graph: &Graph, ranges: &[IndexRange], out: &mut Vec<u64>) {
+    fn scan(&self, ranges: &[IndexRange], context: &Context<'_>) -> Result<Vec<u64>, ExecError> {
+        let graph = context.graph();
         let all: Vec<_> = match self.entity {
             EntityKind::Node(label) => {
                 let mut nodes = Vec::new();
@@ -126,16 +134,25 @@ impl Target {
                 relationships.iter().map(|id| id.0).collect()
             }
         };
-        for range in ranges {
-            out.extend(all.iter().filter(|id| fulfils(&self.values(graph, **id), range)));
-        }
-        if let Some(descending) = self.descending {
-            let value = |id: &u64| graph.entity_property(self.entity, *id, self.keys[0]);
-            out.sort_by(|a, b| order(&value(a), &value(b)));
-            if descending {
-                out.reverse();
+        let mut found = Vec::new();
+        for id in all {
+            context.check_if_ticked()?;
+            let mut values = self.values(graph, id);
+            // Several ranges are the sorted values of an IN.
+            let at = ranges.partition_point(|range| {
+                range.equal.first().is_some_and(|wanted| order(wanted, &values[0]).is_lt())
+            });
+            if ranges.get(at).is_some_and(|range| fulfils(&values, range)) {
+                found.push((values.swap_remove(0), id));
             }
         }
+        if self.descending.is_some() || ranges.len() > 1 {
+            found.sort_by(|(a, _), (b, _)| order(a, b));
+        }
+        if self.descending == Some(true) {
+            found.reverse();
+        }
+        Ok(found.into_iter().map(|(_, id)| id).collect())
     }
 
     fn values(&self, graph: &Graph, id: u64) -> Vec<Value> {

@@ -38,11 +38,10 @@ impl RelationshipIndexSeek {
             });
         }
         let graph = context.graph();
-        self.cursor.open(ranges, None, graph, || {
+        self.cursor.open(ranges, None, context, || {
             let type_id = graph.relationship_type(&self.type_name)?;
             Some((EntityKind::Relationship(type_id), key_ids(&self.keys, graph)?))
-        });
-        Ok(())
+        })
     }
 
     /// Returns the next relationship, and whether to exchange its end nodes.

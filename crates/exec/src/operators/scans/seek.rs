@@ -99,10 +99,9 @@ impl IndexSeek {
             self.note(range, context);
         }
         let graph = context.graph();
-        self.cursor.open(ranges, self.descending, graph, || {
+        self.cursor.open(ranges, self.descending, context, || {
             Some((EntityKind::Node(graph.label(&self.label)?), key_ids(&self.keys, graph)?))
-        });
-        Ok(())
+        })
     }
 
     fn note(&self, range: &IndexRange, context: &mut Context<'_>) {

@@ -99,7 +99,7 @@ impl Context<'_> {
         if let more @ 1.. = self.graph().size_bytes().saturating_sub(size_before + growth as u64) {
             self.memory.ensure_growth(self.graph(), more as usize, 0)?;
         }
-        if self.graph().has_many_names() { self.check() } else { self.memory.check() }
+        if self.has_ticked() || self.graph().has_many_names() { self.check() } else { self.memory.check() }
     }
 
     fn apply_to_draft(&mut self, effect: Effect) -> Result<(), ExecError> {
