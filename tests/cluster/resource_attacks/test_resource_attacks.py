@@ -115,8 +115,14 @@ def test_a_range_index_that_would_unpack_all_embeddings_is_rejected() -> None:
         + " OR ".join(["n[n.blob] = a"] * 300)
         + ")",
         "MATCH (n:Hub) RETURN apoc.node.degree(n, apoc.text.repeat('SPOKE|', 1000000))",
+        "MATCH (n:Hub) UNWIND range(1, 1000000) AS i MATCH (n)-->() RETURN count(*)",
     ],
-    ids=["nested short loops", "long keys", "degrees with hidden nodes"],
+    ids=[
+        "nested short loops",
+        "long keys",
+        "degrees with hidden nodes",
+        "chunks with hidden nodes",
+    ],
 )
 def test_a_statement_that_would_run_for_minutes_stops_at_its_timeout(
     cluster: Cluster, query: str

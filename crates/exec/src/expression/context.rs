@@ -230,6 +230,7 @@ impl<'a> Context<'a> {
         self.checked_tick.get() != ticks::current()
     }
 
+    #[inline]
     pub(crate) fn check_if_ticked(&self) -> Result<(), ExecError> {
         if self.has_ticked() { self.check() } else { Ok(()) }
     }

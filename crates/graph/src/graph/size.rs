@@ -45,8 +45,16 @@ impl Graph {
             Effect::SetRelationshipProperty { id, key, value } => (false, id.0, *key, value),
             _ => return Ok(()),
         };
+        match property_bytes(value).saturating_sub(self.stored_bytes(is_node, id, Some(key))) {
+            0 => Ok(()),
+            growth => check_entity_bytes(growth + self.stored_bytes(is_node, id, None)),
+        }
+    }
+
+    /// Returns the size of one property of an entity, or of all.
+    fn stored_bytes(&self, is_node: bool, id: u64, key: Option<KeyId>) -> u64 {
         let store = if is_node { &self.node_properties } else { &self.relationship_properties };
-        let stored_bytes = |(key, value)| match value {
+        let bytes = |(key, value)| match value {
             ValueRef::Other(list)
                 if is_long_list(list)
                     && let Some(bytes) = self.long_list_bytes.get(&(is_node, id, key)) =>
@@ -55,9 +63,20 @@ impl Graph {
             }
             value => property_bytes(value),
         };
-        match property_bytes(value).saturating_sub(stored_bytes((key, store.get(id, key)))) {
-            0 => Ok(()),
-            growth => check_entity_bytes(growth + store.borrowed(id).map(stored_bytes).sum::<u64>()),
+        key.map_or_else(|| store.borrowed(id).map(bytes).sum(), |key| bytes((key, store.get(id, key))))
+    }
+
+    /// Returns the size of the stored values that an effect may index, hash or free. It is 0 if all values are small.
+    pub fn touched_bytes(&self, effect: &Effect) -> u64 {
+        match *effect {
+            _ if self.large_values == 0 => 0,
+            Effect::AddLabel { id, .. } | Effect::RemoveLabel { id, .. } | Effect::DeleteNode { id } => {
+                self.stored_bytes(true, id.0, None)
+            }
+            Effect::DeleteRelationship { id } => self.stored_bytes(false, id.0, None),
+            Effect::SetNodeProperty { id, key, .. } => self.stored_bytes(true, id.0, Some(key)),
+            Effect::SetRelationshipProperty { id, key, .. } => self.stored_bytes(false, id.0, Some(key)),
+            _ => 0,
         }
     }
 

@@ -3,11 +3,15 @@
 //! The number for a node is the sum of the degrees of its neighbours, and is computed once. For each row, the paths that would
 //! use one of its relationships again are subtracted. So counting paths of three steps costs as much as listing those of one.
 
+use std::collections::hash_map::Entry;
+
 use rustc_hash::FxHashMap;
 use samyama_graph::{Graph, NodeId, RelationshipId};
 
 use super::simple::mapped;
+use crate::columns::Result;
 use crate::columns::pipeline::Stage;
+use crate::expression::Context;
 use crate::operators::{Sides, add_relationships, type_ids};
 use crate::plan::{Expand, PatternDirection, SlotSet};
 
@@ -39,8 +43,11 @@ pub(super) fn build<'a>(
                 }
             }
             let (node, mut hits) = (NodeId(id), 1);
-            let count = *totals.entry(id).or_insert_with(|| counter.total(node, &mut hits))
-                - counter.repeating(node, &used);
+            let total = match totals.entry(id) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(new) => *new.insert(counter.total(node, &mut hits, context)?),
+            };
+            let count = total - counter.repeating(node, &used);
             context.statement.hits += hits as u64;
             context.steps(hits)?;
             if count > 0 {
@@ -56,14 +63,15 @@ pub(super) fn build<'a>(
 }
 
 impl PairCounter<'_> {
-    fn total(&self, node: NodeId, hits: &mut usize) -> u64 {
-        let mut total = 0;
+    fn total(&self, node: NodeId, hits: &mut usize, context: &Context<'_>) -> Result<u64> {
+        let mut total = Ok(0);
         self.first.for_each(self.graph, node, |entries| {
+            let Ok(before) = total else { return };
             *hits += entries.len();
-            total += entries
-                .iter()
-                .map(|entry| self.continuing(node, entry.relationship(), entry.neighbour()))
-                .sum::<u64>();
+            total = entries.iter().try_fold(before, |sum, entry| {
+                context.check_if_ticked()?;
+                Ok(sum + self.continuing(node, entry.relationship(), entry.neighbour()))
+            });
         });
         total
     }

@@ -109,10 +109,11 @@ impl<'a> ExpandStage<'a> {
     }
 
     /// Returns the input rows that have relationships, weighted by their number.
-    fn count(&mut self) -> Option<Chunk<'a>> {
+    fn count(&mut self, context: &Context<'_>) -> Result<Option<Chunk<'a>>> {
         let (mut rows, mut degrees) =
             (Vec::with_capacity(self.input.rows), Vec::with_capacity(self.input.rows));
         for row in 0..self.input.rows {
+            context.check_if_ticked()?;
             self.read_used(row);
             let degree = self.sides.count(self.graph, NodeId(self.from[row]), &self.used);
             if degree > 0 {
@@ -120,9 +121,11 @@ impl<'a> ExpandStage<'a> {
                 degrees.push(degree);
             }
         }
-        let mut chunk = std::mem::take(&mut self.input).narrow(&rows, self.needed)?;
+        let Some(mut chunk) = std::mem::take(&mut self.input).narrow(&rows, self.needed) else {
+            return Ok(None);
+        };
         chunk.weigh(degrees);
-        Some(chunk)
+        Ok(Some(chunk))
     }
 
     /// Finds the relationships of one input row.
@@ -157,12 +160,13 @@ impl<'a> ExpandStage<'a> {
 
     /// Sets one end to null in rows whose two nodes are certainly no neighbours. Looks at runs of rows that have
     /// the same node in `from`, or in `to`.
-    fn rule_out(&mut self, of_from: bool) {
+    fn rule_out(&mut self, of_from: bool, context: &Context<'_>) -> Result<()> {
         let sides = if of_from { self.sides.clone() } else { self.sides.reversed() };
         let (shared, others) = if of_from { (&self.from, &mut self.to) } else { (&self.to, &mut self.from) };
         let mut begin = 0;
         for run in shared.chunk_by(|a, b| a == b) {
             let (node, others) = (NodeId(run[0]), &mut others[begin..begin + run.len()]);
+            context.check_if_ticked()?;
             begin += run.len();
             if self.marks.of != Some((run[0], of_from)) {
                 if run.len() < RUN_ROWS_MIN
@@ -178,6 +182,7 @@ impl<'a> ExpandStage<'a> {
                 *other = if self.marks.words[word] & bit == 0 { NULL_ID } else { *other };
             }
         }
+        Ok(())
     }
 }
 
@@ -195,7 +200,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
         if self.plan.into {
             self.to = input.column(self.plan.to).nodes(input.rows)?;
             let changes = |ids: &[u64]| ids.iter().zip(&ids[1..]).filter(|(a, b)| a != b).count();
-            self.rule_out(changes(&self.from) <= changes(&self.to));
+            self.rule_out(changes(&self.from) <= changes(&self.to), context)?;
         }
         if self.from.len() >= PREFETCH_ROWS_MIN && !self.plan.into && is_scattered(&self.from) {
             for side in self.plan.direction.sides() {
@@ -206,9 +211,9 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
         Ok(())
     }
 
-    fn next(&mut self, wanted: usize, _: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
+    fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         if self.is_counted {
-            return Ok(self.count());
+            return self.count(context);
         }
         if self.returned == self.found.len() {
             self.found.clear();
@@ -216,6 +221,7 @@ impl<'a> Stage<'a> for ExpandStage<'a> {
             self.returned = 0;
             while self.at < self.input.rows && self.found.len() < wanted {
                 if self.from[self.at] != NULL_ID && self.to.get(self.at) != Some(&NULL_ID) {
+                    context.check_if_ticked()?;
                     self.follow(self.at);
                 }
                 self.at += 1;

@@ -9,7 +9,7 @@ use super::unshare::unshare_values;
 use crate::expression::shared_memory::{BYTES_FREE, growth_of};
 use crate::expression::statement::{Entity, is_simple};
 use crate::expression::{Context, value_bytes};
-use crate::limits::NAME_BYTES_MAX;
+use crate::limits::{NAME_BYTES_MAX, QUICK_EFFECT_BYTES_MAX};
 use crate::operators::schema::errors;
 use crate::{Access, ExecError, Read};
 
@@ -81,6 +81,9 @@ impl Context<'_> {
     pub(crate) fn apply(&mut self, mut effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
+        if self.limits.budget.is_some() && self.graph().touched_bytes(&effect) > QUICK_EFFECT_BYTES_MAX {
+            return Err(ExecError::budget_spent());
+        }
         self.check_growth(&effect, growth)?;
         unshare_values(&mut effect);
         let builds_index = matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. });
