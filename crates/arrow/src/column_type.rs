@@ -80,7 +80,7 @@ impl ColumnType {
     pub fn widen(&mut self, value: &Value, depth: usize, keys: &mut usize) -> Result<(), ConversionError> {
         if depth > DEPTH_MAX || *keys > KEYS_MAX {
             return Err(ConversionError(format!(
-                "nests more than {DEPTH_MAX} levels deep, or has more than {KEYS_MAX} keys; return apoc.convert.toJson() of it"
+                "nests more than {DEPTH_MAX} levels deep, or has more than {KEYS_MAX} keys of 64 bytes; return apoc.convert.toJson() of it"
             )));
         }
         match (&mut *self, value) {
@@ -106,7 +106,8 @@ impl ColumnType {
             (Self::Map(fields), Value::Map(map)) => {
                 for (key, item) in map.iter() {
                     let field = fields.entry(Arc::clone(key)).or_insert_with(|| {
-                        *keys += 1;
+                        // Each level of nesting copies the key.
+                        *keys += 1 + key.len() / 64;
                         Self::Null
                     });
                     field.widen(item, depth + 1, keys)?;

@@ -7,6 +7,7 @@ mod arrays;
 mod column_type;
 mod decode;
 
+use std::collections::HashMap;
 use std::fmt;
 use std::sync::Arc;
 
@@ -88,9 +89,10 @@ impl ArrowEncoder {
     pub fn new(names: &[Arc<str>], declared: &[(String, String)]) -> Result<Self, ConversionError> {
         let column = |name| Column { name, column_type: ColumnType::Null, keys: 0, is_fixed: false };
         let mut columns: Vec<_> = names.iter().cloned().map(column).collect();
+        let positions: HashMap<&str, usize> = names.iter().map(|name| &**name).zip(0..).collect();
         for (name, type_name) in declared {
             let missing = || ConversionError(format!("a type is declared for `{name}`, which is no column"));
-            let column = columns.iter_mut().find(|column| *column.name == **name).ok_or_else(missing)?;
+            let column = &mut columns[*positions.get(name.as_str()).ok_or_else(missing)?];
             column.column_type = ColumnType::named(type_name).map_err(|why| column.error(why))?;
             column.is_fixed = true;
         }

@@ -19,6 +19,21 @@ pub fn current() -> u32 {
     COUNT.0.load(Ordering::Relaxed)
 }
 
+/// The time for which work may keep a thread that other tasks share: 20 to 40 ms.
+#[derive(Clone, Copy)]
+pub struct TimeSlice(u32);
+
+impl TimeSlice {
+    pub fn start() -> Self {
+        Self(current())
+    }
+
+    #[inline]
+    pub fn is_over(self) -> bool {
+        current().wrapping_sub(self.0) >= 2
+    }
+}
+
 /// Advances the clock until it is dropped. It has its own thread, because statements can occupy all threads of a runtime.
 pub struct Ticker {
     _stop: mpsc::Sender<()>,

@@ -16,6 +16,7 @@ pub mod expression;
 #[doc(hidden)]
 pub mod fuzz;
 pub mod interface;
+mod interruptible;
 pub mod limits;
 mod operators;
 mod parameters;

@@ -27,6 +27,8 @@ pub const QUICK_REGEX_BYTES_MAX: usize = 128 << 10;
 pub const QUICK_OPERAND_LENGTH_MAX: usize = 4 << 10;
 /// A statement on a thread that others wait for moves to the pool before it works on a value with more parts than this.
 pub(crate) const QUICK_OPERAND_PARTS_MAX: usize = 32 << 10;
+/// The same before it builds the operators of a plan with a larger document.
+pub(crate) const QUICK_PLAN_BYTES_MAX: usize = 128 << 10;
 /// The same before an effect on stored values of more than this size.
 pub(crate) const QUICK_EFFECT_BYTES_MAX: u64 = 1 << 20;
 /// Maximum length of the text of a regular expression in bytes. Nothing can interrupt its compilation.

@@ -204,6 +204,7 @@ impl ProcedureContext for CallContext<'_, '_> {
         if query.plan.kind() != PlanKind::Read {
             self.writable()?;
         }
+        self.context.check_before_build(&query.plan)?;
         let cursor = Box::new(QueryCursor(Some(NestedQuery::open(query)?)));
         Ok(if self.context.statement.writes { Box::new(all_rows(cursor, self)?) } else { cursor })
     }

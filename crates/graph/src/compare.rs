@@ -219,9 +219,8 @@ fn order_any(a: &Value, b: &Value) -> Ordering {
         (Value::Relationship(_), Value::VirtualRelationship(_)) => Ordering::Greater,
         (Value::Copied(x), Value::Copied(y)) => type_rank(a).cmp(&type_rank(b)).then_with(|| x.order(y)),
         (Value::Path(x), Value::Path(y)) => x.start.cmp(&y.start).then_with(|| {
-            let steps =
-                |path: &crate::Path| path.steps.iter().map(|s| (s.relationship, s.node)).collect::<Vec<_>>();
-            steps(x).cmp(&steps(y))
+            let ids = |step: &crate::PathStep| (step.relationship, step.node);
+            x.steps.iter().map(ids).cmp(y.steps.iter().map(ids))
         }),
         (Value::Point(x), Value::Point(y)) => x
             .srid

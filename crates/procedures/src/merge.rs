@@ -4,6 +4,7 @@
 //! To find existing nodes, they use an index on one of the labels whose keys are all given. Without such an
 //! index, they scan the label with the fewest nodes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use samyama_exec::expression::functions::names_in;
@@ -82,7 +83,8 @@ fn miscounted() -> ExecError {
 fn merge_node(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [labels, ident, on_create, on_match] = arguments else { return Err(miscounted()) };
     let (labels, ident) = (names_in(labels)?, identifying(ident)?);
-    let mut found = find_nodes(&labels, &ident, context)?;
+    let distinct = Vec::from_iter(BTreeSet::from_iter(labels.iter().cloned()));
+    let mut found = find_nodes(&distinct, &ident, context)?;
     if found.is_empty() {
         found.push(context.create_node(&labels, &with(&ident, &map(on_create)?))?);
     } else {
@@ -108,8 +110,9 @@ fn find_nodes(
     let (candidates, read) = match indexed {
         Some(found) => found,
         None => {
-            let smallest =
-                labels.iter().min_by_key(|name| graph.label(name).map_or(0, |id| graph.label_count(id)));
+            // For a restricted user, each count would be a scan.
+            let count = |id| if graph.is_restricted() { 0 } else { graph.label_count(id) };
+            let smallest = labels.iter().min_by_key(|name| graph.label(name).map_or(0, count));
             let mut found = Vec::new();
             match smallest.map(|name| graph.label(name)) {
                 Some(Some(id)) => drop(graph.nodes_with_label_from(id, NodeId(0), usize::MAX, &mut found)),

@@ -1,7 +1,7 @@
 //! `apoc.refactor.mergeNodes`. Nodes that were deleted before are skipped. Of relationships that become the same, the one with
 //! the least id stays.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use samyama_exec::expression::functions::{excerpt, names_in};
@@ -146,7 +146,7 @@ fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opene
 /// Gives the properties of all entities to the first one, and deletes the others.
 fn merge(entities: &[Value], policy: Policy, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
     let [kept, others @ ..] = entities else { return Ok(()) };
-    let (own, mut changes) = (properties(kept, context)?, Map::new());
+    let (own, mut changes) = (properties(kept, context)?, BTreeMap::new());
     for other in others {
         for (key, value) in properties(other, context)?.iter() {
             let merged = match (changes.get(key).or(own.get(key)), policy) {
@@ -160,7 +160,11 @@ fn merge(entities: &[Value], policy: Policy, context: &mut dyn ProcedureContext)
             changes.insert(Arc::clone(key), merged);
         }
     }
-    let parameters = [("kept", kept), ("others", &others.to_vec().into()), ("properties", &changes.into())];
+    let parameters = [
+        ("kept", kept),
+        ("others", &others.to_vec().into()),
+        ("properties", &Map::from_pairs(changes).into()),
+    ];
     run(REPLACE, &parameters, context).map(drop)
 }
 

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::{Either, select};
 use rand::RngExt;
 use samyama_base::clock::now_ns;
+use samyama_base::ticks::TimeSlice;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use crate::limits::WRITER_BUDGET_MS;
@@ -70,8 +71,8 @@ impl Host for Tokio {
     }
 
     fn in_place(&self, work: &mut dyn FnMut()) {
-        match Handle::current().runtime_flavor() {
-            RuntimeFlavor::MultiThread => tokio::task::block_in_place(work),
+        match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
+            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
             _ => work(),
         }
     }
@@ -86,6 +87,21 @@ pub fn in_place<T>(host: &dyn Host, work: impl FnOnce() -> T) -> T {
     let (mut work, mut result) = (Some(work), None);
     host.in_place(&mut || result = work.take().map(|work| work()));
     result.unwrap_or_else(|| unreachable!("a host runs its work exactly once"))
+}
+
+/// Like [`Iterator::find`], but moves the other tasks of this thread away after a time slice. The simulator has no ticks.
+pub fn find_in_place<T>(
+    mut items: impl Iterator<Item = T>,
+    mut is_wanted: impl FnMut(&T) -> bool,
+) -> Option<T> {
+    let slice = TimeSlice::start();
+    while !slice.is_over() {
+        let item = items.next()?;
+        if is_wanted(&item) {
+            return Some(item);
+        }
+    }
+    in_place(&Tokio, || items.find(is_wanted))
 }
 
 /// Returns the result of `work`, or None if it takes longer than `limit`.

@@ -104,6 +104,9 @@ pub const METADATA_BYTES_MAX: usize = 16 * 1024;
 /// The most notification categories that a client may disable. Each is compared with each warning.
 pub const DISABLED_CATEGORIES_MAX: usize = 64;
 
+/// A larger batch of rows has a very large row. The other tasks of a serving thread do not wait while it is encoded.
+pub const INLINE_BATCH_BYTES_MAX: usize = 2 << 20;
+
 /// The most ids in one SHOW TRANSACTIONS or TERMINATE TRANSACTIONS.
 pub const TRANSACTION_IDS_MAX: usize = 10_000;
 

@@ -77,15 +77,16 @@ def _held(
     members = Counter(role for user in holders for role in user["roles"])
     context.allocate(
         sum(
-            members[one["roles"][0]] * (_ROW_BYTES + 4 * len(one["part"] + one["pattern"]))
-            for one in stored
+            members[privilege["roles"][0]]
+            * (_ROW_BYTES + 4 * len(privilege["part"] + privilege["pattern"]))
+            for privilege in stored
         )
     )
-    for one in stored:
-        (role,) = one["roles"]
-        yield from ((one, role, user["name"]) for user in holders if role in user["roles"])
+    for privilege in stored:
+        (role,) = privilege["roles"]
+        yield from ((privilege, role, user["name"]) for user in holders if role in user["roles"])
         if "USER" not in kinds and (not names or role in names):
-            yield one, role, None
+            yield privilege, role, None
 
 
 class HeldPrivilege(Row):

@@ -120,13 +120,13 @@ def _properties(own: object, common: object, kind: type[Keys]) -> dict[str, Any]
 def _aggregations(name: str, keys: _TypeKeys) -> tuple[str, ...] | None:
     """Sets the aggregation of each property, and returns them. Returns None if parallel relationships are kept."""
     keys.aggregation = choice(keys.aggregation, AGGREGATIONS, "aggregation")
-    for one in keys.properties.values():
-        one.aggregation = choice(one.aggregation, AGGREGATIONS, "aggregation").replace(
+    for mapping in keys.properties.values():
+        mapping.aggregation = choice(mapping.aggregation, AGGREGATIONS, "aggregation").replace(
             "DEFAULT", keys.aggregation
         )
-        if one.property == "*" and one.aggregation != "COUNT":
+        if mapping.property == "*" and mapping.aggregation != "COUNT":
             raise ProcedureError("the property `*` can only have the aggregation COUNT")
-    found = tuple(one.aggregation for one in keys.properties.values())
+    found = tuple(mapping.aggregation for mapping in keys.properties.values())
     keeps = {one in ("DEFAULT", "NONE") for one in found or [keys.aggregation]}
     if len(keeps) > 1:
         raise ProcedureError(f"either all properties of `{name}` need an aggregation, or none")
@@ -295,8 +295,8 @@ class NativeProjection:
             orientation=keys.orientation,
             # No property has an empty key, so `*` always has its default.
             properties=tuple(
-                ("" if one.property == "*" else one.property, one.fallback())
-                for one in keys.properties.values()
+                ("" if mapping.property == "*" else mapping.property, mapping.fallback())
+                for mapping in keys.properties.values()
             ),
             aggregations=self._aggregations[name],
             is_error=self._keys.validate_relationships,

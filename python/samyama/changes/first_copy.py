@@ -17,7 +17,8 @@ _KEYS = """SHOW CONSTRAINTS YIELD type, entityType, labelsOrTypes, properties WH
 #: Each statement has the privileges of its own moment. This fails if they hid a part of the graph from an earlier one.
 _CHECK = """CALL db.cdc.query($cursor) YIELD id WITH count(id) AS changes
     CALL samyama.seesEverything() YIELD everything
-    CALL apoc.util.validate(NOT everything, 'the initial copy is only for users who may read the whole graph', [])"""
+    CALL apoc.util.validate(NOT everything, 'the initial copy is only for users who may read the whole graph', [])
+    RETURN changes"""
 _NODES = """MATCH (n) WHERE id(n) > $after WITH n ORDER BY id(n)
     RETURN id(n), elementId(n), labels(n), properties(n)"""
 _RELATIONSHIPS = """MATCH (a)-[r]->(b) WHERE id(r) > $after WITH a, r, b ORDER BY id(r)
@@ -54,7 +55,7 @@ class CopyPosition(NamedTuple):
 def _read_all(transaction: Any, at: CopyPosition, query: str, **parameters: object) -> Any:
     """Start a query, and return its result if it sees the whole graph."""
     result = transaction.run(query, parameters)
-    transaction.run(_CHECK, {"cursor": at.cursor}).consume()
+    transaction.run(_CHECK, {"cursor": at.cursor}).values()
     return result
 
 

@@ -33,7 +33,7 @@ def cluster() -> Iterator[Cluster]:
 @pytest.fixture(params=["leader", "follower"])
 def node(cluster: Cluster, request: pytest.FixtureRequest) -> Node:
     leader = cluster.leader()
-    return next(one for one in cluster if (one is leader) == (request.param == "leader"))
+    return next(node for node in cluster if (node is leader) == (request.param == "leader"))
 
 
 def marks(node: Node, mark: str) -> int:
@@ -69,7 +69,7 @@ def test_a_result_that_is_not_delivered_reports_its_commit(
 
 
 def test_a_forwarded_write_over_http_reports_its_commit(cluster: Cluster) -> None:
-    follower, mark = next(one for one in cluster if one is not cluster.leader()), uuid4().hex
+    follower, mark = next(node for node in cluster if node is not cluster.leader()), uuid4().hex
     body = {"statement": f"{WRITES['plain']} RETURN {TOO_DEEP}", "parameters": {"id": mark}}
     assert request(follower.http, QUERY, body).error == (500, "TransactionCommitFailed")
     assert marks(follower, mark) == 1

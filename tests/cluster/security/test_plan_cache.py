@@ -116,7 +116,9 @@ class Nodes(NamedTuple):
 
     def compare(self, requests: list[Request]) -> None:
         for at, request in enumerate(requests):
-            cached, uncached = (response(one, request) for one in self.connections[request.user])
+            cached, uncached = (
+                response(connection, request) for connection in self.connections[request.user]
+            )
             assert cached == uncached, f"{request} after {requests[:at]}"
 
 

@@ -288,7 +288,7 @@ def test_no_log_or_listing_has_the_password_of_a_mistyped_command(cluster: Clust
             with pytest.raises(BoltFailure):
                 connection.run(query + slow, {"secret": "hunter22"})
         listed = connection.run("SHOW TRANSACTIONS // ALTER USER x SET PASSWORD 'hunter22'").rows
-    assert "hunter22" not in f"{listed}{[(audit(one), one.log_text()) for one in cluster]}"
+    assert "hunter22" not in f"{listed}{[(audit(member), member.log_text()) for member in cluster]}"
     assert "CREATE… (refused" in node.log_text()
 
 

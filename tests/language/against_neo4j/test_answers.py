@@ -46,7 +46,14 @@ def test_a_slice_of_neo4js_answers() -> None:
 def test_the_cases_have_neo4js_answers() -> None:
     known = KnownDifferences()
     with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=120) as ours:
-        assert_excused([one for file in case_files() for one in file.compare(ours, known) if one])
+        assert_excused(
+            [
+                difference
+                for file in case_files()
+                for difference in file.compare(ours, known)
+                if difference
+            ]
+        )
 
 
 def test_function_names_ignore_case_but_not_spelling() -> None:

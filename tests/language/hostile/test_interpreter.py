@@ -133,9 +133,9 @@ def test_workers_that_hang_do_not_block_an_administrator_and_end_with_their_clie
     node: Node,
 ) -> None:
     def busy_workers() -> list[psutil.Process]:
-        found = [one for one in psutil.Process(node.pid).children() if one not in earlier]
+        found = [worker for worker in psutil.Process(node.pid).children() if worker not in earlier]
         # Before it has its own program, a child blocks the thread that has started it.
-        found = [one for one in found if "samyama.workers.compiler" in one.cmdline()]
+        found = [worker for worker in found if "samyama.workers.compiler" in worker.cmdline()]
         for worker in found:
             worker.suspend()
         return found if len(found) >= 2 else []
@@ -145,8 +145,8 @@ def test_workers_that_hang_do_not_block_an_administrator_and_end_with_their_clie
     wait_until(
         "idle workers to die",
         lambda: all(
-            not one.is_running() or (one.status(), one.num_threads()) == ("zombie", 1)
-            for one in earlier
+            not worker.is_running() or (worker.status(), worker.num_threads()) == ("zombie", 1)
+            for worker in earlier
         ),
     )
     with ExitStack() as stack:
@@ -157,7 +157,9 @@ def test_workers_that_hang_do_not_block_an_administrator_and_end_with_their_clie
         check_health(node)
         # This is slow to compile, because the plan contains the table.
         assert administer(node, "SHOW PROCEDURES YIELD *").rows
-    wait_until("the workers to be killed", lambda: not any(one.is_running() for one in workers))
+    wait_until(
+        "the workers to be killed", lambda: not any(worker.is_running() for worker in workers)
+    )
 
 
 def test_a_worker_compiles_like_the_server_within_its_memory(
@@ -218,7 +220,7 @@ def composed() -> Iterator[tuple[str, dict[str, Any]]]:
         (place.format(start + part * (size // len(part)) + end), dict[str, Any]())
         for (start, part, end), place, size in itertools.product(TOKENS, places, (8_000, 3_000_000))
     )
-    for query, parameters in itertools.chain((one[:2] for one in ATTACKS.values()), tokens):
+    for query, parameters in itertools.chain((attack[:2] for attack in ATTACKS.values()), tokens):
         yield query, parameters
         for call in ("cypher.doIt($q, $p)", "periodic.iterate('RETURN 1 AS a', $q, {params: $p})"):
             yield f"CALL apoc.{call}", {"q": query, "p": parameters}

@@ -38,7 +38,9 @@ def content(directory: Path) -> dict[Path, int]:
 
 
 @pytest.mark.parametrize(
-    "steps", [*QUICK, *(pytest.param(one, marks=pytest.mark.long) for one in LONG)], ids="-".join
+    "steps",
+    [*QUICK, *(pytest.param(steps, marks=pytest.mark.long) for steps in LONG)],
+    ids="-".join,
 )
 def test_changes_of_the_process_do_not_reach_the_database(tmp_path: Path, steps: list[str]) -> None:
     for name in ("real", "elsewhere/graph"):

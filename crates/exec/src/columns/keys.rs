@@ -7,11 +7,13 @@ use rustc_hash::FxHashMap;
 use samyama_graph::Value;
 use smallvec::SmallVec;
 
+use super::Result;
 use super::cell::NONE;
-use super::column::ChunkColumn;
+use super::column::{ChunkColumn, too_large};
 
 /// An odd number whose bits look random.
 const MIXER: u64 = 0x9e37_79b9_7f4a_7c15;
+const PROBES_MAX: usize = 64;
 
 #[derive(Default)]
 pub(super) struct KeyTable<'a> {
@@ -73,8 +75,10 @@ fn codes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
     codes
 }
 
-fn next_code(code: u64) -> u64 {
-    code.wrapping_add(MIXER)
+/// A client can choose keys that collide. The row runtime then takes over, which can be interrupted at each row.
+fn next_code(code: u64, probes: &mut usize) -> Result<u64> {
+    *probes += 1;
+    if *probes > PROBES_MAX { Err(too_large()) } else { Ok(code.wrapping_add(MIXER)) }
 }
 
 #[inline(always)]
@@ -115,7 +119,7 @@ impl<'a> KeyTable<'a> {
         self.numbers.len()
     }
 
-    pub(super) fn insert(&mut self, columns: &[&ChunkColumn<'a>], rows: usize) -> Inserted {
+    pub(super) fn insert(&mut self, columns: &[&ChunkColumn<'a>], rows: usize) -> Result<Inserted> {
         let form = exact_form(columns);
         if self.numbers.is_empty() {
             self.columns.resize_with(columns.len(), ChunkColumn::default);
@@ -127,7 +131,7 @@ impl<'a> KeyTable<'a> {
         let is_exact = self.exact.is_some();
         let (mut numbers, mut new) = (Vec::with_capacity(rows), Vec::new());
         for (row, mut code) in codes(columns, rows).into_iter().enumerate() {
-            let count = self.numbers.len() as u32;
+            let (count, mut probes) = (self.numbers.len() as u32, 0);
             numbers.push(loop {
                 match self.numbers.entry(code) {
                     Entry::Occupied(found)
@@ -135,7 +139,7 @@ impl<'a> KeyTable<'a> {
                     {
                         break *found.get();
                     }
-                    Entry::Occupied(_) => code = next_code(code),
+                    Entry::Occupied(_) => code = next_code(code, &mut probes)?,
                     Entry::Vacant(place) => {
                         for (own, column) in self.columns.iter_mut().zip(columns) {
                             own.push_from(column, row);
@@ -146,18 +150,23 @@ impl<'a> KeyTable<'a> {
                 }
             });
         }
-        Inserted { numbers, new }
+        Ok(Inserted { numbers, new })
     }
 
     /// Returns the number of the key of each row, or [`NONE`] if the table does not have the key.
-    pub(super) fn find(&self, columns: &[&ChunkColumn<'a>], rows: usize) -> Vec<u32> {
+    pub(super) fn find(&self, columns: &[&ChunkColumn<'a>], rows: usize) -> Result<Vec<u32>> {
         let is_exact = self.exact.is_some() && self.exact == exact_form(columns);
-        let number = |(row, mut code)| loop {
-            match self.numbers.get(&code) {
-                None => break NONE,
-                Some(number) if is_exact || is_same(&self.columns, *number, columns, row) => break *number,
-                Some(_) => code = next_code(code),
-            }
+        let number = |(row, mut code)| {
+            let mut probes = 0;
+            Ok(loop {
+                match self.numbers.get(&code) {
+                    None => break NONE,
+                    Some(number) if is_exact || is_same(&self.columns, *number, columns, row) => {
+                        break *number;
+                    }
+                    Some(_) => code = next_code(code, &mut probes)?,
+                }
+            })
         };
         codes(columns, rows).into_iter().enumerate().map(number).collect()
     }
@@ -171,17 +180,17 @@ mod tests {
     #[test]
     fn keys_with_one_code_stay_apart_and_equivalent_keys_do_not() {
         let mut keys = KeyTable::default();
-        let mut insert = |column: ChunkColumn<'static>| keys.insert(&[&column], 2).numbers;
+        let mut insert = |column: ChunkColumn<'static>| keys.insert(&[&column], 2).unwrap().numbers;
         assert_eq!(insert(ChunkColumn::Integers(vec![1, NULL_ID.cast_signed()])), [0, 1]);
         assert_eq!(insert(ChunkColumn::Nodes(vec![1, NULL_ID])), [2, 3]);
         assert_eq!(insert(ChunkColumn::Floats(vec![1.0, f64::NAN])), [0, 4]);
         assert_eq!(insert(ChunkColumn::Values(vec![Value::Null, Value::Float(-f64::NAN)])), [3, 4]);
-        assert_eq!(keys.find(&[&ChunkColumn::Relationships(vec![1, NULL_ID])], 2), [NONE, 3]);
+        assert_eq!(keys.find(&[&ChunkColumn::Relationships(vec![1, NULL_ID])], 2).unwrap(), [NONE, 3]);
     }
 
     #[test]
     fn pairs_of_large_ids_with_one_code_stay_apart() {
         let [first, second] = [vec![1, 0, 1], vec![0, 1 << 32, 0]].map(ChunkColumn::Nodes);
-        assert_eq!(KeyTable::default().insert(&[&first, &second], 3).numbers, [0, 1, 0]);
+        assert_eq!(KeyTable::default().insert(&[&first, &second], 3).unwrap().numbers, [0, 1, 0]);
     }
 }

@@ -88,6 +88,7 @@ impl<'a> Execution<'a> {
         context.statement.plan = Some(plan);
         context.statement.writes = plan.kind() != PlanKind::Read;
         context.statement.reads = is_write.then(ReadSet::default);
+        context.check_before_build(plan)?;
         let runner = plan.with_stack(|| Runner::open(plan, &mut context))?;
         if is_write && context.graph().is_restricted() {
             context.depend_on(|| Read::AllLabels);

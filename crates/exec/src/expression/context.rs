@@ -20,11 +20,11 @@ use super::shared_memory::Share;
 use super::statement::Statement;
 use super::tokens::{KeyRef, TokenCache};
 use crate::limits::{
-    LIST_LENGTH_MAX, QUICK_OPERAND_LENGTH_MAX, QUICK_OPERAND_PARTS_MAX, QUICK_REGEX_STEPS_MAX,
-    REGEX_STEPS_MAX,
+    LIST_LENGTH_MAX, QUICK_OPERAND_LENGTH_MAX, QUICK_OPERAND_PARTS_MAX, QUICK_PLAN_BYTES_MAX,
+    QUICK_REGEX_STEPS_MAX, REGEX_STEPS_MAX,
 };
 use crate::value_size::{check_items, has_more_parts};
-use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, WaitLimits};
+use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Parameters, Plan, WaitLimits};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
@@ -233,6 +233,12 @@ impl<'a> Context<'a> {
     #[inline]
     pub(crate) fn check_if_ticked(&self) -> Result<(), ExecError> {
         if self.has_ticked() { self.check() } else { Ok(()) }
+    }
+
+    /// Comes before the operators of a plan are built, which cannot be interrupted.
+    pub(crate) fn check_before_build(&self, plan: &Plan) -> Result<(), ExecError> {
+        let is_slow = self.limits.budget.is_some() && plan.document_bytes > QUICK_PLAN_BYTES_MAX;
+        if is_slow { Err(ExecError::budget_spent()) } else { Ok(()) }
     }
 
     /// Comes before reading the count of a label or type. If entities are hidden from the user, that scans them.

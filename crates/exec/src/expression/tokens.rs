@@ -4,6 +4,7 @@
 //! and again whenever the schema epoch of the graph has changed. This is necessary because a draft can get
 //! new names while the statement runs, so that a name without an id may have one for the next row.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use samyama_graph::{Graph, KeyId, LabelId, TypeId};
@@ -24,18 +25,37 @@ pub struct TokenCache {
     /// The schema epoch for which the ids are valid. None before the first look-up
     /// and after a name was added.
     epoch: Option<u64>,
-    keys: Vec<(Arc<str>, Option<KeyId>)>,
-    labels: Vec<(Arc<str>, Option<LabelId>)>,
-    types: Vec<(Arc<str>, Option<TypeId>)>,
+    keys: Names<KeyId>,
+    labels: Names<LabelId>,
+    types: Names<TypeId>,
+}
+
+/// This many names are searched linearly, which is faster for an ordinary plan.
+const LISTED_MAX: usize = 32;
+
+#[derive(Clone, Debug)]
+struct Names<T> {
+    ids: Vec<(Arc<str>, Option<T>)>,
+    /// The positions of the names after the first `LISTED_MAX`.
+    positions: BTreeMap<Arc<str>, usize>,
+}
+
+impl<T> Default for Names<T> {
+    fn default() -> Self {
+        Self { ids: Vec::new(), positions: BTreeMap::new() }
+    }
 }
 
 /// Returns the position of a name in a table, and adds the name if it is new.
-fn place<T>(table: &mut Vec<(Arc<str>, Option<T>)>, name: &Arc<str>) -> u32 {
-    let found = table.iter().position(|(known, _)| known == name);
-    let at = found.unwrap_or_else(|| {
-        table.push((name.clone(), None));
-        table.len() - 1
-    });
+fn place<T>(Names { ids, positions }: &mut Names<T>, name: &Arc<str>) -> u32 {
+    let at = match ids.iter().take(LISTED_MAX).position(|(known, _)| known == name) {
+        Some(at) => at,
+        None if ids.len() < LISTED_MAX => ids.len(),
+        None => *positions.entry(name.clone()).or_insert(ids.len()),
+    };
+    if at == ids.len() {
+        ids.push((name.clone(), None));
+    }
     at as u32
 }
 
@@ -58,30 +78,30 @@ impl TokenCache {
     #[inline]
     pub fn key(&mut self, key: KeyRef, graph: &Graph) -> Option<KeyId> {
         self.refresh(graph);
-        self.keys[key.0 as usize].1
+        self.keys.ids[key.0 as usize].1
     }
 
     pub fn label(&mut self, label: LabelRef, graph: &Graph) -> Option<LabelId> {
         self.refresh(graph);
-        self.labels[label.0 as usize].1
+        self.labels.ids[label.0 as usize].1
     }
 
     #[inline]
     pub fn relationship_type(&mut self, type_ref: TypeRef, graph: &Graph) -> Option<TypeId> {
         self.refresh(graph);
-        self.types[type_ref.0 as usize].1
+        self.types.ids[type_ref.0 as usize].1
     }
 
     pub fn key_name(&self, key: KeyRef) -> &Arc<str> {
-        &self.keys[key.0 as usize].0
+        &self.keys.ids[key.0 as usize].0
     }
 
     pub fn label_name(&self, label: LabelRef) -> &Arc<str> {
-        &self.labels[label.0 as usize].0
+        &self.labels.ids[label.0 as usize].0
     }
 
     pub fn type_name(&self, type_ref: TypeRef) -> &Arc<str> {
-        &self.types[type_ref.0 as usize].0
+        &self.types.ids[type_ref.0 as usize].0
     }
 
     /// Looks up all ids again if the schema has changed.
@@ -93,9 +113,9 @@ impl TokenCache {
     }
 
     fn look_up(&mut self, graph: &Graph) {
-        self.keys.iter_mut().for_each(|(name, id)| *id = graph.property_key(name));
-        self.labels.iter_mut().for_each(|(name, id)| *id = graph.label(name));
-        self.types.iter_mut().for_each(|(name, id)| *id = graph.relationship_type(name));
+        self.keys.ids.iter_mut().for_each(|(name, id)| *id = graph.property_key(name));
+        self.labels.ids.iter_mut().for_each(|(name, id)| *id = graph.label(name));
+        self.types.ids.iter_mut().for_each(|(name, id)| *id = graph.relationship_type(name));
         self.epoch = Some(graph.schema_epoch());
     }
 }

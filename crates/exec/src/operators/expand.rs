@@ -129,6 +129,7 @@ impl RowOperator for Expand {
             let Some(from) = from else { continue };
             used.clear();
             self.exclude.iter().for_each(|slot| add_relationships(&row[*slot], &mut used));
+            used.sort_unstable();
             self.walk.note(from, self.walk.direction.sides(), context);
             rows += self.walk.sides(context).count(context.graph(), from, &used);
         }

@@ -111,7 +111,7 @@ impl Sides {
         self.direction.sides().iter().map(of_side).sum()
     }
 
-    /// Returns the number of relationships of a node that are not among `used`.
+    /// Returns the number of relationships of a node that are not among `used`, which is sorted.
     #[inline]
     pub(crate) fn count(&self, graph: &Graph, node: NodeId, used: &[RelationshipId]) -> u64 {
         let mut count = self.entries(graph, node);
@@ -120,7 +120,7 @@ impl Sides {
         }
         for (at, id) in used.iter().enumerate() {
             let is_counted = graph.relationship(*id).is_some_and(|ends| self.other_end(node, ends).is_some());
-            count -= u64::from(is_counted && !used[..at].contains(id));
+            count -= u64::from(is_counted && used[..at].last() != Some(id));
         }
         count
     }

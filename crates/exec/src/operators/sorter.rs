@@ -5,7 +5,6 @@
 
 use std::cmp::Ordering;
 use std::ops::Range;
-use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 
 use samyama_base::allocator::untracked;
 use samyama_graph::Value;
@@ -13,6 +12,7 @@ use samyama_graph::compare::order;
 
 use super::spill::{self, RecordCodec, SpillTrigger};
 use crate::expression::Context;
+use crate::interruptible::sort_interruptibly;
 use crate::{ExecError, SpillFile};
 
 /// With a limit, surplus records are removed when there are twice as many as the limit, but not before there
@@ -20,8 +20,6 @@ use crate::{ExecError, SpillFile};
 const CUT_AT_LEAST: usize = 64;
 /// Runs are written and read in blocks of at most about this size.
 const BLOCK_BYTES_MAX: usize = 64 << 10;
-
-const COMPARISONS_PER_CHECK: usize = 32;
 
 pub(super) type SortRecord = Vec<Value>;
 
@@ -55,29 +53,6 @@ fn compare(descending: &[bool], a: &[Value], b: &[Value]) -> Ordering {
         .map(|((a, b), descending)| if *descending { order(b, a) } else { order(a, b) })
         .find(|ordering| ordering.is_ne())
         .unwrap_or(Ordering::Equal)
-}
-
-/// Sorts stably, and checks the limits of the statement meanwhile. After an error, the items are in any order.
-fn sort_interruptibly<T>(
-    items: &mut [T],
-    context: &Context<'_>,
-    compare: impl Fn(&T, &T) -> Ordering,
-) -> Result<(), ExecError> {
-    let mut comparisons = 0_usize;
-    let checked = |a: &T, b: &T| {
-        comparisons += 1;
-        if comparisons.is_multiple_of(COMPARISONS_PER_CHECK)
-            && let Err(error) = context.check_if_due()
-        {
-            // Only unwinding can leave the sort of the standard library. This is no panic, so no hook runs.
-            resume_unwind(Box::new(error));
-        }
-        compare(a, b)
-    };
-    catch_unwind(AssertUnwindSafe(|| items.sort_by(checked))).map_err(|payload| match payload.downcast() {
-        Ok(error) => *error,
-        Err(panic) => resume_unwind(panic),
-    })
 }
 
 impl Sorter {

@@ -67,6 +67,7 @@ impl Plan {
             uses_graph: false,
             reads_system: false,
             is_node_local: false,
+            document_bytes: 0,
             stages: Vec::new(),
             database: None,
             graphs: Vec::new(),

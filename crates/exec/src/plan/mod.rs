@@ -307,6 +307,8 @@ pub struct Plan {
     uses_graph: bool,
     reads_system: bool,
     is_node_local: bool,
+    /// The size of the document that contained this plan.
+    pub(crate) document_bytes: usize,
     stages: Vec<Batched>,
     database: Option<Arc<str>>,
     graphs: Vec<UsedGraph>,
@@ -327,11 +329,11 @@ impl Plan {
             return Err(refused(format!("version {version}; this executor reads version {IR_VERSION}")));
         }
         with_room(PLAN_DEPTH_MAX.min(bytes.len() / LEVEL_BYTES_MIN), || {
-            Self::from_document(read::<Document>(bytes)?)
+            Self::from_document(read::<Document>(bytes)?, bytes.len())
         })
     }
 
-    fn from_document(document: Document) -> Result<Plan, ExecError> {
+    fn from_document(document: Document, document_bytes: usize) -> Result<Plan, ExecError> {
         validate::document(&document).map_err(refused)?;
         let Operator::ProduceResults(root) = document.root else {
             return Err(refused("the root is not ProduceResults".to_owned()));
@@ -348,6 +350,7 @@ impl Plan {
             && document.slots as usize <= SlotSet::SLOTS_MAX;
         Ok(Plan {
             levels,
+            document_bytes,
             chunks: document.chunks.filter(|_| fits_columns),
             kind: document.kind,
             mode: document.mode,
@@ -367,16 +370,20 @@ impl Plan {
             uses_graph: document.uses_graph,
             reads_system: document.reads_system,
             is_node_local: document.is_node_local,
-            stages: document.stages.into_iter().map(Self::batched_from).collect::<Result<_, _>>()?,
+            stages: document
+                .stages
+                .into_iter()
+                .map(|stage| Self::batched_from(stage, document_bytes))
+                .collect::<Result<_, _>>()?,
             database: document.database,
             graphs: document.graphs,
         })
     }
 
-    fn batched_from(document: BatchedDocument) -> Result<Batched, ExecError> {
+    fn batched_from(document: BatchedDocument, document_bytes: usize) -> Result<Batched, ExecError> {
         let BatchedDocument { outer, inner, rows, on_error, retry_seconds, status } = document;
-        let outer = Arc::new(Self::from_document(outer)?);
-        let inner = inner.map(Self::from_document).transpose()?.map(Arc::new);
+        let outer = Arc::new(Self::from_document(outer, document_bytes)?);
+        let inner = inner.map(|inner| Self::from_document(inner, document_bytes)).transpose()?.map(Arc::new);
         if inner.as_ref().is_some_and(|inner| inner.columns.len() < outer.columns.len()) {
             return Err(refused("the inner plan of batches gives fewer columns than it takes".to_owned()));
         }

@@ -1,6 +1,8 @@
 //! Decides whether an effect changes the result of a read. The new state is in the effect, the old state is
 //! looked up in the graph before it.
 
+use std::cell::LazyCell;
+
 use samyama_graph::{
     Direction, Effect, Graph, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, TokenKind, Value,
 };
@@ -114,11 +116,8 @@ impl Between<'_> {
         before: impl FnOnce() -> Value,
         value: &Value,
     ) -> bool {
-        if lookups.is_empty() {
-            return false;
-        }
-        let before = before();
-        lookups.iter().any(|one| is_of(&one.of) && one.see(self.after, key, &before, value))
+        let before = LazyCell::new(before);
+        lookups.iter().any(|one| is_of(&one.of) && one.see(self.after, key, || &before, value))
     }
 
     /// Returns whether adding or removing the label changes a read.

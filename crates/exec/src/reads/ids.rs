@@ -1,17 +1,16 @@
 //! The nodes, or the relationships, that a statement has read.
 
+use std::collections::HashSet;
 use std::hash::Hash;
 use std::sync::OnceLock;
 
-use rustc_hash::FxHashSet;
-
 /// A set of ids that is only a list until somebody looks into it. Most statements run without a concurrent
-/// transaction, so nobody ever does.
+/// transaction, so nobody ever does. Clients can choose the ids, so the hash must resist collisions.
 #[derive(Clone, Debug)]
 pub(super) struct Ids<T> {
     /// The ids with repetitions. It is out of date once `hashed` is set.
     listed: Vec<T>,
-    hashed: OnceLock<FxHashSet<T>>,
+    hashed: OnceLock<HashSet<T>>,
 }
 
 impl<T> Default for Ids<T> {
@@ -46,10 +45,10 @@ impl<T: Copy + Eq + Hash> Ids<T> {
     /// Returns a number that is at least `len`, and costs nothing to compute.
     #[inline]
     pub(super) fn len_max(&self) -> usize {
-        self.hashed.get().map_or(self.listed.len(), FxHashSet::len)
+        self.hashed.get().map_or(self.listed.len(), HashSet::len)
     }
 
-    fn set(&self) -> &FxHashSet<T> {
+    fn set(&self) -> &HashSet<T> {
         self.hashed.get_or_init(|| self.listed.iter().copied().collect())
     }
 }

@@ -48,11 +48,17 @@ impl Lookups {
 
     /// Returns whether a look-up could give another result because a property changes
     /// from `before` to `after`.
-    pub(super) fn see(&self, graph: &Graph, key: KeyId, before: &Value, after: &Value) -> bool {
+    pub(super) fn see<'v>(
+        &self,
+        graph: &Graph,
+        key: KeyId,
+        before: impl Fn() -> &'v Value,
+        after: &Value,
+    ) -> bool {
         let place = self.keys.iter().position(|name| graph.property_key(name) == Some(key));
         let (Some(place), Some(known)) = (place, &self.equal) else { return place.is_some() };
         known.iter().any(|equal| {
-            equal.get(place).is_none_or(|wanted| may_equal(before, wanted) || may_equal(after, wanted))
+            equal.get(place).is_none_or(|wanted| may_equal(before(), wanted) || may_equal(after, wanted))
         })
     }
 }

@@ -43,7 +43,8 @@ pub(crate) fn is_quick(
     }
     let mut deletions = 0;
     let mut is_slow = |effect: &Effect| match effect {
-        Effect::CreateIndex(_)
+        Effect::CreateToken { .. }
+        | Effect::CreateIndex(_)
         | Effect::DropIndex { .. }
         | Effect::CreateConstraint { .. }
         | Effect::DropConstraint { .. } => true,

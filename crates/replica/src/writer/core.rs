@@ -7,6 +7,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use samyama_base::ticks::TimeSlice;
 use samyama_exec::{ErrorKind, ExecError};
 use samyama_graph::{Draft, Effect, NodeId, RelationshipId, Value};
 
@@ -170,15 +171,16 @@ impl Core {
 
     /// Runs a job and the jobs behind it, each only if the one before it has run to its end here.
     ///
-    /// They share an entry, so that all of them take effect or none. When the entry is full, the rest is
+    /// They share an entry, so that all of them take effect or none. When the entry is full or the time slice over, the rest is
     /// refused and has to be handed in again.
     fn run(&mut self, mut job: Job, todo: &mut PendingActions) {
         let mut behind = std::mem::take(&mut job.behind);
         let before = self.open.as_ref().filter(|_| !behind.is_empty()).map(OpenEpoch::waiting);
+        let slice = TimeSlice::start();
         let mut result = self.run_one(job, todo);
         while let Some(next) = behind.pop_front() {
             let has_room = |open: &OpenEpoch| open.head.batch_bytes() < ENTRY_BYTES_TARGET;
-            if result && self.open.as_ref().is_some_and(has_room) {
+            if result && !slice.is_over() && self.open.as_ref().is_some_and(has_room) {
                 result = self.run_one(next, todo);
             } else {
                 result = false;

@@ -15,7 +15,7 @@ use super::locks::Locks;
 use crate::answer;
 use crate::engine::{Statement, WriteResult};
 use crate::history::record::Origin;
-use crate::host::Host;
+use crate::host::{Host, find_in_place};
 use crate::keys::{Keyed, TransactionKeys};
 use crate::state::ReplicaState;
 
@@ -313,7 +313,7 @@ impl OpenEpoch {
         let now = self.head.draft();
         self.history.changed_since(before, reads, now)
             || before.transaction_number() != now.transaction_number()
-                && effects.iter().any(|effect| now.costs_more_than_on(before, effect))
+                && find_in_place(effects.iter(), |effect| now.costs_more_than_on(before, effect)).is_some()
     }
 }
 

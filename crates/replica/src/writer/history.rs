@@ -8,6 +8,8 @@ use samyama_exec::ReadSet;
 use samyama_exec::expression::growth_of;
 use samyama_graph::{Effect, Graph};
 
+use crate::host::find_in_place;
+
 /// Estimates the memory of effects with their values.
 pub(super) fn effects_bytes(effects: &[Effect]) -> usize {
     effects.iter().map(|one| size_of::<Effect>() + growth_of(one)).sum()
@@ -71,7 +73,8 @@ impl History {
             return true;
         }
         let first = self.transactions.partition_point(|(number, _)| *number <= base);
-        self.transactions.iter().skip(first).any(|(_, effects)| reads.changed_by(effects, before, now))
+        let effects = self.transactions.iter().skip(first).flat_map(|(_, effects)| effects.chunks(1));
+        find_in_place(effects, |effect| reads.changed_by(effect, before, now)).is_some()
     }
 
     /// Drops the transactions on which all open ones rest already.

@@ -16,6 +16,7 @@ use std::time::{Duration, Instant};
 use samyama_exec::ReadSet;
 use samyama_graph::{Draft, Effect, Graph};
 
+use crate::host::find_in_place;
 use crate::limits::LOCK_MS_MAX;
 
 /// What one transaction has read and written.
@@ -66,19 +67,20 @@ impl<J> Locks<J> {
         reads: Option<(&[&ReadSet], &Graph)>,
         now: &Graph,
     ) -> Option<u64> {
-        let meets = |lock: &Lock| {
-            lock.reads.changed_by(effects, &lock.before, now)
-                || reads.is_some_and(|(reads, before)| {
-                    let changes = |written: &Arc<[Effect]>| {
-                        reads.iter().any(|reads| reads.changed_by(written, before, now))
-                    };
-                    lock.effects.iter().any(changes)
-                })
-        };
-        self.held
-            .iter()
-            .find(|(holder, lock)| Some(**holder) != own && meets(lock))
-            .map(|(holder, _)| *holder)
+        let (reads, before) = reads.unwrap_or((&[], now));
+        let others = self.held.iter().filter(|(holder, _)| Some(**holder) != own);
+        let pairs = others.flat_map(|(holder, lock)| {
+            let own_writes = effects.chunks(1).map(|effect| (&lock.reads, effect, &*lock.before));
+            let own_reads = reads.iter().flat_map(move |reads| {
+                lock.effects
+                    .iter()
+                    .flat_map(|written| written.chunks(1))
+                    .map(move |effect| (*reads, effect, before))
+            });
+            own_writes.chain(own_reads).map(|pair| (*holder, pair))
+        });
+        find_in_place(pairs, |(_, (reads, effect, before))| reads.changed_by(effect, before, now))
+            .map(|(holder, _)| holder)
     }
 
     /// Adds the effects of one more statement to the lock of a transaction. `reads` are all of its reads.

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use samyama_base::failpoints::{self, Place};
+use samyama_base::ticks::TimeSlice;
 use samyama_base::watch;
 use samyama_exec::Reservation;
 use samyama_raft::{Leadership, LogIndex};
@@ -268,8 +269,9 @@ impl Writer {
         }
         let mut todo = PendingActions::default();
         self.propose_sealed();
+        let slice = TimeSlice::start();
         for _ in 0..WRITER_TURN_STATEMENTS_MAX {
-            if !self.has_room() || !self.core.run_next(&mut todo) {
+            if slice.is_over() || !self.has_room() || !self.core.run_next(&mut todo) {
                 break;
             }
             if self.core.open.as_ref().is_some_and(|open| open.head.batch_bytes() >= ENTRY_BYTES_TARGET) {
@@ -285,6 +287,9 @@ impl Writer {
             if let Some(sender) = self.pool.upgrade() {
                 drop(sender.send(Message::GoOn));
             }
+        }
+        if slice.is_over() {
+            self.host.give_way().await;
         }
     }
 

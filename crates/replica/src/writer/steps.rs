@@ -2,6 +2,7 @@
 //! changes. COMMIT puts the effects on the head, if nothing that the transaction has read has changed.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use samyama_base::allocator::measured;
 use samyama_exec::{ExecError, ReadSet};
@@ -36,7 +37,7 @@ impl Core {
             reads: ReadSet::default(),
             answered: 0,
             spoilt: false,
-            run_time: std::time::Duration::ZERO,
+            run_time: Duration::ZERO,
             client_key,
             takes_key: false,
             answers: Vec::new(),
@@ -81,9 +82,8 @@ impl Core {
         let result = run_here(&*self.host, &statement, &mut transaction.draft, last_resort);
         transaction.run_time += self.host.now() - began;
         match result {
-            Err(failed) if engine::is_budget_spent(&failed.error) => {
-                self.move_to_pool(job, statement, transaction, todo)
-            }
+            Err(failed) if engine::is_budget_spent(&failed.error) => self
+                .handle(transaction.is_heavy(), |core| core.move_to_pool(job, statement, transaction, todo)),
             result => self.finish(job, transaction, start, result.map_err(|failed| failed.error), todo),
         }
     }

@@ -3,9 +3,12 @@
 use std::sync::Arc;
 
 use samyama_exec::ExecError;
+use samyama_exec::expression::value_bytes;
 use samyama_graph::compare::{equals, identical};
 use samyama_graph::{Map, Value};
 
+/// Each event is compared with all selectors.
+const SELECTORS_BYTES_MAX: usize = 1 << 20;
 const FOR_ALL: [&str; 6] =
     ["select", "operation", "changesTo", "authenticatedUser", "executingUser", "txMetadata"];
 const FOR_NODES: [&str; 3] = ["elementId", "key", "labels"];
@@ -16,6 +19,9 @@ pub struct Selectors(Vec<Arc<Map>>);
 
 impl Selectors {
     pub fn parse(list: &[Value]) -> Result<Self, ExecError> {
+        if list.iter().map(value_bytes).sum::<usize>() > SELECTORS_BYTES_MAX {
+            return Err(refused(&format!("all selectors together have at most {SELECTORS_BYTES_MAX} bytes")));
+        }
         let parse = |selector: &Value| {
             let Value::Map(selector) = selector else { return Err(refused("a selector is a map")) };
             let own: &[&str] = match text(selector.get("select")) {

@@ -454,11 +454,16 @@ impl SessionRegistry {
 
     /// Ends these transactions. Returns a row for each id, which says what happened. One that is not permitted is not found.
     pub fn terminate(&self, ids: &[Value], is_permitted: impl Fn(&str) -> bool) -> Vec<Row> {
-        let sessions = self.sessions();
+        let with_id = |session: Arc<SessionActivity>| {
+            let id = session.current.lock().as_ref()?.id();
+            Some((id, session))
+        };
+        let sessions: BTreeMap<_, _> = self.sessions().into_iter().filter_map(with_id).collect();
         let end = |id: &Value| {
             let Value::String(id) = id else { return (id.clone(), "A transaction id is a text.") };
             let is_meant = |current: &Current| current.id() == id.as_ref();
-            let is_found = is_permitted(id) && sessions.iter().any(|doing| doing.terminate_if(is_meant));
+            let is_found =
+                is_permitted(id) && sessions.get(&**id).is_some_and(|doing| doing.terminate_if(is_meant));
             (
                 Value::String(Arc::clone(id)),
                 if is_found { "Transaction terminated." } else { "Transaction not found." },

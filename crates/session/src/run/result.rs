@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use samyama_api::{OutputMemory, RecordSink};
-use samyama_base::ticks;
+use samyama_base::ticks::TimeSlice;
 use samyama_bolt::Dialect;
 use samyama_bolt::packstream::write_record;
 use samyama_exec::{Batch, ExecError, Reservation};
@@ -14,13 +14,14 @@ use samyama_graph::{Value, View};
 use samyama_replica::answer::StoredEntities;
 use samyama_replica::engine::{self, RunOn, Statement};
 use samyama_replica::entities::GraphEntities;
+use samyama_replica::host::{Tokio, in_place};
 use samyama_replica::limits::INLINE_READ_BUDGET;
 
 use super::stream::{BufferPermit, Next, Stream};
 use crate::admit::databases::SessionDatabase;
 use crate::database::Database;
 use crate::forward::Seen;
-use crate::limits::INLINE_READ_ROWS_MAX;
+use crate::limits::{INLINE_BATCH_BYTES_MAX, INLINE_READ_ROWS_MAX};
 use crate::node::NodeContext;
 use crate::shares::memory::Unsent;
 
@@ -176,14 +177,19 @@ impl Rows {
             }
             let end = batch.rows.min(self.skip.saturating_add(usize::try_from(left).unwrap_or(usize::MAX)));
             let mut next = if discard { end } else { self.skip };
-            let tick = ticks::current();
-            self.source.with(|entities| {
+            let slice = TimeSlice::start();
+            let mut encode = |entities: &dyn Entities| {
                 // A single row may be very large, so the buffer is checked after each row.
-                while next < end && !records.is_full() && ticks::current() == tick {
+                while next < end && !records.is_full() && !slice.is_over() {
                     records.record(batch.row(next), entities);
                     next += 1;
                 }
-            });
+            };
+            if batch.bytes > INLINE_BATCH_BYTES_MAX {
+                in_place(&Tokio, || self.source.with(&mut encode));
+            } else {
+                self.source.with(encode);
+            }
             self.any |= next > self.skip;
             left -= (next - self.skip) as u64;
             self.skip = next;
@@ -191,7 +197,7 @@ impl Rows {
                 // The client has gone away, so the statement has to end.
                 return Err(ExecError::cancelled());
             }
-            if ticks::current() != tick {
+            if slice.is_over() {
                 tokio::task::yield_now().await;
             }
         }

@@ -78,9 +78,8 @@ def _run_subqueries(
         return source, {}
     slots = {id(value): context.new_slot() for value in early}
     values = Lowering(context, names, Patterns).all(early)
-    return p.Eager(
-        input=p.Projection(input=source, slots=[*slots.values()], expressions=values)
-    ), slots
+    projection = p.Projection(input=source, slots=[*slots.values()], expressions=values)
+    return p.Eager(input=projection), slots
 
 
 def _create(source: p.Operator, new: _NewPattern) -> p.Operator:
@@ -240,13 +239,7 @@ def _items(context: Context, names: Names, items: list[ast.Node]) -> list[p.SetI
             case ast.SetProperty():
                 key = p.Literal(item.key)
                 new = p.SetProperty(lower(item.entity), [key], [lower(item.value)])
-                # Two names for one entity can share a slot, but are set one after the other.
-                if isinstance(previous, ast.SetProperty) and signature(
-                    previous.entity
-                ) == signature(item.entity):
-                    _add_property(result, new)
-                else:
-                    result.append(new)
+                _add_property(result, new, may_join=_names_same_entity(previous, item))
             case ast.SetProperties():
                 entity, value = lower(item.entity), lower(item.value)
                 result.append(p.SetProperties(entity, value, item.replace))
@@ -263,9 +256,16 @@ def _items(context: Context, names: Names, items: list[ast.Node]) -> list[p.SetI
     return result
 
 
-def _add_property(items: list[p.SetItem], new: p.SetProperty) -> None:
+def _names_same_entity(previous: ast.Node | None, item: ast.SetProperty) -> bool:
+    """Two names for one entity can share a slot, but their properties are set one after the other."""
+    if not isinstance(previous, ast.SetProperty):
+        return False
+    return bool(signature(previous.entity) == signature(item.entity))
+
+
+def _add_property(items: list[p.SetItem], new: p.SetProperty, *, may_join: bool) -> None:
     """Adds an item. Consecutive items on the same entity become one, whose values are computed before any is set."""
-    last = items[-1] if items else None
+    last = items[-1] if may_join else None
     if isinstance(last, p.SetProperty) and last.entity == new.entity:
         new = p.SetProperty(last.entity, last.keys + new.keys, last.values + new.values)
         items.pop()

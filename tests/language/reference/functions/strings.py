@@ -58,11 +58,16 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
     if not text:
         return [""]
     wanted = delimiters if isinstance(delimiters, list) else [delimiters]
-    if len([_string("split", one) for one in wanted if one is not None]) < len(wanted):
+    if len([_string("split", delimiter) for delimiter in wanted if delimiter is not None]) < len(
+        wanted
+    ):
         return None
     parts, begin, at = [], 0, 0
     while at < len(text):
-        found = next((one for one in wanted if one and text.startswith(one, at)), None)
+        found = next(
+            (delimiter for delimiter in wanted if delimiter and text.startswith(delimiter, at)),
+            None,
+        )
         if found is None:
             at += 1
         else:

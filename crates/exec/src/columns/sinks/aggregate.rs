@@ -85,7 +85,7 @@ impl<'a> ColumnAggregate<'a> {
         if is_distinct {
             // Groups pass for nodes, because two small ids fit into one code.
             let groups = ChunkColumn::Nodes(input.groups.iter().copied().map(u64::from).collect());
-            let inserted = self.seen.insert(&[&groups, &input.arguments[0]], input.groups.len());
+            let inserted = self.seen.insert(&[&groups, &input.arguments[0]], input.groups.len())?;
             if inserted.new.is_empty() {
                 return Ok(());
             }

@@ -40,7 +40,7 @@ impl<'a> Grouping<'a> {
             return Ok(Vec::new());
         }
         let is_one = keys.iter().all(|key| matches!(key, ChunkColumn::Same(_)));
-        let inserted = self.groups.keys.insert(keys, if is_one { 1 } else { rows });
+        let inserted = self.groups.keys.insert(keys, if is_one { 1 } else { rows })?;
         context.memory.track()?;
         for aggregate in &mut self.groups.aggregates {
             aggregate.add_groups(inserted.new.len(), context)?;
@@ -121,7 +121,7 @@ impl<'a> Sink<'a> for Grouping<'a> {
         pairs.try_for_each(|(own, other)| own.merge(other, &groups, context))
     }
 
-    fn finish(self) -> Result<Chunk<'a>> {
+    fn finish(self, _: &Context<'a>) -> Result<Chunk<'a>> {
         let mut result = Chunk::new(self.groups.keys.len());
         self.key_slots
             .iter()

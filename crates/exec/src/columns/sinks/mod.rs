@@ -39,7 +39,7 @@ pub(super) trait Sink<'a>: Sized {
     fn merge(&mut self, part: Self::Part, context: &mut Context<'a>) -> Result<()>;
 
     /// Returns all rows of the result.
-    fn finish(self) -> Result<Chunk<'a>>;
+    fn finish(self, context: &Context<'a>) -> Result<Chunk<'a>>;
 }
 
 /// The stage that fills a sink, and then returns its result in chunks.
@@ -69,7 +69,7 @@ impl<'a, S: Sink<'a>> Stage<'a> for Collected<'a, S> {
         };
         pipeline.feed(input);
         parallel::fill(&mut sink, &self.step, &mut pipeline, context)?;
-        self.result = sink.finish()?;
+        self.result = sink.finish(context)?;
         Ok(())
     }
 

@@ -13,6 +13,7 @@ use crate::columns::steps::{Need, PlanStep};
 use crate::columns::vectorized::VectorizedExpression;
 use crate::columns::{Result, Setting};
 use crate::expression::Context;
+use crate::interruptible::{Checkpoint, interruptibly};
 use crate::plan::{Operator, SlotSet};
 
 pub(in crate::columns) struct Sorting<'a> {
@@ -56,12 +57,13 @@ fn ranks(column: &ChunkColumn<'_>, rows: usize) -> Vec<u64> {
 
 impl<'a> Sorting<'a> {
     /// Returns the positions of the first `limit` rows, in sorted order.
-    fn first_rows(&self, keys: &[ChunkColumn<'a>], rows: usize) -> Vec<u32> {
+    fn first_rows(&self, keys: &[ChunkColumn<'a>], rows: usize, checkpoint: Checkpoint<'_, '_>) -> Vec<u32> {
         let Some(first) = keys.first() else { return positions(0..rows.min(self.limit)) };
         let flip = if self.descending[0] { u64::MAX } else { 0 };
         let mut ranked: Vec<_> =
             ranks(first, rows).into_iter().map(|rank| rank ^ flip).zip(0_u32..).collect();
         let by_keys = |a: u32, b: u32| {
+            checkpoint.pass();
             let mut orderings = keys.iter().zip(self.descending).map(|(key, descending)| {
                 let ordering = key.cell(a as usize).order(key.cell(b as usize));
                 if *descending { ordering.reverse() } else { ordering }
@@ -79,8 +81,11 @@ impl<'a> Sorting<'a> {
 
     /// Keeps those of the rows that can be among the first ones.
     fn keep(&mut self, rows: &Chunk<'a>, keys: &[ChunkColumn<'a>], context: &mut Context<'a>) -> Result<()> {
-        let taken =
-            if rows.rows > self.limit { self.first_rows(keys, rows.rows) } else { positions(0..rows.rows) };
+        let taken = if rows.rows > self.limit {
+            interruptibly(context, |checkpoint| self.first_rows(keys, rows.rows, checkpoint))?
+        } else {
+            positions(0..rows.rows)
+        };
         if let (Some(last), Some(key)) = (taken.last().filter(|_| rows.rows > self.limit), keys.first()) {
             self.bound = Some(key.value(*last as usize));
         }
@@ -149,8 +154,10 @@ impl<'a> Sink<'a> for Sorting<'a> {
         self.keep(&part.rows, &part.keys, context)
     }
 
-    fn finish(self) -> Result<Chunk<'a>> {
-        let sorted = self.first_rows(&self.kept.keys, self.kept.rows.rows);
+    fn finish(self, context: &Context<'a>) -> Result<Chunk<'a>> {
+        let sorted = interruptibly(context, |checkpoint| {
+            self.first_rows(&self.kept.keys, self.kept.rows.rows, checkpoint)
+        })?;
         Ok(self.kept.rows.pick(&sorted, SlotSet::ALL))
     }
 }

@@ -41,13 +41,14 @@ pub(super) fn build<'a>(
                 for slot in plan.exclude.iter().filter(|slot| **slot != plans[0].relationship) {
                     add_relationships(&chunk.column(*slot).cell(row).as_value(), used);
                 }
+                used.sort_unstable();
             }
             let (node, mut hits) = (NodeId(id), 1);
             let total = match totals.entry(id) {
                 Entry::Occupied(known) => *known.get(),
                 Entry::Vacant(new) => *new.insert(counter.total(node, &mut hits, context)?),
             };
-            let count = total - counter.repeating(node, &used);
+            let count = total - counter.repeating(node, &used, context)?;
             context.statement.hits += hits as u64;
             context.steps(hits)?;
             if count > 0 {
@@ -85,16 +86,24 @@ impl PairCounter<'_> {
         self.second.count(self.graph, middle, may_repeat.then_some(relationship).as_slice())
     }
 
-    /// Returns the number of paths from `node` in which a step has one of the relationships that it must not use.
-    fn repeating(&self, node: NodeId, [not_first, not_second]: &[Vec<RelationshipId>; 2]) -> u64 {
+    /// Returns the number of paths from `node` in which a step has one of the relationships that it must not use. Those are sorted.
+    fn repeating(
+        &self,
+        node: NodeId,
+        [not_first, not_second]: &[Vec<RelationshipId>; 2],
+        context: &Context<'_>,
+    ) -> Result<u64> {
         let mut count = 0;
         for id in not_first {
+            context.check_if_ticked()?;
             let middle = self.graph.relationship(*id).and_then(|ends| self.first.other_end(node, ends));
             count += middle.map_or(0, |middle| self.continuing(node, *id, middle));
         }
         for id in not_second {
+            context.check_if_ticked()?;
             let Some(ends) = self.graph.relationship(*id) else { continue };
-            let may_precede = |other| !(not_first.contains(&other) || (self.are_distinct && other == *id));
+            let may_precede =
+                |other| !(not_first.binary_search(&other).is_ok() || (self.are_distinct && other == *id));
             let middles = std::iter::once(ends.start).chain((ends.end != ends.start).then_some(ends.end));
             for middle in middles.filter(|middle| self.second.other_end(*middle, ends).is_some()) {
                 self.first.for_each_between(self.graph, node, middle, |entries| {
@@ -102,6 +111,6 @@ impl PairCounter<'_> {
                 });
             }
         }
-        count
+        Ok(count)
     }
 }

@@ -36,7 +36,7 @@ pub(super) struct ExpandStage<'a> {
     to: Vec<u64>,
     /// The next input row.
     at: usize,
-    /// The relationships that the current input row must not use again.
+    /// The relationships that the current input row must not use again, sorted.
     used: Vec<RelationshipId>,
     /// The relationships that were found, and the input row of each. `returned` of them were passed on.
     found: Vec<Adjacent>,
@@ -106,6 +106,7 @@ impl<'a> ExpandStage<'a> {
                 _ => {}
             }
         }
+        self.used.sort_unstable();
     }
 
     /// Returns the input rows that have relationships, weighted by their number.
@@ -144,12 +145,9 @@ impl<'a> ExpandStage<'a> {
         }
         if !self.plan.exclude.is_empty() && self.found.len() > before {
             self.read_used(row);
-            for used in &self.used {
-                if let Some(at) = self.found[before..].iter().position(|entry| entry.relationship() == *used)
-                {
-                    self.found.remove(before + at);
-                }
-            }
+            self.found
+                .extract_if(before.., |entry| self.used.binary_search(&entry.relationship()).is_ok())
+                .for_each(drop);
         }
         match self.found.len() - before {
             0 => {}

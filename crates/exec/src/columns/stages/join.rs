@@ -72,7 +72,7 @@ impl<'a> JoinStage<'a> {
         while let Some(chunk) = right.next_full(context)? {
             let keys = VectorizedExpression::evaluate_short(&mut formulas, &chunk, context)?;
             let rows = select(chunk.rows, |row| keys.iter().all(|key| equals_itself(key.cell(row))));
-            let inserted = self.keys.insert(&Vec::from_iter(&keys), chunk.rows);
+            let inserted = self.keys.insert(&Vec::from_iter(&keys), chunk.rows)?;
             numbers.extend(rows.iter().map(|row| inserted.numbers[*row as usize]));
             self.kept.append(&chunk, &rows);
             context.memory.track()?;
@@ -89,7 +89,7 @@ impl<'a> Stage<'a> for JoinStage<'a> {
     fn feed(&mut self, input: Chunk<'a>, context: &mut Context<'a>) -> Result<()> {
         self.read_right(context)?;
         let keys = VectorizedExpression::evaluate_short(&mut self.left_keys, &input, context)?;
-        let numbers = self.keys.find(&Vec::from_iter(&keys), input.rows);
+        let numbers = self.keys.find(&Vec::from_iter(&keys), input.rows)?;
         self.matches =
             numbers.iter().map(|number| self.first.get(*number as usize).copied().unwrap_or(NONE)).collect();
         (self.input, self.at) = (input, 0);

@@ -82,7 +82,7 @@ pub(super) fn distinct<'a>(plan: &'a plan::Distinct, needed: SlotSet) -> Box<dyn
     mapped(move |mut chunk, context| {
         let columns: Vec<_> = plan.slots.iter().map(|slot| chunk.column(*slot)).collect();
         columns.iter().try_for_each(|column| column.check_short())?;
-        let inserted = seen.insert(&columns, chunk.rows);
+        let inserted = seen.insert(&columns, chunk.rows)?;
         context.memory.track()?;
         chunk.weights = None;
         Ok(chunk.narrow(&inserted.new, needed))

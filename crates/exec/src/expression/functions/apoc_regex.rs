@@ -77,6 +77,7 @@ fn expand(
         ExecError::call_failed("function", "apoc.text.replace", why)
     };
     while let Some(at) = rest.find(['$', '\\']) {
+        context.check_if_ticked()?;
         out.push_str(&rest[..at]);
         let after = &rest[at + 1..];
         let (piece, length) = if rest[at..].starts_with('\\') {

@@ -1,5 +1,6 @@
 //! Functions on nodes, relationships, paths and maps: ids, labels, types, keys and end nodes.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use samyama_graph::limits::IDS_MAX;
@@ -236,7 +237,12 @@ fn has_labels(arguments: &[Value], context: &mut Context<'_>, of_them: OfThem) -
         }
         Value::VirtualRelationship(one) => of_them(names.iter(), &|name| *name == one.type_name),
         Value::Copied(copied) if copied.id().is_some() => {
-            of_them(names.iter(), &|name| copied.has_label(name))
+            let mut own = HashSet::new();
+            for name in &names {
+                context.check_if_ticked()?;
+                own.extend(copied.has_label(name).then_some(name));
+            }
+            of_them(names.iter(), &|name| own.contains(name))
         }
         other => return Err(wrong_type("a test of labels", "a Node or Relationship", other)),
     };
@@ -271,7 +277,8 @@ pub(crate) fn ids_in(value: &Value) -> impl Iterator<Item = u64> {
         Value::String(text) => text.rsplit(':').next()?.parse().ok(),
         _ => None,
     });
-    let mut seen = rustc_hash::FxHashSet::default();
+    // The client chooses the ids, so the hash must resist collisions.
+    let mut seen = HashSet::new();
     ids.filter(move |id| seen.insert(*id))
 }
 

@@ -23,11 +23,9 @@ pub(super) static FUNCTIONS: &[Function] = &[
     // entries of all other arguments; for equal keys, the last one counts.
     lenient("map projection", 2..=usize::MAX, |a, _| {
         let [subject, maps @ ..] = a else { return Ok(Value::Null) };
-        let mut merged = Map::new();
-        for map in maps {
-            let Value::Map(map) = map else { continue };
-            map.iter().for_each(|(key, value)| merged.insert(key.clone(), value.clone()));
-        }
+        let maps =
+            maps.iter().filter_map(|map| if let Value::Map(map) = map { Some(map.iter()) } else { None });
+        let merged = Map::from_pairs(maps.flatten().map(|(key, value)| (key.clone(), value.clone())));
         Ok(if subject.is_null() { Value::Null } else { Value::from(merged) })
     }),
     // Checks an argument of a procedure: returns the value if it has the procedure's declared type. Converts
@@ -90,15 +88,15 @@ pub(super) static FUNCTIONS: &[Function] = &[
     // Converts a list such as [[key, value], ...] to a map.
     lenient("map from pairs", 1..=1, |a, _| {
         let Value::List(pairs) = &a[0] else { return Ok(Value::Null) };
-        let mut map = Map::new();
+        let mut entries = Vec::new();
         for pair in pairs.iter() {
             if let Value::List(pair) = pair
                 && let [Value::String(key), value] = &pair[..]
             {
-                map.insert(key.clone(), value.clone());
+                entries.push((key.clone(), value.clone()));
             }
         }
-        Ok(Value::from(map))
+        Ok(Map::from_pairs(entries).into())
     }),
     // The graphs of a composite database, which the server knows with their properties.
     lenient("graph.names", 0..=0, |_, c| {
@@ -123,7 +121,14 @@ pub(super) static FUNCTIONS: &[Function] = &[
     lenient("linenumber", 0..=0, |_, c| {
         Ok(c.statement.csv.as_ref().map_or(Value::Null, |(_, line)| Value::Integer(*line as i64)))
     }),
-    lenient("valuetype", 1..=1, |a, _| Ok(Value::from(type_text(&a[0])))).without_copies(),
+    lenient("valuetype", 1..=1, |a, c| {
+        // Each element of a list gets a string, however often it is shared.
+        if matches!(a[0], Value::List(_)) {
+            c.memory.ensure(value_bytes(&a[0]))?;
+        }
+        Ok(Value::from(type_text(&a[0])))
+    })
+    .without_copies(),
 ];
 
 /// Returns the graphs of the composite database on which the statement runs: names and properties.

@@ -173,6 +173,7 @@ impl Reach<'_> {
         row: &mut [Value],
         context: &mut Context<'_>,
     ) -> Result<bool, ExecError> {
+        context.check_if_ticked()?;
         Ok((self.exclude.is_empty() || !is_used(id, self.exclude, row))
             && Hop::allows(self.hop, id, row, context)?)
     }

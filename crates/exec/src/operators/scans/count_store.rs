@@ -22,9 +22,9 @@ pub(crate) struct CountStore {
 }
 
 impl CountStore {
-    fn stored(&self, context: &mut Context<'_>) -> u64 {
+    fn stored(&self, context: &mut Context<'_>) -> Result<u64, ExecError> {
         if self.kind == CountKind::Nodes {
-            return match &self.label {
+            return Ok(match &self.label {
                 None => {
                     context.note(|| Read::AllNodes);
                     context.graph().node_count()
@@ -34,7 +34,7 @@ impl CountStore {
                     let graph = context.graph();
                     graph.label(name).map_or(0, |label| graph.label_count(label))
                 }
-            };
+            });
         }
         self.types.note_all(context);
         if let Some((name, _)) = &self.end {
@@ -48,7 +48,7 @@ impl CountStore {
             }
             None => type_id.map_or_else(|| graph.relationship_count(), |type_id| graph.type_count(type_id)),
         };
-        types.into_iter().map(of_type).sum()
+        types.into_iter().map(|type_id| context.check_if_ticked().map(|()| of_type(type_id))).sum()
     }
 }
 
@@ -63,7 +63,7 @@ impl RowOperator for CountStore {
         }
         context.step()?;
         context.check_before_count()?;
-        row[self.slot] = Value::Integer(self.stored(context) as i64);
+        row[self.slot] = Value::Integer(self.stored(context)? as i64);
         Ok(true)
     }
 }

@@ -9,6 +9,7 @@ use smallvec::{SmallVec, smallvec};
 use super::index_cursor::{IndexCursor, IndexRanges};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, Expression, as_list};
+use crate::interruptible::sort_interruptibly;
 use crate::operators::{RowOperator, Source};
 use crate::{ExecError, Lookup, Read};
 
@@ -85,7 +86,7 @@ impl Predicates {
         context.memory.ensure(as_list(&list).len() * (size_of::<IndexRange>() + 3 * size_of::<Value>()))?;
         let mut distinct: Vec<_> =
             as_list(&list).iter().filter(|item| !item.is_null()).cloned().map(Equivalent).collect();
-        distinct.sort();
+        sort_interruptibly(&mut distinct, context, Ord::cmp)?;
         distinct.dedup();
         let single = |Equivalent(value)| IndexRange { equal: vec![value], ..IndexRange::default() };
         Ok(distinct.into_iter().map(single).collect())

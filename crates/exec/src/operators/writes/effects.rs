@@ -170,11 +170,13 @@ impl Context<'_> {
         let nodes = std::mem::take(&mut self.statement.touched_nodes);
         let relationships = std::mem::take(&mut self.statement.touched_relationships);
         let graph = self.graph();
-        let mut found = nodes.into_iter().filter_map(|id| graph.node_violation(id));
-        let violation = found
-            .next()
-            .or_else(|| relationships.into_iter().filter_map(|id| graph.relationship_violation(id)).next());
-        violation.map_or(Ok(()), |violation| Err(errors::rule_violated(graph, &violation)))
+        let of_nodes = nodes.into_iter().map(|id| graph.node_violation(id));
+        of_nodes.chain(relationships.into_iter().map(|id| graph.relationship_violation(id))).try_for_each(
+            |violation| match violation {
+                Some(violation) => Err(errors::rule_violated(graph, &violation)),
+                None => self.check_if_ticked(),
+            },
+        )
     }
 
     /// Returns the id of a label, and creates the label if it is new.

@@ -1,11 +1,11 @@
 //! Imports GraphML. The parser resolves no DTD, and no entities but those of XML itself.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
 use quick_xml::escape::resolve_xml_entity;
 use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
-use rustc_hash::FxHashMap;
 use samyama_exec::ExecError;
 use samyama_exec::expression::functions::json::{from_json, parsed_bytes};
 use samyama_exec::procedure::ProcedureContext;
@@ -21,7 +21,7 @@ use crate::option_map::string_of;
 #[derive(Default)]
 struct XmlElement {
     name: String,
-    attributes: FxHashMap<String, String>,
+    attributes: HashMap<String, String>,
     text: String,
     has_children: bool,
     /// The key and the text of each child `data`, or the text of the child `default` under an empty key.
@@ -79,7 +79,7 @@ impl DeclaredKey {
 /// The keys of nodes, or those of edges.
 #[derive(Default)]
 struct DeclaredKeys {
-    by_id: FxHashMap<String, DeclaredKey>,
+    by_id: HashMap<String, DeclaredKey>,
     defaults: Vec<(Arc<str>, Value)>,
 }
 
@@ -107,7 +107,7 @@ struct GraphmlImport<'a> {
     default_type: Arc<str>,
     node_keys: DeclaredKeys,
     edge_keys: DeclaredKeys,
-    nodes: FxHashMap<String, NodeId>,
+    nodes: HashMap<String, NodeId>,
     /// The edges that came before one of their nodes.
     early_edges: Vec<XmlElement>,
     progress: Progress,
@@ -124,7 +124,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
         default_type: options.string("defaultRelationshipType")?.unwrap_or_else(|| "RELATED".into()),
         node_keys: DeclaredKeys::default(),
         edge_keys: DeclaredKeys::default(),
-        nodes: FxHashMap::default(),
+        nodes: HashMap::default(),
         early_edges: Vec::new(),
         progress: progress_of("graphml", &arguments[0]),
         context,

@@ -63,6 +63,7 @@ fn search(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) 
     };
     let of_texts = analyzer_named(analyzer)?;
     let analyzer = query_analyzer(options)?.unwrap_or(of_texts);
+    context.check_before_count()?;
     let hits = Searcher::new(graph, index.id, context).hits(&query::parse(text, analyzer)?, None)?;
     Ok(Box::new(BestFirst::new(hits, skip, limit.unwrap_or(usize::MAX), nodes)))
 }

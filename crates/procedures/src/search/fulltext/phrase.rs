@@ -37,7 +37,9 @@ pub(super) fn for_each_match(
     context: &dyn ProcedureContext,
     mut visit: impl FnMut(Posting<'_>, f32),
 ) -> Result<(), ExecError> {
-    let Some(((rarest, _), _)) = terms.iter().zip(&lists).min_by_key(|(_, list)| list.count()) else {
+    let counts = lists.iter().map(|list| context.check_if_ticked().map(|()| list.count()));
+    let counts: Vec<_> = counts.collect::<Result<_, _>>()?;
+    let Some(((rarest, _), _)) = terms.iter().zip(counts).min_by_key(|(_, count)| *count) else {
         return Ok(());
     };
     let number = |term| terms.iter().take_while(|(other, _)| other != term).count();

@@ -15,8 +15,8 @@ pub type NotificationPosition = (usize, usize);
 
 /// Returns the places of the warnings in the text from which they were made.
 pub fn places(made: &[Notification], tokens: &[usize]) -> Arc<[NotificationPosition]> {
-    let place = |one: &Notification| {
-        let offset = usize::try_from(one.offset).unwrap_or_default();
+    let place = |warning: &Notification| {
+        let offset = usize::try_from(warning.offset).unwrap_or_default();
         let token = tokens.partition_point(|start| *start <= offset).saturating_sub(1);
         (token, offset - tokens.get(token).copied().unwrap_or_default())
     };
@@ -30,30 +30,30 @@ pub fn placed(
     text: &str,
     tokens: &[usize],
 ) -> Arc<[Notification]> {
-    let place = |(one, (token, behind)): (&Notification, &NotificationPosition)| {
+    let place = |(warning, (token, behind)): (&Notification, &NotificationPosition)| {
         let offset = tokens.get(*token).copied().unwrap_or_default() + behind;
-        Notification { offset: offset as i64, ..one.clone() }
+        Notification { offset: offset as i64, ..warning.clone() }
     };
     let mut notifications: Vec<_> = made.iter().zip(places).map(place).collect();
     // One pass over the text: it can have megabytes, and thousands of warnings.
     let mut by_offset: Vec<_> = notifications.iter_mut().collect();
-    by_offset.sort_by_key(|one| one.offset);
+    by_offset.sort_by_key(|warning| warning.offset);
     let next = |(line, column), c| if c == '\n' { (line + 1, 1) } else { (line, column + 1) };
     let (mut rest, mut offset, mut position) = (text.chars(), 0, (1, 1));
-    for one in by_offset {
-        position = rest.by_ref().take((one.offset - offset) as usize).fold(position, next);
-        (one.line, one.column) = position;
-        offset = one.offset;
+    for warning in by_offset {
+        position = rest.by_ref().take((warning.offset - offset) as usize).fold(position, next);
+        (warning.line, warning.column) = position;
+        offset = warning.offset;
     }
     notifications.into()
 }
 
 /// Returns the warnings that still hold for the graph.
 pub fn holding(notifications: &Arc<[Notification]>, graph: &Graph) -> Arc<[Notification]> {
-    let holds = |one: &&Notification| {
-        one.unknown.as_ref().is_none_or(|unknown| !is_known(graph, unknown.kind, &unknown.name))
+    let holds = |warning: &&Notification| {
+        warning.unknown.as_ref().is_none_or(|unknown| !is_known(graph, unknown.kind, &unknown.name))
     };
-    if notifications.iter().all(|one| holds(&one)) {
+    if notifications.iter().all(|warning| holds(&warning)) {
         return Arc::clone(notifications);
     }
     notifications.iter().filter(holds).cloned().collect()
