@@ -89,7 +89,7 @@ def test_concurrent_readers_of_a_large_property_stay_within_the_memory_limit() -
     with target_cluster(None, size=1) as cluster:
         node = cluster.leader()
         administer(
-            node, "MATCH (n:Long) CREATE (:Large {s: n.blob + n.blob, l: range(1, 1000000)})"
+            node, "MATCH (n:Long) CREATE (:Large {s: n.blob + n.blob, l: range(1000000, 2000000)})"
         )
         for query in queries:
             take_peak_bytes(node)
@@ -144,8 +144,9 @@ def test_lists_in_a_request_that_multiply_other_work_are_bounded(cluster: Cluste
 
 
 def test_transactions_can_be_listed_and_terminated_while_reads_are_unavailable() -> None:
-    with Cluster(2) as cluster, BoltConnection(cluster.leader().bolt) as connection:
-        cluster.followers()[0].kill()
+    with Cluster(3) as cluster, BoltConnection(cluster.leader().bolt) as connection:
+        for follower in cluster.followers():
+            follower.kill()
         assert connection.run("SHOW TRANSACTIONS YIELD status").value == "Running"
         assert "not found" in connection.run("TERMINATE TRANSACTION 'x' YIELD message").value
         with pytest.raises(BoltFailure, match="linearizable"):
