@@ -126,3 +126,6 @@ impl Default for ProtocolLimits {
         }
     }
 }
+
+/// The most notification categories that a client may disable. Each is compared with each warning.
+pub const DISABLED_CATEGORIES_MAX: usize = 64;

@@ -7,6 +7,7 @@ use samyama_graph::{Graph, Value};
 
 use crate::ExecError;
 use crate::expression::{Context, value_bytes};
+use crate::limits::QUICK_OPERAND_PARTS_MAX;
 
 /// A row of at most this size has too few entities to be worth the look-ups, unless they have to be unpacked.
 const SMALL_ROW_BYTES: usize = 4 * size_of::<Value>();
@@ -34,6 +35,10 @@ pub(crate) fn row_bytes<'v>(
     };
     if bytes <= SMALL_ROW_BYTES && row.clone().all(is_cheap) {
         return Ok(bytes);
+    }
+    let inline_bytes_max = QUICK_OPERAND_PARTS_MAX * size_of::<Value>();
+    if context.limits.budget.is_some() && bytes > inline_bytes_max {
+        return Err(ExecError::budget_spent());
     }
     match entity_bytes(row, context.graph(), context.limits.memory_bytes_max) {
         ..=ENTITY_BYTES_FREE => Ok(bytes),

@@ -101,8 +101,8 @@ pub const LOGON_RESERVE: u64 = 32;
 /// The largest size of the metadata of a transaction, which administrators must be able to list.
 pub const METADATA_BYTES_MAX: usize = 16 * 1024;
 
-/// The most notification categories that a client may disable. Each is compared with each warning.
-pub const DISABLED_CATEGORIES_MAX: usize = 64;
+/// The largest size of the options of a transaction. Its bookmarks are parsed and merged on a serving thread.
+pub const OPTIONS_BYTES_MAX: usize = 1 << 20;
 
 /// A larger batch of rows has a very large row. The other tasks of a serving thread do not wait while it is encoded.
 pub const INLINE_BATCH_BYTES_MAX: usize = 2 << 20;

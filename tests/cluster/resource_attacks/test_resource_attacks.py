@@ -141,6 +141,11 @@ def test_lists_in_a_request_that_multiply_other_work_are_bounded(cluster: Cluste
         connection.run("TERMINATE TRANSACTIONS $ids", {"ids": ["x"] * 10_001})
     with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="At most 64"):
         connection.run("RETURN 1", notifications_disabled_classifications=["HINT"] * 65)
+    with (
+        connect(cluster.nodes[0]) as connection,
+        pytest.raises(BoltFailure, match="latest bookmarks"),
+    ):
+        connection.run("RETURN 1", bookmarks=["," * 2_000_000])
 
 
 def test_transactions_can_be_listed_and_terminated_while_reads_are_unavailable() -> None:

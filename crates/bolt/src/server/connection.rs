@@ -197,8 +197,10 @@ where
         loop {
             let mut turn_began = Instant::now();
             while let Some(request) = self.input.next() {
-                // Short reads never wait, so a long pipeline of them would keep this thread from all other connections.
-                if matches!(request, Request::Run { .. }) && turn_began.elapsed() >= TURN_TIME_MAX {
+                // Short requests never wait, so a long pipeline of them would keep this thread from all other connections.
+                let continues_result = self.open_results > 0
+                    && matches!(request, Request::Pull { .. } | Request::Discard { .. });
+                if !continues_result && turn_began.elapsed() >= TURN_TIME_MAX {
                     tokio::task::yield_now().await;
                     turn_began = Instant::now();
                 }

@@ -15,6 +15,7 @@ use samyama_graph::{
 };
 
 use super::record::decoded;
+use crate::host::find_in_place;
 
 /// The option `txLogEnrichment` of a database.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -97,8 +98,8 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
     let mut transaction = NetChanges { graph, undo_log, touches: &touches, nodes_before: BTreeMap::new() };
     let (mut by_rank, mut bytes): ([Vec<u8>; 6], _) = (Default::default(), 0);
     let mut encoded = Vec::new();
-    for own in touches.chunk_by(|one, other| one.0 == other.0) {
-        let Some(change) = transaction.change(own[0].0, mode).ok()? else { continue };
+    let mut add = |id| {
+        let Some(change) = transaction.change(id, mode).ok()? else { return Some(()) };
         // A small update of a large entity has reserved no memory for encoding that entity.
         let properties = change.before.iter().chain(&change.after).flat_map(|state| &state.properties);
         if bytes + properties.map(|(_, value)| encoded_bytes_min(value)).sum::<usize>() > bytes_max {
@@ -114,11 +115,11 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
         encoded.put_borsh(&change);
         out.put_bytes(&encoded);
         bytes += encoded.len();
-        if bytes > bytes_max {
-            return None;
-        }
-    }
-    Some(by_rank.concat())
+        (bytes <= bytes_max).then_some(())
+    };
+    // Each entity is read as a whole, however small its change is.
+    let ids = touches.chunk_by(|a, b| a.0 == b.0).map(|touches| touches[0].0);
+    find_in_place(ids, |id| add(*id).is_none()).is_none().then(|| by_rank.concat())
 }
 
 fn encoded_bytes_min(value: &Value) -> usize {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions};
+use samyama_bolt::limits::DISABLED_CATEGORIES_MAX;
 use samyama_config::ReadLevel;
 use samyama_exec::expression::map_bytes;
 use samyama_graph::{Map, Value};
@@ -18,7 +19,7 @@ use crate::database::bookmark::{
 };
 use crate::failures::{DATABASE_UNAVAILABLE, invalid};
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, HistoryRequest, WAIT_KEY};
-use crate::limits::DISABLED_CATEGORIES_MAX;
+use crate::limits::OPTIONS_BYTES_MAX;
 use crate::node::Settings;
 use crate::node::sessions::check_metadata;
 
@@ -115,6 +116,11 @@ pub fn check(
     node_settings: &Settings,
 ) -> Result<TransactionSettings, Failure> {
     check_metadata(&options.metadata)?;
+    if memory_bytes(options) > OPTIONS_BYTES_MAX {
+        return Err(invalid(format!(
+            "The options of a transaction have at most {OPTIONS_BYTES_MAX} bytes. Send only the latest bookmarks."
+        )));
+    }
     if options.notifications_disabled.len() > DISABLED_CATEGORIES_MAX {
         return Err(invalid(format!(
             "At most {DISABLED_CATEGORIES_MAX} notification categories can be disabled."

@@ -221,17 +221,17 @@ impl SessionRegistration {
         metadata: Option<&Arc<Map>>,
         results_open: usize,
     ) {
+        let query = redaction::retained(query);
         let mut current = self.doing.current.lock();
         match &mut *current {
             Some(current) if current.is_explicit => {
                 // The first statement can move its transaction to another database.
                 current.database = Arc::clone(database);
-                current.query = Arc::clone(query);
+                current.query = query;
                 current.queries += 1;
                 current.results_open = results_open as u64;
             }
             _ => {
-                let query = Arc::clone(query);
                 *current = Some(self.registry.current(&self.doing, database, query, metadata, false));
             }
         }

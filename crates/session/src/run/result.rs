@@ -153,7 +153,7 @@ impl Rows {
         if discard && n.is_none() && self.give_up() {
             return Ok(false);
         }
-        let mut left = n.unwrap_or(u64::MAX);
+        let (mut left, mut slice) = (n.unwrap_or(u64::MAX), TimeSlice::start());
         loop {
             let Some(batch) = self.ready.front() else {
                 match self.fill().await {
@@ -177,7 +177,6 @@ impl Rows {
             }
             let end = batch.rows.min(self.skip.saturating_add(usize::try_from(left).unwrap_or(usize::MAX)));
             let mut next = if discard { end } else { self.skip };
-            let slice = TimeSlice::start();
             let mut encode = |entities: &dyn Entities| {
                 // A single row may be very large, so the buffer is checked after each row.
                 while next < end && !records.is_full() && !slice.is_over() {
@@ -199,6 +198,7 @@ impl Rows {
             }
             if slice.is_over() {
                 tokio::task::yield_now().await;
+                slice = TimeSlice::start();
             }
         }
     }

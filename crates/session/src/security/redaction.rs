@@ -1,5 +1,7 @@
 //! Shortens the text of a statement for logs and listings, and leaves out what may be a password.
 
+use std::sync::Arc;
+
 /// Stands for the password in the text of a command.
 pub const MASK: &str = "'******'";
 /// The longest part of a text that is shown.
@@ -12,6 +14,11 @@ pub fn of_admitted(query: &str) -> String {
     let secret = [password_position(beginning), url_password_position(query)].into_iter().flatten().min();
     let shown = &beginning[..secret.unwrap_or(usize::MAX).min(beginning.len())];
     if shown.len() < query.len() { format!("{shown}…") } else { shown.into() }
+}
+
+/// Returns as much of a statement as [`of_admitted`] can show, so that an idle transaction does not keep a long text.
+pub fn retained(query: &Arc<str>) -> Arc<str> {
+    if query.len() <= TEXT_BYTES_MAX { Arc::clone(query) } else { of_admitted(query).into() }
 }
 
 /// Returns what may be shown of a statement that was refused: its first word. After a typing mistake, anything else may be a

@@ -15,6 +15,9 @@ use super::summary::{self, object};
 use super::values::{JsonWriter, Notation};
 use crate::http::routes::TransactionStep;
 
+/// The warnings of all statements of a request are kept until its end.
+const NOTIFICATIONS_MAX: usize = 1_000;
+
 /// How a request has ended.
 pub enum Ending {
     Committed { bookmark: Option<Value> },
@@ -197,6 +200,7 @@ impl AnswerDocument {
         if self.is_transactional() {
             let keys = summary.map(|summary| summary::of_transactional_api(summary, contents.counters));
             self.notifications.extend_from_slice(summary.map_or(&[], summary::notifications));
+            self.notifications.truncate(NOTIFICATIONS_MAX);
             self.writer().raw("]");
             self.write_keys(",", &keys.unwrap_or_default());
         } else {
