@@ -25,29 +25,29 @@ pub struct TokenCache {
     /// The schema epoch for which the ids are valid. None before the first look-up
     /// and after a name was added.
     epoch: Option<u64>,
-    keys: Names<KeyId>,
-    labels: Names<LabelId>,
-    types: Names<TypeId>,
+    keys: PlanNames<KeyId>,
+    labels: PlanNames<LabelId>,
+    types: PlanNames<TypeId>,
 }
 
 /// This many names are searched linearly, which is faster for an ordinary plan.
 const LISTED_MAX: usize = 32;
 
 #[derive(Clone, Debug)]
-struct Names<T> {
+struct PlanNames<T> {
     ids: Vec<(Arc<str>, Option<T>)>,
     /// The positions of the names after the first `LISTED_MAX`.
     positions: BTreeMap<Arc<str>, usize>,
 }
 
-impl<T> Default for Names<T> {
+impl<T> Default for PlanNames<T> {
     fn default() -> Self {
         Self { ids: Vec::new(), positions: BTreeMap::new() }
     }
 }
 
 /// Returns the position of a name in a table, and adds the name if it is new.
-fn place<T>(Names { ids, positions }: &mut Names<T>, name: &Arc<str>) -> u32 {
+fn place<T>(PlanNames { ids, positions }: &mut PlanNames<T>, name: &Arc<str>) -> u32 {
     let at = match ids.iter().take(LISTED_MAX).position(|(known, _)| known == name) {
         Some(at) => at,
         None if ids.len() < LISTED_MAX => ids.len(),
