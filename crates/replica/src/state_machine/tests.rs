@@ -334,9 +334,10 @@ fn a_small_entry_is_not_quick_if_it_can_touch_a_large_value() {
     for (length, is_quick) in [(10, true), (1_000, false)] {
         let key = Effect::CreateToken { kind: TokenKind::PropertyKey, id: 0, name: "list".into() };
         let properties = vec![(KeyId(0), vec![Value::Integer(1); length].into())];
-        let create = vec![key, Effect::CreateNode { id: NodeId(0), labels: Vec::new(), properties }];
+        let create = vec![Effect::CreateNode { id: NodeId(0), labels: Vec::new(), properties }];
         let mut machine = Machine::new(ReplicaState::new(), false);
-        for (number, effects) in (1..).zip([create, vec![Effect::DeleteNode { id: NodeId(0) }]]) {
+        machine.apply(vec![committed(1, LEADER, entry(EPOCH, 1, &[vec![key]]))]);
+        for (number, effects) in (2..).zip([create, vec![Effect::DeleteNode { id: NodeId(0) }]]) {
             let batch = vec![committed(number, LEADER, entry(EPOCH, number, &[effects]))];
             assert_eq!(machine.is_quick(&batch), is_quick);
             machine.apply(batch);
