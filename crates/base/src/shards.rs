@@ -31,6 +31,10 @@ impl Sharded {
         self.0[own_shard()].0.fetch_add(number, Ordering::Relaxed);
     }
 
+    pub fn subtract(&self, number: u64) {
+        self.add(number.wrapping_neg());
+    }
+
     /// Returns the sum over all threads.
     pub fn sum(&self) -> u64 {
         self.0.iter().fold(0, |sum, place| sum.wrapping_add(place.0.load(Ordering::Relaxed)))

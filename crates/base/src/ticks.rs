@@ -13,7 +13,7 @@ struct TickCount(AtomicU32);
 
 static COUNT: TickCount = TickCount(AtomicU32::new(0));
 
-/// Returns a number that changes at least every 20 ms while a [`Ticker`] exists.
+/// Returns a number that changes at least every 20 ms after [`Ticker::start`].
 #[inline]
 pub fn current() -> u32 {
     COUNT.0.load(Ordering::Relaxed)
@@ -34,19 +34,31 @@ impl TimeSlice {
     }
 }
 
-/// Advances the clock until it is dropped. It has its own thread, because statements can occupy all threads of a runtime.
+/// Repeats an action until it is dropped. It has its own thread, because statements can occupy all threads of a runtime.
 pub struct Ticker {
     _stop: mpsc::Sender<()>,
 }
 
 impl Ticker {
+    /// Advances the clock.
+    ///
     /// # Errors
     /// The system cannot start a thread.
     pub fn start() -> io::Result<Self> {
+        Self::every("samyama-tick", INTERVAL, || _ = COUNT.0.fetch_add(1, Ordering::Relaxed))
+    }
+
+    /// # Errors
+    /// The system cannot start a thread.
+    pub fn every(
+        thread_name: &str,
+        interval: Duration,
+        mut action: impl FnMut() + Send + 'static,
+    ) -> io::Result<Self> {
         let (stop, stopped) = mpsc::channel();
-        crate::panics::spawn_thread("samyama-tick", move || {
-            while stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                COUNT.0.fetch_add(1, Ordering::Relaxed);
+        crate::panics::spawn_thread(thread_name, move || {
+            while stopped.recv_timeout(interval) == Err(RecvTimeoutError::Timeout) {
+                action();
             }
         })?;
         Ok(Self { _stop: stop })

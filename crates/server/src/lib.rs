@@ -10,6 +10,7 @@ mod encryption;
 mod files;
 mod first_user;
 mod http;
+mod isolation;
 mod keepalive;
 mod limits;
 mod listen;

@@ -21,6 +21,7 @@ use tracing::Instrument;
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::files;
 use crate::http::Queries;
+use crate::isolation::Isolation;
 use crate::keepalive::notice_lost_peers;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 use crate::web_pages::WebPages;
@@ -32,6 +33,7 @@ pub struct BoltListener {
     bolt: Arc<ServerConfig>,
     encryption: Arc<Encryption>,
     node_context: Arc<NodeContext>,
+    isolation: Arc<Isolation>,
     /// Limits how often connections that end with an error are logged.
     endings: LogThrottle,
 }
@@ -42,6 +44,7 @@ impl BoltListener {
         config: &Config,
         encryption: Arc<Encryption>,
         node_context: Arc<NodeContext>,
+        isolation: Arc<Isolation>,
         files_max: u64,
     ) -> Self {
         let limits = samyama_bolt::ProtocolLimits {
@@ -66,6 +69,7 @@ impl BoltListener {
             bolt: Arc::new(bolt),
             encryption,
             node_context,
+            isolation,
             endings: LogThrottle::default(),
         }
     }
@@ -75,6 +79,7 @@ impl BoltListener {
         Queries::new(
             Arc::clone(&self.backend),
             Arc::clone(&self.connections),
+            Arc::clone(&self.isolation),
             self.bolt.limits.message_bytes_max,
         )
     }
@@ -132,7 +137,7 @@ impl BoltListener {
                 }
             }
         };
-        tokio::spawn(serving.instrument(span));
+        self.isolation.spawn(serving.instrument(span));
     }
 
     /// Speaks Bolt with a client, inside TLS if the client begins it. Members have done that already if they have to:

@@ -50,6 +50,7 @@ use tokio::sync::{mpsc, oneshot};
 use crate::encryption::Encryption;
 use crate::first_user::ensure_first_user;
 use crate::http::{self, Handlers, HttpState};
+use crate::isolation::Isolation;
 use crate::limits::{
     DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, THREAD_END_TIMEOUT, TRANSFER_TIMEOUT,
 };
@@ -87,7 +88,7 @@ struct NodeThreads {
     /// None for a database in memory.
     raft: Option<RaftThread>,
     serving: Runtime,
-    _ticker: Ticker,
+    _tickers: [Ticker; 2],
 }
 
 impl Node {
@@ -119,17 +120,18 @@ impl Node {
         if !config.listen.bolt.is_empty() {
             memory.limit_huge_pages();
         }
-        let ticker = Ticker::start()?;
         let _purging = memory.purge_while_starting();
         let encryption = Encryption::new(&config.tls).map_err(io::Error::other)?;
         let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
         let starting = Starting::new(memory, Arc::clone(&lifecycle));
-        let http_state = Arc::new(HttpState::new(config, starting, Arc::new(encryption)));
+        let serving = serving_runtime(lifecycle.end_node(), config)?;
+        let isolation = Isolation::new(serving.handle());
+        let tickers = [Ticker::start()?, Arc::clone(&isolation).watch(serving.handle().clone())?];
+        let http_state = Arc::new(HttpState::new(config, starting, Arc::new(encryption), isolation));
         let replica = reconciler::replica(config, &http_state.starting.memory);
         let catalog = SharedCatalog::new();
         let machine = reconciler::machine(Arc::clone(&replica)).with_catalog(Arc::clone(&catalog));
         let inbound = Arc::new(Inbound::default());
-        let serving = serving_runtime(lifecycle.end_node(), config)?;
         let mut http = None;
         // HTTP is there while the log is read, which can take minutes: probes would end a node that is silent.
         let SystemLog { consensus, process: raft, thread } =
@@ -187,7 +189,7 @@ impl Node {
                 );
             }
         }
-        let threads = Mutex::new(Some(NodeThreads { raft: thread, serving, _ticker: ticker }));
+        let threads = Mutex::new(Some(NodeThreads { raft: thread, serving, _tickers: tickers }));
         Ok(Node { node_context, backend, addresses, threads, stopping: Mutex::new(()) })
     }
 
@@ -348,6 +350,7 @@ async fn serve(
         config,
         Arc::clone(&encryption),
         Arc::clone(&node_context),
+        Arc::clone(&http_state.isolation),
         files_max,
     );
     let (queries, bolt_listener) = (bolt_listener.for_http(), Arc::new(bolt_listener));
@@ -508,7 +511,7 @@ fn about_directory(directory: &str, error: io::Error) -> io::Error {
 
 /// Creates the serving runtime, with a thread for each core.
 fn serving_runtime(end_node: EndNode, config: &Config) -> io::Result<Runtime> {
-    // Each connection can have a long write. Those of one user must not take the threads of reads.
+    // Each connection can have a long write or an isolated poll. Those of one user must not take the threads of reads.
     let writes_max = config.limits.connections_max.min(usize::MAX / 2);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut builder = Builder::new_multi_thread();

@@ -56,6 +56,7 @@ use self::query::HttpClient;
 pub use self::query::Queries;
 use self::routes::{GetRoute, PostRoute, Route};
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
+use crate::isolation::Isolation;
 use crate::keepalive::notice_lost_peers;
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
@@ -107,13 +108,25 @@ impl Handlers {
 pub struct HttpState {
     pub starting: Starting,
     pub encryption: Arc<Encryption>,
+    pub isolation: Arc<Isolation>,
     metric_help: Arc<BTreeMap<String, String>>,
     handlers: OnceLock<Handlers>,
 }
 
 impl HttpState {
-    pub fn new(config: &Config, starting: Starting, encryption: Arc<Encryption>) -> Self {
-        Self { starting, encryption, metric_help: Arc::clone(&config.metric_help), handlers: OnceLock::new() }
+    pub fn new(
+        config: &Config,
+        starting: Starting,
+        encryption: Arc<Encryption>,
+        isolation: Arc<Isolation>,
+    ) -> Self {
+        Self {
+            starting,
+            encryption,
+            isolation,
+            metric_help: Arc::clone(&config.metric_help),
+            handlers: OnceLock::new(),
+        }
     }
 
     fn exposition(&self) -> Exposition {
@@ -131,6 +144,7 @@ impl HttpState {
 pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
     let acceptor = Acceptor::new(listener, "an HTTP connection");
     let refusals = Arc::new(LogThrottle::default());
+    let isolation = &http_state.isolation;
     let slots = Arc::new(AddressSlots::default());
     loop {
         let stream = acceptor.next().await;
@@ -152,7 +166,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
                 }
             }
         };
-        tokio::spawn(serving);
+        isolation.spawn(serving);
     }
 }
 

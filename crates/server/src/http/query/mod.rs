@@ -42,6 +42,7 @@ use self::transactions::{OpenTransactions, Owner};
 use super::access::RequestOrigin;
 use super::routes::{Api, Endpoint, Route, TransactionStep};
 use super::{Answer, Handlers, header};
+use crate::isolation::Isolation;
 use crate::starting::Starting;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 
@@ -49,6 +50,7 @@ use crate::statements::{ConnectionBackend, MeteredBackend};
 pub struct Queries {
     backend: Arc<MeteredBackend>,
     connections: Arc<Connections>,
+    isolation: Arc<Isolation>,
     body_bytes_max: usize,
     transactions: Arc<OpenTransactions>,
 }
@@ -79,8 +81,13 @@ impl From<Failure> for Rejection {
 }
 
 impl Queries {
-    pub fn new(backend: Arc<MeteredBackend>, connections: Arc<Connections>, body_bytes_max: usize) -> Self {
-        Self { backend, connections, body_bytes_max, transactions: Arc::default() }
+    pub fn new(
+        backend: Arc<MeteredBackend>,
+        connections: Arc<Connections>,
+        isolation: Arc<Isolation>,
+        body_bytes_max: usize,
+    ) -> Self {
+        Self { backend, connections, isolation, body_bytes_max, transactions: Arc::default() }
     }
 
     async fn log_on(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
@@ -176,6 +183,6 @@ async fn begin(
         format!("{}://{}/db/{database}/tx/{}", handlers.scheme(), header(&head.headers, HOST), handle.id)
     });
     let (output, answer) = AnswerStream::new(AnswerDocument::new(format, endpoint.step, url), memory);
-    tokio::spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));
+    queries.isolation.spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));
     Ok(answer.await)
 }
