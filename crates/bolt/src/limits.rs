@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use samyama_api::TransactionOptions;
+
 /// The largest message from a client that has not authenticated yet, in bytes. A token may have 32 KiB.
 pub const MESSAGE_BYTES_MAX_BEFORE_AUTHENTICATION: usize = 36 * 1024;
 
@@ -128,4 +130,23 @@ impl Default for ProtocolLimits {
 }
 
 /// The most notification categories that a client may disable. Each is compared with each warning.
-pub const DISABLED_CATEGORIES_MAX: usize = 64;
+const DISABLED_CATEGORIES_MAX: usize = 64;
+/// The length of the name of a notification category or severity.
+const NOTIFICATION_NAME_BYTES_MAX: usize = 64;
+
+/// Bounds the notification filter, which an idle connection keeps without being charged for it.
+///
+/// # Errors
+/// Returns the message for a filter that is too large.
+pub fn check_notification_filter(options: &TransactionOptions) -> Result<(), String> {
+    if options.notifications_disabled.len() > DISABLED_CATEGORIES_MAX {
+        return Err(format!("At most {DISABLED_CATEGORIES_MAX} notification categories can be disabled."));
+    }
+    let mut names = options.notifications_disabled.iter().chain(&options.notifications_minimum_severity);
+    if names.any(|name| name.len() > NOTIFICATION_NAME_BYTES_MAX) {
+        return Err(format!(
+            "A notification category or severity has at most {NOTIFICATION_NAME_BYTES_MAX} bytes."
+        ));
+    }
+    Ok(())
+}

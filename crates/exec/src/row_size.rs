@@ -36,10 +36,7 @@ pub(crate) fn row_bytes<'v>(
     if bytes <= SMALL_ROW_BYTES && row.clone().all(is_cheap) {
         return Ok(bytes);
     }
-    let inline_bytes_max = QUICK_OPERAND_PARTS_MAX * size_of::<Value>();
-    if context.limits.budget.is_some() && bytes > inline_bytes_max {
-        return Err(ExecError::budget_spent());
-    }
+    context.move_to_pool_if(|| bytes > QUICK_OPERAND_PARTS_MAX * size_of::<Value>())?;
     match entity_bytes(row, context.graph(), context.limits.memory_bytes_max) {
         ..=ENTITY_BYTES_FREE => Ok(bytes),
         entities => context.memory.ensure(entities).map(|()| bytes + entities),

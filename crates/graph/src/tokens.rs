@@ -1,9 +1,8 @@
 //! The names of labels, relationship types and property keys. Each kind is numbered from 0 in the order in
 //! which the names were created.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Weak};
-
-use rustc_hash::FxHashMap;
 
 use crate::TokenKind;
 
@@ -11,7 +10,8 @@ use crate::TokenKind;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Names {
     names: Vec<Arc<str>>,
-    by_name: FxHashMap<Arc<str>, u32>,
+    /// Clients choose the names, so the hash must resist collisions.
+    by_name: HashMap<Arc<str>, u32>,
 }
 
 impl Names {

@@ -90,7 +90,7 @@ fn record_rows(scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) ->
     answers.put_u32(result.rows.iter().map(|batch| batch.rows as u32).sum());
     let nothing = View::default();
     let graph: &Graph = result.entities.as_ref().unwrap_or(&nothing);
-    let entities = GraphEntities { graph, uuid: "" };
+    let entities = GraphEntities::new(graph, "");
     let (mut records, mut bytes) = (EntityRecords::default(), 0);
     for value in result.rows.iter().flat_map(|batch| &batch.values) {
         bytes += value_bytes(value) + entity_bytes([value], graph, ROWS_MEMORY_BYTES_MAX);

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use samyama_api::{RouteRequest, TransactionOptions};
 use samyama_graph::{Map, Value};
 
+use crate::limits::check_notification_filter;
 use crate::packstream::{DecodeError, Decoder};
 
 /// The key under which a forwarding member adds its own data to a request.
@@ -90,6 +91,7 @@ pub(super) fn read_options(
         }
         Ok(())
     })?;
+    check_notification_filter(&options).map_err(DecodeError::BeyondLimit)?;
     Ok(options)
 }
 

@@ -195,14 +195,14 @@ where
 
     async fn serve(&mut self) -> Result<(), ConnectionError> {
         loop {
-            let mut turn_began = Instant::now();
+            let (mut turn_began, mut follows_run) = (self.input.received, false);
             while let Some(request) = self.input.next() {
                 // Short requests never wait, so a long pipeline of them would keep this thread from all other connections.
-                let continues_result = self.open_results > 0
-                    && matches!(request, Request::Pull { .. } | Request::Discard { .. });
-                if !continues_result && turn_began.elapsed() >= TURN_TIME_MAX {
+                let completes_run = follows_run && matches!(request, Request::Pull(_) | Request::Discard(_));
+                follows_run = matches!(request, Request::Run { .. });
+                if !completes_run && turn_began.elapsed() >= TURN_TIME_MAX {
                     tokio::task::yield_now().await;
-                    turn_began = Instant::now();
+                    turn_began = std::time::Instant::now();
                 }
                 let goes_on = self.answer(request).await?;
                 if !goes_on {

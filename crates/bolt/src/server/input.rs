@@ -16,7 +16,7 @@ use super::config::ServerConfig;
 use super::received::Received;
 use super::web_socket::Misuse;
 use crate::chunk::{Dechunker, MessageTooLong};
-use crate::limits::{ANNOUNCED_MAX, FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES};
+use crate::limits::{ANNOUNCED_MAX, FORWARD_BYTES_MAX, IDLE_BUFFER_BYTES, TURN_TIME_MAX};
 use crate::message::Request;
 use crate::packstream::{DecodeError, Decoder, Interner};
 use crate::version::Version;
@@ -57,7 +57,7 @@ pub(super) struct InputBuffer<R> {
     pub authenticated: bool,
     queue: VecDeque<Queued>,
     /// When bytes were last read.
-    received: Instant,
+    pub received: Instant,
     queued_bytes: usize,
     queued_decoded_bytes: usize,
     /// The size of a large answer that the client has not read yet.
@@ -211,8 +211,9 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         }
     }
 
-    /// Reads what can be read now, without waiting.
+    /// Reads what can be read now, without waiting, for at most one turn.
     pub fn fill_now(&mut self, cx: &mut Context<'_>) {
+        let mut turn_began = None;
         while self.end.is_none() && self.may_read_on() && self.poll_fill(cx).is_ready() {
             self.decode();
             self.count_memory();
@@ -223,6 +224,9 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
                     "more than {most} bytes were sent ahead of the request that is running; \
                      read the answers to earlier requests before sending more"
                 )));
+            }
+            if turn_began.get_or_insert(self.received).elapsed() >= TURN_TIME_MAX {
+                return cx.waker().wake_by_ref();
             }
         }
     }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use samyama_api::TransactionOptions;
 use samyama_graph::{Map, Value};
 
-use crate::limits::DISABLED_CATEGORIES_MAX;
 use crate::message::Summary;
 use crate::packstream::EncodeError;
 use crate::version::Version;
@@ -13,7 +12,6 @@ use crate::version::Version;
 /// The prefix of this project's own keys in the diagnostic record of the outcome. Versions below 5.6 get
 /// these keys at the top level of the summary.
 const OWN_PREFIX: &str = "_samyama_";
-const NAME_BYTES_MAX: usize = 64;
 
 /// Selects notifications. HELLO sets a filter for the connection, and a transaction can set its own.
 #[derive(Clone, Debug, Default)]
@@ -34,12 +32,9 @@ impl NotificationFilter {
     }
 
     pub fn of(options: &TransactionOptions) -> Self {
-        // An idle connection keeps its filter, and is not charged for it. No severity or category has a long name.
-        let is_short = |name: &&Arc<str>| name.len() <= NAME_BYTES_MAX;
-        let disabled = options.notifications_disabled.iter().take(DISABLED_CATEGORIES_MAX);
         Self {
-            minimum_severity: options.notifications_minimum_severity.as_ref().filter(is_short).cloned(),
-            disabled: disabled.filter(is_short).cloned().collect(),
+            minimum_severity: options.notifications_minimum_severity.clone(),
+            disabled: options.notifications_disabled.clone(),
         }
     }
 

@@ -39,9 +39,7 @@ fn preferred<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runtime<'a
     let (Some(chunks), &Access::Read(graph)) = (plan.chunks(), &context.access) else {
         return rows(plan, context);
     };
-    if chunks.threads == Parallelism::AtOnce && context.limits.budget.is_some() {
-        return Err(ExecError::budget_spent());
-    }
+    context.move_to_pool_if(|| chunks.threads == Parallelism::AtOnce)?;
     match Columns::open(plan, chunks, graph, context) {
         Err(error) if may_differ_by_rows(&error) => rows(plan, context),
         opened => Ok(Runtime::Columns(Box::new(opened?))),

@@ -235,10 +235,15 @@ impl<'a> Context<'a> {
         if self.has_ticked() { self.check() } else { Ok(()) }
     }
 
+    /// Restarts the statement on the pool if it runs on a serving thread, and its next operation `is_slow` and cannot be interrupted.
+    #[inline]
+    pub(crate) fn move_to_pool_if(&self, is_slow: impl FnOnce() -> bool) -> Result<(), ExecError> {
+        if self.limits.budget.is_some() && is_slow() { Err(ExecError::budget_spent()) } else { Ok(()) }
+    }
+
     /// Comes before the operators of a plan are built, which cannot be interrupted.
     pub(crate) fn check_before_build(&self, plan: &Plan) -> Result<(), ExecError> {
-        let is_slow = self.limits.budget.is_some() && plan.document_bytes > QUICK_PLAN_BYTES_MAX;
-        if is_slow { Err(ExecError::budget_spent()) } else { Ok(()) }
+        self.move_to_pool_if(|| plan.document_bytes > QUICK_PLAN_BYTES_MAX)
     }
 
     /// Comes before reading the count of a label or type. If entities are hidden from the user, that scans them.
@@ -246,7 +251,8 @@ impl<'a> Context<'a> {
         if !self.graph().is_restricted() {
             return Ok(());
         }
-        if self.limits.budget.is_some() { Err(ExecError::budget_spent()) } else { self.check_if_due() }
+        self.move_to_pool_if(|| true)?;
+        self.check_if_due()
     }
 
     /// Comes before an operation whose time grows with the size of its operand. Counting operations does not bound the time between two
@@ -267,10 +273,7 @@ impl<'a> Context<'a> {
     }
 
     fn check_long(&self, operand: &Value) -> Result<(), ExecError> {
-        // Nothing can interrupt the operation itself.
-        if self.limits.budget.is_some() && has_more_parts(operand, QUICK_OPERAND_PARTS_MAX) {
-            return Err(ExecError::budget_spent());
-        }
+        self.move_to_pool_if(|| has_more_parts(operand, QUICK_OPERAND_PARTS_MAX))?;
         self.check_if_due()
     }
 
@@ -335,9 +338,7 @@ impl<'a> Context<'a> {
         matching: Matching,
     ) -> Result<&Arc<regex::bytes::Regex>, ExecError> {
         let must_be_quick = self.limits.budget.is_some();
-        if must_be_quick && subject.text.len() > QUICK_OPERAND_LENGTH_MAX {
-            return Err(ExecError::budget_spent());
-        }
+        self.move_to_pool_if(|| subject.text.len() > QUICK_OPERAND_LENGTH_MAX)?;
         self.check()?;
         let compiled = self.regexes.get(pattern, matching, subject.ending, must_be_quick, &self.memory)?;
         let lines = subject.before_marker();

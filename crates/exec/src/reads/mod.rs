@@ -200,12 +200,14 @@ impl Reads {
     fn add_side(&mut self, side: (NodeId, Direction), types: Option<&TypeNames>) {
         let known = self.sides.entry(side).or_insert_with(|| Some(Vec::new()));
         let Some(restrictions) = known else { return };
+        if types.is_some_and(|types| restrictions.contains(types)) {
+            return;
+        }
         let bytes = types.map_or(0, |types| names_bytes(types.iter()));
         let has_room = names_bytes(restrictions.iter().flat_map(|types| types.iter())) + bytes
             <= ONE_SIDE_TYPES_BYTES_MAX
             && self.side_types_bytes + bytes <= SIDE_TYPES_BYTES_MAX;
         match types {
-            Some(types) if restrictions.contains(types) => {}
             Some(types) if has_room => {
                 self.side_types_bytes += bytes;
                 restrictions.push(Arc::clone(types));

@@ -123,7 +123,7 @@ fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
         (IndexKind::Vector { .. }, Value::List(numbers)) => VECTOR_BYTES + numbers.len(),
         (IndexKind::Vector { .. }, Value::Vector(vector)) => VECTOR_BYTES + 5 * vector.dimension(),
         // The index keeps an unpacked copy.
-        (_, Value::List(items)) if FloatList::pack(value).is_some() => ENTRY_BYTES + size_of_val(&items[..]),
+        (_, Value::List(items)) if FloatList::can_pack(items) => ENTRY_BYTES + size_of_val(&items[..]),
         (_, Value::Integer(_)) => INTEGER_ENTRY_BYTES,
         (_, Value::Point(_)) => 2 * ENTRY_BYTES,
         _ => ENTRY_BYTES,

@@ -32,7 +32,11 @@ impl<T: Copy + Ord> NameSet<T> {
     /// Returns whether the set applies to an entity with these names. A set of all names also applies to a node
     /// without labels.
     fn has_any(&self, of: &[T]) -> bool {
-        self.all || (!self.some.is_empty() && of.iter().any(|name| self.has(*name)))
+        // A node can have thousands of labels, and `contains` is vectorized.
+        if of.len() > self.some.len() {
+            return self.all || self.some.iter().any(|name| of.contains(name));
+        }
+        of.iter().any(|name| self.has(*name)) || self.all
     }
 
     fn is_empty(&self) -> bool {

@@ -27,7 +27,7 @@ impl FloatList {
     /// Returns None if the value is not a list of floats with one of the `LENGTHS`.
     pub(crate) fn pack(value: &Value) -> Option<Self> {
         let Value::List(items) = value else { return None };
-        if !LENGTHS.contains(&items.len()) || !items.iter().all(|item| matches!(item, Value::Float(_))) {
+        if !Self::can_pack(items) {
             return None;
         }
         let numbers =
@@ -37,6 +37,10 @@ impl FloatList {
         } else {
             FloatList::Double(numbers.collect())
         })
+    }
+
+    pub(crate) fn can_pack(items: &[Value]) -> bool {
+        LENGTHS.contains(&items.len()) && items.iter().all(|item| matches!(item, Value::Float(_)))
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -78,9 +78,10 @@ impl Map {
     /// # Errors
     /// Returns a key that occurs twice.
     pub fn from_distinct(mut entries: Vec<(Arc<str>, Value)>) -> Result<Self, Arc<str>> {
-        // Keys mostly differ in their first byte. A loop finds that sooner than a call of `memcmp`.
-        entries.sort_unstable_by(|(a, _), (b, _)| a.bytes().cmp(b.bytes()));
-        match entries.windows(2).find(|pair| pair[0].0.bytes().eq(pair[1].0.bytes())) {
+        // Keys mostly differ in their first byte. Comparing it is faster than calling `memcmp`.
+        let compare = |a: &str, b: &str| a.bytes().next().cmp(&b.bytes().next()).then_with(|| a.cmp(b));
+        entries.sort_unstable_by(|(a, _), (b, _)| compare(a, b));
+        match entries.windows(2).find(|pair| compare(&pair[0].0, &pair[1].0).is_eq()) {
             Some(twice) => Err(Arc::clone(&twice[0].0)),
             None => Ok(Self { entries }),
         }

@@ -1,5 +1,7 @@
 //! Tells from the bytes of a log entry how it must be treated, without applying it.
 
+use std::cell::LazyCell;
+
 use bytes::Bytes;
 use samyama_graph::{Effect, View};
 use samyama_raft::CommittedEntry;
@@ -41,7 +43,7 @@ pub(crate) fn is_quick(
     if entries.iter().map(|entry| entry.payload.len()).sum::<usize>() > QUICK_BYTES_MAX {
         return false;
     }
-    let mut deletions = 0;
+    let (mut deletions, has_cheap_effects) = (0, LazyCell::new(|| view.has_cheap_effects()));
     let mut is_slow = |effect: &Effect| match effect {
         Effect::CreateToken { .. }
         | Effect::CreateIndex(_)
@@ -60,7 +62,7 @@ pub(crate) fn is_quick(
         };
         match replica.prepared_epoch(&entry.header, checksum_of(payload)).filter(|_| uses_prepared) {
             Some(epoch) => epoch == view.schema_epoch(),
-            None => view.has_cheap_effects() && !has_effect(&entry, &mut is_slow),
+            None => *has_cheap_effects && !has_effect(&entry, &mut is_slow),
         }
     })
 }

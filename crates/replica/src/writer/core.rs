@@ -206,7 +206,7 @@ impl Core {
         // A statement on the current head needs no rebase, and moving tasks would cost more than running it.
         let head = self.open.as_ref().map(|open| open.head.number());
         let is_heavy = job.transaction().is_some_and(|transaction| {
-            let is_current = !transaction.spoilt && Some(transaction.base()) == head;
+            let is_current = head.is_some_and(|head| transaction.is_based_on(head));
             (!is_current || matches!(job.kind, JobKind::Commit { .. })) && transaction.is_heavy()
         });
         match job.kind {

@@ -260,7 +260,7 @@ impl OpenEpoch {
         if transaction.generation != self.generation {
             return Err(Refusal::LostBase);
         }
-        if !transaction.spoilt && transaction.base() == self.head.number() {
+        if transaction.is_based_on(self.head.number()) {
             return Ok(());
         }
         if transaction.answered > 0 && self.is_outdated(transaction) {
@@ -274,7 +274,7 @@ impl OpenEpoch {
         (transaction.draft_bytes, transaction.last_view) = (bytes, None);
         transaction.before = before;
         transaction.draft = draft;
-        transaction.spoilt = false;
+        transaction.needs_rebuild = false;
         self.history.set_base(transaction.id, transaction.base());
         Ok(())
     }

@@ -32,7 +32,7 @@ pub struct Transaction {
     /// The number of its statements that have been answered. Their results are known outside the writer.
     pub(super) answered: u32,
     /// The draft contains changes of a statement that was taken back, so it has to be built again.
-    pub(super) spoilt: bool,
+    pub(super) needs_rebuild: bool,
     /// How long its statements have run.
     pub(super) run_time: Duration,
     /// The client's idempotency key.
@@ -54,6 +54,11 @@ pub struct Transaction {
 }
 
 impl Transaction {
+    /// Returns whether its draft needs no rebase on the graph after transaction `number`.
+    pub(super) fn is_based_on(&self, number: u64) -> bool {
+        !self.needs_rebuild && self.base() == number
+    }
+
     /// Returns whether validating it and applying its effects again may take too long for a serving thread.
     pub(super) fn is_heavy(&self) -> bool {
         self.run_time > LIGHT_RUN_TIME_MAX

@@ -25,7 +25,7 @@ impl Core {
         let Some(open) = &mut self.open else { return self.restore(job, transaction) };
         // The draft has changes of the run on the writer, and the head may have changed as well. So the draft
         // is built again.
-        transaction.spoilt = true;
+        transaction.needs_rebuild = true;
         if let Err(refusal) = open.rebase(&mut transaction) {
             self.end(transaction.id);
             return refuse(job, refusal);
@@ -78,7 +78,7 @@ impl Core {
                 return self.move_to_pool(run.job, run.statement, transaction, todo);
             }
             if run.job.conflicts >= POOL_CONFLICTS_MAX {
-                run.transaction.spoilt = true;
+                run.transaction.needs_rebuild = true;
                 return self.restore_and_run(run.job, run.transaction, todo);
             }
             return self.move_to_pool(run.job, run.statement, run.transaction, todo);

@@ -36,7 +36,7 @@ impl Core {
             effects: Vec::new(),
             reads: ReadSet::default(),
             answered: 0,
-            spoilt: false,
+            needs_rebuild: false,
             run_time: Duration::ZERO,
             client_key,
             takes_key: false,
@@ -207,7 +207,7 @@ impl Core {
             return refuse(job, Refusal::Deadlock);
         }
         // Nobody is charged for the changes of a statement while it waits.
-        (transaction.spoilt, transaction.draft) = (true, transaction.before.clone());
+        (transaction.needs_rebuild, transaction.draft) = (true, transaction.before.clone());
         if let JobKind::Step { transaction: slot, .. } = &mut job.kind {
             *slot = Some(transaction);
         }
@@ -246,7 +246,7 @@ impl Core {
         }
         let effects: Arc<[Effect]> = transaction.effects.clone().into();
         let answers = transaction.answers.as_slice().into();
-        let draft = (!transaction.spoilt).then(|| transaction.draft.clone());
+        let draft = (!transaction.needs_rebuild).then(|| transaction.draft.clone());
         let (takes_key, origin) = (transaction.takes_key, transaction.origin.clone());
         let job = Job::committing(transaction, forward, reply);
         if effects.is_empty() && !takes_key {

@@ -193,7 +193,7 @@ impl ClientContext {
             charge = settings.database.charge(bytes + prepared.memory_bytes + OPEN_STATEMENT_BYTES)?;
         }
         // An administrator must be able to find and terminate transactions while this replica lags.
-        if open.is_none() && prepared.plan.is_node_local() {
+        if open.is_none() && prepared.plan.is_node_local() && !settings.has_explicit_level() {
             Arc::make_mut(&mut settings).level = ReadLevel::Stale;
         }
         let charge = Arc::new(charge);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::{Failure, TransactionOptions};
-use samyama_bolt::limits::DISABLED_CATEGORIES_MAX;
+use samyama_bolt::limits::check_notification_filter;
 use samyama_config::ReadLevel;
 use samyama_exec::expression::map_bytes;
 use samyama_graph::{Map, Value};
@@ -80,6 +80,11 @@ impl TransactionSettings {
         }
     }
 
+    /// Returns whether the client has chosen the consistency level.
+    pub fn has_explicit_level(&self) -> bool {
+        self.metadata.as_ref().is_some_and(|metadata| metadata.get(READ_KEY).is_some())
+    }
+
     /// Returns whether the transaction only reads, and accepts an older state than the newest.
     pub fn is_stale_read(&self) -> bool {
         self.read_only && self.level.allows_stale_data()
@@ -121,11 +126,7 @@ pub fn check(
             "The options of a transaction have at most {OPTIONS_BYTES_MAX} bytes. Send only the latest bookmarks."
         )));
     }
-    if options.notifications_disabled.len() > DISABLED_CATEGORIES_MAX {
-        return Err(invalid(format!(
-            "At most {DISABLED_CATEGORIES_MAX} notification categories can be disabled."
-        )));
-    }
+    check_notification_filter(options).map_err(invalid)?;
     let database = databases.find(options.database.as_deref())?;
     let level = read_level(&options.metadata, node_settings.level)?;
     let is_replaced =

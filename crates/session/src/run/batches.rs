@@ -116,7 +116,8 @@ pub fn not_in_transaction() -> Failure {
 const PADDED_ROWS_PER_CHARGE: usize = 64;
 
 fn first_column_sum(result: &WriteResult) -> Option<i64> {
-    result.rows.iter().flat_map(Batch::to_rows).try_fold(0_i64, |sum, row| match row.first() {
+    let mut rows = result.rows.iter().flat_map(|batch| (0..batch.rows).map(|row| batch.row(row)));
+    rows.try_fold(0_i64, |sum, row| match row.first() {
         Some(Value::Integer(number)) => sum.checked_add(*number),
         _ => None,
     })

@@ -69,7 +69,7 @@ impl EntitySource {
     fn with<T>(&self, work: impl FnOnce(&dyn Entities) -> T) -> T {
         match self {
             EntitySource::Nothing => work(&NoEntities),
-            EntitySource::Graph { view, uuid } => work(&GraphEntities { graph: view, uuid }),
+            EntitySource::Graph { view, uuid } => work(&GraphEntities::new(view, uuid)),
             EntitySource::Recalled(recalled) => work(recalled),
         }
     }

@@ -97,9 +97,7 @@ fn compared(
         return Err(ExecError::call_failed("function", function, &why));
     }
     if steps > QUICK_EDIT_DISTANCE_STEPS_MAX {
-        if context.limits.budget.is_some() {
-            return Err(ExecError::budget_spent());
-        }
+        context.move_to_pool_if(|| true)?;
         context.check()?;
         context.memory.ensure((one.len() + other.len()) * size_of::<usize>())?;
     }

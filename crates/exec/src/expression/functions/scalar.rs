@@ -1,12 +1,10 @@
 //! Functions that belong to no other family: null checks, `timestamp`, maps, types.
 
-use std::cell::LazyCell;
-
 use rustc_hash::FxHashSet;
 use samyama_graph::compare::{equals, identical};
 use samyama_graph::{Map, Value, ValueType, simple_type};
 
-use super::text::plain;
+use super::text::{has_text, plain};
 use super::{Function, lenient, strict, string_argument, wrong_type};
 use crate::ExecError;
 use crate::expression::{Context, node_of, value_bytes};
@@ -69,11 +67,10 @@ pub(super) static FUNCTIONS: &[Function] = &[
         };
         context.memory.ensure(value_bytes(&a[0]))?;
         let is_unwanted = |key: &str, value: &Value| {
-            let own_text = LazyCell::new(|| plain(value));
             value.is_null()
                 || keys.iter().any(|one| matches!(one, Value::String(one) if **one == *key))
                 || values.iter().any(|one| {
-                    identical(one, value) || matches!(one, Value::String(text) if **text == **own_text)
+                    identical(one, value) || matches!(one, Value::String(text) if has_text(value, text))
                 })
         };
         let mut clean = Map::new();

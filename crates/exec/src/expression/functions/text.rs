@@ -26,6 +26,16 @@ pub fn to_text(value: &Value) -> String {
     out
 }
 
+/// Returns whether a value is this string, or [`to_text`] gives it. Formats little more than the length of `text`.
+pub(crate) fn has_text(value: &Value, text: &str) -> bool {
+    if let Value::String(own) = value {
+        return **own == *text;
+    }
+    let mut out = String::new();
+    write(value, &mut out, text.len() + 1);
+    out == text
+}
+
 /// Returns the beginning of [`to_text`], for an error message. The whole string can be far larger than the value.
 pub fn excerpt(value: &Value) -> String {
     let mut out = String::new();

@@ -13,6 +13,7 @@ use smallvec::SmallVec;
 
 use crate::ExecError;
 use crate::expression::Context;
+use crate::interruptible::sort_interruptibly;
 
 /// The index is asked for this many entities at first. `PROFILE` counts one hit for each such number of entries.
 const FIRST_COUNT: usize = 64;
@@ -147,7 +148,7 @@ impl Target {
             }
         }
         if self.descending.is_some() || ranges.len() > 1 {
-            found.sort_by(|(a, _), (b, _)| order(a, b));
+            sort_interruptibly(&mut found, context, |(a, _), (b, _)| order(a, b))?;
         }
         if self.descending == Some(true) {
             found.reverse();

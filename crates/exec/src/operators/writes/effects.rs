@@ -81,9 +81,7 @@ impl Context<'_> {
     pub(crate) fn apply(&mut self, mut effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
-        if self.limits.budget.is_some() && self.graph().touched_bytes(&effect) > QUICK_EFFECT_BYTES_MAX {
-            return Err(ExecError::budget_spent());
-        }
+        self.move_to_pool_if(|| self.graph().touched_bytes(&effect) > QUICK_EFFECT_BYTES_MAX)?;
         self.check_growth(&effect, growth)?;
         unshare_values(&mut effect);
         let builds_index = matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. });

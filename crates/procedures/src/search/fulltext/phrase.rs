@@ -32,13 +32,12 @@ struct PhraseMatcher<'a> {
 pub(super) fn for_each_match(
     field: FieldReader<'_>,
     terms: &[(String, u32)],
+    counts: &[usize],
     mut lists: Vec<PostingList<'_>>,
     slop: u32,
     context: &dyn ProcedureContext,
     mut visit: impl FnMut(Posting<'_>, f32),
 ) -> Result<(), ExecError> {
-    let counts = lists.iter().map(|list| context.check_if_ticked().map(|()| list.count()));
-    let counts: Vec<_> = counts.collect::<Result<_, _>>()?;
     let Some(((rarest, _), _)) = terms.iter().zip(counts).min_by_key(|(_, count)| *count) else {
         return Ok(());
     };

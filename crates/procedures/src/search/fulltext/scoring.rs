@@ -15,8 +15,6 @@ use super::{fuzzy, phrase};
 /// The usual constants of BM25.
 const K1: f32 = 1.2;
 const B: f32 = 0.75;
-/// The time and the memory of the statement are checked after this many terms.
-const CHECK_EVERY: usize = 256;
 
 pub(super) struct Searcher<'a> {
     graph: &'a Graph,
@@ -106,10 +104,7 @@ fn constant<'a>(
     context: &dyn ProcedureContext,
 ) -> Result<Hits, ExecError> {
     let (mut bitmap, mut ids, mut hits) = (FxHashMap::<u64, u64>::default(), Vec::new(), Hits::new());
-    for (number, list) in lists.enumerate() {
-        if number.is_multiple_of(CHECK_EVERY) {
-            context.check()?;
-        }
+    for list in lists {
         context.check_if_ticked()?;
         list.inspect(|list| list.map_into(&mut ids, |posting| posting.id()));
         ids.drain(..).for_each(|id| *bitmap.entry(id / 64).or_default() |= 1 << (id % 64));
@@ -142,12 +137,13 @@ impl<'a> FieldScorer<'a> {
             }
             FieldQuery::Phrase { terms, slop } => {
                 let lists: Vec<_> = terms.iter().map(|(term, _)| self.reader.postings(term)).collect();
-                let weights =
-                    lists.iter().map(|list| self.context.check_if_ticked().map(|()| self.idf(list.count())));
-                let (weight, mut hits) = (weights.sum::<Result<_, _>>()?, Hits::new());
+                let counts = lists.iter().map(|list| self.context.check_if_ticked().map(|()| list.count()));
+                let counts: Vec<_> = counts.collect::<Result<_, _>>()?;
+                let (weight, mut hits) = (counts.iter().map(|count| self.idf(*count)).sum(), Hits::new());
                 phrase::for_each_match(
                     self.reader,
                     terms,
+                    &counts,
                     lists,
                     *slop,
                     self.context,

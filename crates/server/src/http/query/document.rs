@@ -200,7 +200,10 @@ impl AnswerDocument {
         if self.is_transactional() {
             let keys = summary.map(|summary| summary::of_transactional_api(summary, contents.counters));
             self.notifications.extend_from_slice(summary.map_or(&[], summary::notifications));
-            self.notifications.truncate(NOTIFICATIONS_MAX);
+            if self.notifications.len() > NOTIFICATIONS_MAX {
+                self.notifications.truncate(NOTIFICATIONS_MAX);
+                self.notifications.push(summary::truncation_notice(NOTIFICATIONS_MAX));
+            }
             self.writer().raw("]");
             self.write_keys(",", &keys.unwrap_or_default());
         } else {

@@ -99,3 +99,16 @@ fn flat_plan(operator: &Value) -> Value {
     plan.insert("children".into(), children(operator, flat_plan));
     plan.into()
 }
+
+/// Returns the notification that replaces all but the first `kept` ones.
+pub fn truncation_notice(kept: usize) -> Value {
+    let description =
+        format!("Only the first {kept} notifications are listed. Send fewer statements in one request.");
+    let fields = [
+        ("code", "Samyama.ClientNotification.Request.NotificationsTruncated"),
+        ("severity", "WARNING"),
+        ("title", "Notifications were omitted."),
+        ("description", &description),
+    ];
+    Map::from_pairs(fields.map(|(key, text)| (key.into(), text.into()))).into()
+}

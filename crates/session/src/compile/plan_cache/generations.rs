@@ -9,12 +9,10 @@ use std::borrow::Borrow;
 use std::collections::HashMap;
 use std::hash::Hash;
 
-use rustc_hash::FxBuildHasher;
-
 /// The cache. Each value is kept with its size.
 pub struct Generations<K, V> {
-    young: HashMap<K, (V, usize), FxBuildHasher>,
-    old: HashMap<K, (V, usize), FxBuildHasher>,
+    young: HashMap<K, (V, usize)>,
+    old: HashMap<K, (V, usize)>,
     young_bytes: usize,
     old_bytes: usize,
     bytes_max: usize,
