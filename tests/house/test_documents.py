@@ -99,7 +99,8 @@ class Reader:
                 text=True,
                 timeout=COMMAND_TIMEOUT_S,
             )
-            printed = self.restore(done.stdout)
+            # Only a slow machine prints progress lines.
+            printed = re.sub(r"(?m)^\[\d+ s\] .*\n", "", self.restore(done.stdout))
             assert done.returncode == command.exit_code, (
                 f"{self.place(command.at)}: $ {command.line}\nexit code {done.returncode}:\n{printed}"
             )

@@ -25,12 +25,12 @@ def status_line(first: str) -> Iterator[Callable[[str], None]]:
         with console.status(first) as status:
             yield lambda text: status.update(Text(text))
         return
-    last = time.monotonic()
+    started = last = time.monotonic()
 
     def write(text: str) -> None:
         nonlocal last
         if time.monotonic() - last >= LINE_EVERY_S:
             last = time.monotonic()
-            echo(text, err=True)
+            echo(f"[{last - started:.0f} s] {text}", err=True)
 
     yield write

@@ -11,6 +11,7 @@ from contextlib import closing
 from typing import Any
 
 from tests.cluster.query_api.client import ARROW
+from tests.cluster.resource_attacks.floods import FLOODS, flood
 from tests.cluster.resource_attacks.statements import Attack
 from tests.cluster.security.tenants import basic_auth, connect
 
@@ -39,6 +40,9 @@ def send(node: Node, user: str, attack: Attack, output_format: str, timeout_s: f
             ending = _over_http(node, user, attack, output_format, timeout_s)
         else:
             with connect(node, user, timeout_s=timeout_s) as connection:
+                if output_format in FLOODS:
+                    flood(connection, FLOODS[output_format](attack), timeout_s)
+                    return "abandoned"
                 ending = _over_bolt(
                     connection, attack, timeout_s, is_explicit=output_format != "bolt"
                 )

@@ -12,10 +12,12 @@ from collections import Counter, deque
 from collections.abc import Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import patch
 
 from tests.cluster.resource_attacks.clients import FORMATS, send_all
+from tests.cluster.resource_attacks.floods import FLOODS
 from tests.cluster.resource_attacks.statements import FIXTURE, Attack, Routine, generate
 from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
 
@@ -38,6 +40,7 @@ PATIENCE_S = 5.0
 #: What attacks have written is deleted this often, so that the graph is sometimes full and sometimes not.
 CLEANUP_INTERVAL_S = 60.0
 IDLE_TIMEOUT_S = 120
+_PF_FORKNOEXEC = 0x40
 #: The second one runs a Python procedure.
 PROBES = ("SHOW TRANSACTIONS YIELD transactionId", "SHOW INDEXES YIELD name")
 
@@ -68,6 +71,12 @@ def _memory_bytes(pid: int | None) -> dict[str, int]:
     return {name: 1024 * int(kib) for name, kib in re.findall(r"(\w+):\s+(\d+) kB", status)}
 
 
+def _worker_bytes(pid: int) -> int:
+    """Between vfork and exec, a child shares the address space of the node and reports all of it."""
+    flags = int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[6])
+    return 0 if flags & _PF_FORKNOEXEC else _memory_bytes(pid)["RssAnon"]
+
+
 def take_peak_bytes(node: Node) -> int:
     """Return the node's high-water mark since the last call, or its current memory with its workers if that is more.
 
@@ -78,7 +87,7 @@ def take_peak_bytes(node: Node) -> int:
     for thread in Path(f"/proc/{node.pid}/task").iterdir():
         with suppress(OSError, KeyError):
             pids = (thread / "children").read_text().split()
-            workers_bytes += sum(_memory_bytes(int(pid))["RssAnon"] for pid in pids)
+            workers_bytes += sum(_worker_bytes(int(pid)) for pid in pids)
     return max(own["VmHWM"] - own["RssFile"], own["RssAnon"] + workers_bytes)
 
 
@@ -123,12 +132,16 @@ class AttackRun:
     def draw(self, seed: int) -> tuple[Node, str, Attack, str]:
         rng = random.Random(seed)
         user = rng.choices(("writer", "restricted", "nobody"), (6, 3, 1))[0]
-        return (
-            rng.choice(self._cluster.nodes),
-            user,
-            generate(rng, self._routines),
-            rng.choice(FORMATS),
-        )
+        node, attack = rng.choice(self._cluster.nodes), generate(rng, self._routines)
+        output_format = rng.choice(FORMATS)
+        if rng.random() < 0.03:
+            return (
+                node,
+                user,
+                replace(attack, connections=rng.randint(2, 16)),
+                rng.choice([*FLOODS]),
+            )
+        return node, user, attack, output_format
 
     def run(self, seeds: Iterable[int], clients: int) -> None:
         remaining = iter(seeds)

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 import pytest
+from tests.cluster.query_api.client import request
 from tests.cluster.resource_attacks.clients import FORMATS, send, send_all
 from tests.cluster.resource_attacks.run import (
     PEAK_BYTES_MAX,
@@ -12,7 +13,7 @@ from tests.cluster.resource_attacks.run import (
     target_cluster,
 )
 from tests.cluster.resource_attacks.statements import Attack
-from tests.cluster.security.tenants import administer, connect
+from tests.cluster.security.tenants import administer, basic_auth, connect
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -141,6 +142,8 @@ def test_lists_in_a_request_that_multiply_other_work_are_bounded(cluster: Cluste
         connection.run("TERMINATE TRANSACTIONS $ids", {"ids": ["x"] * 10_001})
     with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="At most 64"):
         connection.run("RETURN 1", notifications_disabled_classifications=["HINT"] * 65)
+    with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="64 bytes"):
+        connection.run("RETURN 1", notifications_minimum_severity="x" * 65)
     with (
         connect(cluster.nodes[0]) as connection,
         pytest.raises(BoltFailure, match="latest bookmarks"),
@@ -156,6 +159,26 @@ def test_transactions_can_be_listed_and_terminated_while_reads_are_unavailable()
         assert "not found" in connection.run("TERMINATE TRANSACTION 'x' YIELD message").value
         with pytest.raises(BoltFailure, match="linearizable"):
             connection.run("SHOW TRANSACTIONS YIELD status WHERE EXISTS { () }")
+        with pytest.raises(BoltFailure, match="linearizable"):
+            connection.run("SHOW TRANSACTIONS", tx_metadata={"samyama.read": "linearizable"})
+
+
+def test_omitted_notifications_are_reported(cluster: Cluster) -> None:
+    labels = "|".join(f"Unknown{number}" for number in range(100))
+    body = {"statements": [{"statement": f"EXPLAIN MATCH (n:{labels}) RETURN n"}] * 12}
+    answer = request(
+        cluster.leader().http, "/db/neo4j/tx/commit", body, Authorization=basic_auth("writer")
+    )
+    assert [notice["title"] for notice in answer.json["notifications"][1_000:]] == [
+        "Notifications were omitted."
+    ]
+
+
+def test_a_restricted_user_gets_visible_counts_in_the_schema_graph(cluster: Cluster) -> None:
+    query = """CALL db.schema.visualization() YIELD nodes UNWIND nodes AS n
+        WITH n WHERE apoc.any.property(n, 'name') = 'Fixture' RETURN [i IN range(1, 1000) | n]"""
+    with connect(cluster.nodes[0], "restricted") as connection:
+        assert {node.fields[2]["count"] for node in connection.run(query).value} == {20_007}
 
 
 @pytest.mark.parametrize("output_format", FORMATS)
