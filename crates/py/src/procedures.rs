@@ -239,8 +239,10 @@ impl HostReply {
         context: &dyn ProcedureContext,
     ) -> Result<Self, ExecError> {
         context.ensure_copy(values)?;
-        let entities =
-            GraphEntities::new(context.graph_for(Read::Schema), &context.caller().resources.database_uuid);
+        let entities = GraphEntities {
+            graph: context.graph_for(Read::Schema),
+            uuid: &context.caller().resources.database_uuid,
+        };
         let mut rows = Collected::default();
         values.iter().for_each(|row| rows.record(row, &entities));
         for id in rows.entities.nodes.keys().filter(|id| id.as_label().is_none()) {

@@ -13,6 +13,7 @@ __all__ = [
     "joined",
     "label_parts",
     "path_parts",
+    "pin_literals",
     "signature",
     "transform",
     "walk",
@@ -92,6 +93,13 @@ def signature(node: Any) -> Any:
         return (kind, *[signature(getattr(node, name)) for name in _fields(kind)])
     # Python treats 1, 1.0 and True as equal, so the class is part of the signature.
     return kind, node
+
+
+def pin_literals(root: ast.Node) -> None:
+    """Keeps the plan from being reused with other values, if there is a stripped literal below ``root``."""
+    for node in walk(root):
+        if isinstance(node, ast.Literal) and node.stripped is not None:
+            node.stripped.is_value_used = True
 
 
 def children(node: ast.Node) -> Sequence[ast.Node]:

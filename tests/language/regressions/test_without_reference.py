@@ -58,3 +58,10 @@ def test_a_seek_scans_once_in_a_transaction_that_is_older_than_its_index() -> No
         database.execute("CREATE INDEX FOR (n:N) ON n.id")
         query = "MATCH (n:N) WHERE n.id IN range(-200000, 2) + [7.0, 'a', null] RETURN n.id"
         assert transaction.run(query).value() == [1, 2, 7]
+
+
+def test_literals_that_name_the_entity_of_a_set_are_part_of_the_plan_key() -> None:
+    query = "CREATE (a) WITH [a, a, a] AS l SET (l[1]).x = 7, (l[{}]).y = l[0].x RETURN l[0].y AS y"
+    with samyama.open() as database:
+        found = [database.execute(query.format(index)).value() for index in (2, 1, 2)]
+    assert found == [[7], [None], [7]]

@@ -9,7 +9,7 @@ from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context, Names
 from samyama.cypher.planner.expressions import Lowering, holds_subplan, slots_of
 from samyama.cypher.planner.patterns import Patterns
-from samyama.cypher.tree import label_parts, path_parts, signature, walk
+from samyama.cypher.tree import label_parts, path_parts, pin_literals, signature, walk
 
 __all__ = ["plan_write"]
 
@@ -260,13 +260,16 @@ def _names_same_entity(previous: ast.Node | None, item: ast.SetProperty) -> bool
     """Two names for one entity can share a slot, but their properties are set one after the other."""
     if not isinstance(previous, ast.SetProperty):
         return False
+    # If their literals differ, the plan is wrong for a statement in which they are equal.
+    pin_literals(previous.entity)
+    pin_literals(item.entity)
     return bool(signature(previous.entity) == signature(item.entity))
 
 
 def _add_property(items: list[p.SetItem], new: p.SetProperty, *, may_join: bool) -> None:
     """Adds an item. Consecutive items on the same entity become one, whose values are computed before any is set."""
     last = items[-1] if may_join else None
-    if isinstance(last, p.SetProperty) and last.entity == new.entity:
+    if isinstance(last, p.SetProperty):
         new = p.SetProperty(last.entity, last.keys + new.keys, last.values + new.values)
         items.pop()
     items.append(new)

@@ -16,7 +16,7 @@ from samyama.cypher.errors import CypherError
 from samyama.cypher.semantic import aggregation
 from samyama.cypher.semantic.scope import Scope, Symbol
 from samyama.cypher.semantic.types import INTEGER, Type
-from samyama.cypher.tree import signature, transform, walk
+from samyama.cypher.tree import pin_literals, signature, transform, walk
 
 if TYPE_CHECKING:
     from samyama.cypher.semantic.queries import Queries
@@ -75,9 +75,7 @@ def _note_deciding_literals(clause: ast.Projection) -> None:
         and any(isinstance(node, ast.Literal) for node in walk(item))
         for item in clause.items
     ):
-        for node in walk(clause):
-            if isinstance(node, ast.Literal) and node.stripped is not None:
-                node.stripped.is_value_used = True
+        pin_literals(clause)
 
 
 class Projections:
