@@ -240,7 +240,10 @@ impl SharedPlanner {
         let mut state = self.lock();
         // An abandoned job still holds its text, for which nobody is charged any more.
         state.slow.retain(|_, job| !job.ticket.abandoned.is_raised());
-        if state.waiting() >= COMPILATIONS_WAITING_MAX {
+        state.quick.retain(|job| !job.ticket.abandoned.is_raised());
+        // Administrators have a limit of their own, which other users cannot exhaust.
+        let is_peer = |job: &&CompileJob| is_urgent(&job.request) == is_urgent(&request);
+        if state.quick.iter().chain(state.slow.values()).filter(is_peer).count() >= COMPILATIONS_WAITING_MAX {
             return Err(CompileError::queued(format!(
                 "{COMPILATIONS_WAITING_MAX} queries wait to be compiled; use parameters, so that queries share a plan"
             )));

@@ -147,3 +147,20 @@ async fn a_compilation_ends_when_the_planner_is_closed() {
     };
     tokio::time::timeout(Duration::from_secs(60), ended).await.expect("all threads end");
 }
+
+#[tokio::test]
+async fn a_full_queue_does_not_reject_an_administrator() {
+    let (frontend, planner) = start();
+    let ask = || {
+        let request = CompileRequest { user: Some("eve".into()), ..request(&format!("{:20000}", "endless")) };
+        let asker = Asker(Arc::default());
+        planner.threads.0.ask(request, Arc::clone(&asker.0), oneshot::channel().0).ok().map(|()| asker)
+    };
+    let _running = ask();
+    while frontend.under_way.lock().is_empty() {
+        tokio::time::sleep(Duration::from_millis(1)).await;
+    }
+    let waiting: Vec<_> = std::iter::from_fn(ask).collect();
+    assert_eq!(waiting.len(), COMPILATIONS_WAITING_MAX);
+    assert!(planner.compile(request("quick")).await.is_ok());
+}
