@@ -227,13 +227,13 @@ pub fn rows_to_python<'py>(py: Python<'py>, collected: &Collected) -> PyResult<B
     })
 }
 
-/// Fails before a nested value overflows the stack of a host thread. Switching stacks would defeat Python's own check.
-fn check_stack() -> PyResult<()> {
-    const RESERVE_BYTES: usize = 16 << 10;
-    if stacker::remaining_stack().is_some_and(|bytes| bytes < RESERVE_BYTES) {
-        return Err(PyRecursionError::new_err(
-            "the statement ran, but its result is nested too deeply for this thread; raise threading.stack_size()",
-        ));
+/// The stack that converting one level of a result may take.
+const LEVEL_STACK_BYTES: usize = 16 << 10;
+
+/// Fails before the stack of a host thread overflows. Switching stacks would defeat Python's own check.
+pub fn require_stack(bytes: usize, problem: &str) -> PyResult<()> {
+    if stacker::remaining_stack().is_some_and(|remaining| remaining < bytes) {
+        return Err(PyRecursionError::new_err(format!("{problem}; raise threading.stack_size()")));
     }
     Ok(())
 }
@@ -261,7 +261,10 @@ impl<'a, 'py> Converter<'a, 'py> {
     fn value(&self, value: &Value) -> PyResult<Bound<'py, PyAny>> {
         let py = self.py;
         if matches!(value, Value::List(_) | Value::Map(_)) {
-            check_stack()?;
+            require_stack(
+                LEVEL_STACK_BYTES,
+                "the statement ran, but its result is nested too deeply for this thread",
+            )?;
         }
         match value {
             Value::Null => Ok(py.None().into_bound(py)),

@@ -17,6 +17,9 @@ use crate::convert::{self, Collected, Pulled, of_failure};
 use crate::panics::detached;
 use crate::signals::watched;
 
+/// The stack that the engine needs to walk the most deeply nested value on the caller's thread.
+const STACK_BYTES_MIN: usize = 96 << 10;
+
 /// One session. If several threads call it, one call waits for the other.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct Session {
@@ -137,6 +140,7 @@ impl Session {
         parameters: &Bound<'_, PyDict>,
         options: Option<&Bound<'_, PyDict>>,
     ) -> PyResult<(Vec<String>, i64)> {
+        convert::require_stack(STACK_BYTES_MIN, "the stack of this thread is too small to run a statement")?;
         let parameters = Arc::new(convert::map_to_rust(parameters)?);
         let options = options.map(|options| read_options(Some(options))).transpose()?;
         let query: Arc<str> = Arc::from(query);
@@ -154,6 +158,7 @@ impl Session {
         discard: bool,
         into: Option<&ArrowEncoder>,
     ) -> PyResult<Pulled<'py>> {
+        convert::require_stack(STACK_BYTES_MIN, "the stack of this thread is too small to fetch rows")?;
         let (collected, reply) = self.with(py, async move |session| {
             let mut collected = Collected::default();
             let qid = (qid >= 0).then_some(qid);

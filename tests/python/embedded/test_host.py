@@ -84,11 +84,12 @@ def test_an_asynchronous_database_opens_where_it_was_named(
     asyncio.run(use())
 
 
-def test_a_deep_result_does_not_overflow_a_small_thread_stack() -> None:
-    program = """
+@pytest.mark.parametrize("stack_kib", [64, 128])
+def test_a_deep_result_does_not_overflow_a_small_thread_stack(stack_kib: int) -> None:
+    program = f"""
 import threading, samyama
 with samyama.open() as db:
-    threading.stack_size(128 * 1024)
+    threading.stack_size({stack_kib} * 1024)
     query = "RETURN reduce(a = 1, i IN range(1, 250) | [a])"
     thread = threading.Thread(target=lambda: print(db.execute(query).value()))
     thread.start()
