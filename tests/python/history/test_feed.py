@@ -193,3 +193,15 @@ def test_a_reader_waits_for_the_next_change(
     assert next(iter(feed)).event["labels"] == ["Wanted"]
     writer.join()
     assert len(requests) <= 2
+
+
+def test_a_small_update_of_a_large_entity_is_captured_as_a_difference(db: samyama.Database) -> None:
+    db.execute(
+        "CREATE (n {x: 1}) FOREACH (i IN range(1, 600) | SET n['f' + i] = $floats)",
+        floats=[0.5] * 4_000,
+    )
+    after = current(db)
+    db.execute("MATCH (n) SET n.x = 5 SET n.x = 1")
+    db.execute(SWITCH, mode="DIFF")
+    db.execute("MATCH (n) SET n.x = 2")
+    assert [event["state"]["after"]["properties"] for event in events(db, after)] == [{"x": 2}]

@@ -213,6 +213,14 @@ impl Graph {
         self.node_properties.of(id.0).filter(move |(key, _)| self.reads_node_key(id, *key))
     }
 
+    /// Yields the keys of [`Self::node_properties`] without unpacking any value.
+    pub fn node_keys(&self, id: NodeId) -> impl Iterator<Item = KeyId> + '_ {
+        self.node_properties
+            .borrowed(id.0)
+            .map(|(key, _)| key)
+            .filter(move |key| self.reads_node_key(id, *key))
+    }
+
     // ----------------------------------------------------------------------------------------- relationships
 
     pub fn next_relationship_id(&self) -> RelationshipId {
@@ -242,6 +250,14 @@ impl Graph {
 
     pub fn relationship_properties(&self, id: RelationshipId) -> impl Iterator<Item = (KeyId, Value)> + '_ {
         self.relationship_properties.of(id.0).filter(move |(key, _)| self.reads_relationship_key(id, *key))
+    }
+
+    /// Yields the keys of [`Self::relationship_properties`] without unpacking any value.
+    pub fn relationship_keys(&self, id: RelationshipId) -> impl Iterator<Item = KeyId> + '_ {
+        self.relationship_properties
+            .borrowed(id.0)
+            .map(|(key, _)| key)
+            .filter(move |key| self.reads_relationship_key(id, *key))
     }
 
     // --------------------------------------------------------------------------------------------- adjacency

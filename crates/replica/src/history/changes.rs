@@ -4,7 +4,7 @@
 //! the same afterwards has no change. The order lets a reader repeat them: creations, updates, and then deletions, with no
 //! relationship before its nodes or after them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use borsh::{BorshDeserialize, BorshSerialize};
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
@@ -95,12 +95,19 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
         touches.extend(Id::changed_by(&inverse).map(|id| (id, offset)));
     }
     touches.sort_unstable();
-    let mut transaction = NetChanges { graph, undo_log, touches: &touches, nodes_before: BTreeMap::new() };
+    let key_constraints = graph.constraints().filter(|constraint| constraint.kind == ConstraintKind::Key);
+    let identifying = key_constraints.flat_map(|constraint| constraint.keys.iter().copied()).collect();
+    let mut transaction =
+        NetChanges { graph, undo_log, touches: &touches, identifying, nodes_before: BTreeMap::new() };
     let (mut by_rank, mut bytes): ([Vec<u8>; 6], _) = (Default::default(), 0);
     let mut encoded = Vec::new();
     let mut add = |id| {
+        // A small update of a large entity has reserved no memory for unpacking or encoding that entity.
+        if mode == CaptureMode::Full && packed_bytes_min(graph, id) > bytes_max {
+            let is_unchanged = transaction.change(id, CaptureMode::Diff).ok()?.is_none();
+            return is_unchanged.then_some(());
+        }
         let Some(change) = transaction.change(id, mode).ok()? else { return Some(()) };
-        // A small update of a large entity has reserved no memory for encoding that entity.
         let properties = change.before.iter().chain(&change.after).flat_map(|state| &state.properties);
         if bytes + properties.map(|(_, value)| encoded_bytes_min(value)).sum::<usize>() > bytes_max {
             return None;
@@ -117,9 +124,16 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
         bytes += encoded.len();
         (bytes <= bytes_max).then_some(())
     };
-    // Each entity is read as a whole, however small its change is.
     let ids = touches.chunk_by(|a, b| a.0 == b.0).map(|touches| touches[0].0);
     find_in_place(ids, |id| add(*id).is_none()).is_none().then(|| by_rank.concat())
+}
+
+fn packed_bytes_min(graph: &Graph, id: Id) -> usize {
+    let entity = match id {
+        Id::Node(id) => Value::Node(id),
+        Id::Relationship(id) => Value::Relationship(id),
+    };
+    graph.unpacked_bytes(&entity) / size_of::<Value>() * size_of::<f32>()
 }
 
 fn encoded_bytes_min(value: &Value) -> usize {
@@ -159,13 +173,15 @@ struct NetChanges<'a> {
     undo_log: &'a [u8],
     /// The entity and the offset of each effect in the undo log, in ascending order.
     touches: &'a [(Id, usize)],
+    /// The properties of all key constraints.
+    identifying: BTreeSet<KeyId>,
     /// The ends of deleted relationships, as far as the transaction has changed them. One node can have many relationships.
     nodes_before: BTreeMap<NodeId, NodeIdentity>,
 }
 
 impl NetChanges<'_> {
     fn change(&mut self, id: Id, mode: CaptureMode) -> Result<Option<Change>, FormatError> {
-        let mut after = self.after(id);
+        let mut after = self.after(id, mode)?;
         let (mut before, deleted_ends) = self.before(id, after.clone())?;
         let Some(state) = before.as_ref().or(after.as_ref()) else { return Ok(None) };
         let entity = match id {
@@ -192,18 +208,46 @@ impl NetChanges<'_> {
         Ok(Some(Change { entity, before, after }))
     }
 
-    fn after(&self, id: Id) -> Option<State> {
+    /// Returns the state after the transaction, without the properties that `mode` does not need.
+    fn after(&self, id: Id, mode: CaptureMode) -> Result<Option<State>, FormatError> {
         let graph = self.graph;
-        match id {
+        let written = if mode == CaptureMode::Full { None } else { self.written_keys(id)? };
+        let is_needed = |key| {
+            written.as_ref().is_none_or(|written| written.contains(&key) || self.identifying.contains(&key))
+        };
+        Ok(match id {
             Id::Node(id) => graph.node_exists(id).then(|| State {
                 labels: graph.labels(id).collect(),
-                properties: graph.node_properties(id).collect(),
+                properties: graph
+                    .node_keys(id)
+                    .filter(|key| is_needed(*key))
+                    .map(|key| (key, graph.node_property(id, key)))
+                    .collect(),
             }),
             Id::Relationship(id) => graph.relationship(id).map(|_| State {
                 labels: Vec::new(),
-                properties: graph.relationship_properties(id).collect(),
+                properties: graph
+                    .relationship_keys(id)
+                    .filter(|key| is_needed(*key))
+                    .map(|key| (key, graph.relationship_property(id, key)))
+                    .collect(),
             }),
+        })
+    }
+
+    /// Returns the properties that the transaction has set or removed, or None if it has created or deleted the entity.
+    fn written_keys(&self, id: Id) -> Result<Option<BTreeSet<KeyId>>, FormatError> {
+        let mut keys = BTreeSet::new();
+        for (_, offset) in self.touches_of(id) {
+            match decode_effect(&mut &self.undo_log[*offset..])? {
+                Effect::SetNodeProperty { key, .. } | Effect::SetRelationshipProperty { key, .. } => {
+                    _ = keys.insert(key)
+                }
+                Effect::AddLabel { .. } | Effect::RemoveLabel { .. } => {}
+                _ => return Ok(None),
+            }
         }
+        Ok(Some(keys))
     }
 
     fn touches_of(&self, id: Id) -> &[(Id, usize)] {
@@ -253,7 +297,7 @@ impl NetChanges<'_> {
             return Ok(NodeIdentity { id, labels, keys });
         }
         if !self.nodes_before.contains_key(&id) {
-            let (state, _) = self.before(Id::Node(id), self.after(Id::Node(id)))?;
+            let (state, _) = self.before(Id::Node(id), self.after(Id::Node(id), CaptureMode::Diff)?)?;
             self.nodes_before.insert(id, self.identity(id, &state.unwrap_or_default()));
         }
         Ok(self.nodes_before[&id].clone())

@@ -142,8 +142,8 @@ pub(crate) fn set_all(
     if replace {
         let graph = context.graph();
         let present: Vec<_> = match entity {
-            Entity::Node(id) => graph.node_properties(id).map(|(key, _)| key).collect(),
-            Entity::Relationship(id) => graph.relationship_properties(id).map(|(key, _)| key).collect(),
+            Entity::Node(id) => graph.node_keys(id).collect(),
+            Entity::Relationship(id) => graph.relationship_keys(id).collect(),
         };
         let names: Vec<_> = present.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
         for name in names.iter().filter(|name| !map.contains_key(name)) {
