@@ -15,7 +15,6 @@ use samyama_graph::{
 };
 
 use crate::ExecError;
-use crate::expression::Context;
 use crate::procedure::ProcedureContext;
 
 pub type Properties = Vec<(Arc<str>, Value)>;
@@ -81,8 +80,11 @@ pub fn relationship_properties(graph: &Graph, start: LabelId, type_id: TypeId) -
 }
 
 /// Returns a property of an entity of the schema graph. Returns None if `value` is anything else.
-pub(crate) fn property(value: &Value, name: &str, context: &Context<'_>) -> Result<Option<Value>, ExecError> {
-    let graph = || context.check_before_count().map(|()| context.graph());
+pub(crate) fn property<'g>(
+    value: &Value,
+    name: &str,
+    graph: impl FnOnce() -> Result<&'g Graph, ExecError>,
+) -> Result<Option<Value>, ExecError> {
     let properties = match value {
         Value::Node(id) if let Some(label) = id.as_label() => node_properties(graph()?, label),
         Value::Relationship(id) if let Some((start, type_id, _)) = id.as_pattern() => {

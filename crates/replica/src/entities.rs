@@ -12,16 +12,16 @@ use crate::host::{Tokio, in_place};
 
 /// Looks entities up in the graph that the result was computed on.
 pub struct GraphEntities<'a> {
-    graph: &'a Graph,
-    uuid: &'a str,
-    schema_properties: Mutex<BTreeMap<(LabelId, Option<TypeId>), schema_graph::Properties>>,
+    pub graph: &'a Graph,
+    pub uuid: &'a str,
+    pub schema_cache: &'a SchemaCache,
 }
 
-impl<'a> GraphEntities<'a> {
-    pub fn new(graph: &'a Graph, uuid: &'a str) -> Self {
-        Self { graph, uuid, schema_properties: Mutex::default() }
-    }
+/// The entities of the schema graph that one result has read so far.
+#[derive(Default)]
+pub struct SchemaCache(Mutex<BTreeMap<(LabelId, Option<TypeId>), schema_graph::Properties>>);
 
+impl GraphEntities<'_> {
     /// Returns the properties of a node of the schema graph, or with a type those of a relationship.
     fn schema_properties(&self, label: LabelId, type_id: Option<TypeId>) -> schema_graph::Properties {
         let read = || match type_id {
@@ -31,12 +31,8 @@ impl<'a> GraphEntities<'a> {
         if !self.graph.is_restricted() {
             return read();
         }
-        // The count scans the label, and a row can refer to it many times.
-        self.schema_properties
-            .lock()
-            .entry((label, type_id))
-            .or_insert_with(|| in_place(&Tokio, read))
-            .clone()
+        // The count scans the label. Doing so once costs less than the procedure did, which ran under the limits of the statement.
+        self.schema_cache.0.lock().entry((label, type_id)).or_insert_with(|| in_place(&Tokio, read)).clone()
     }
 }
 

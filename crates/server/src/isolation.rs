@@ -16,14 +16,18 @@ use samyama_base::shards::Sharded;
 use samyama_base::ticks::Ticker;
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout_at};
 
 /// A poll that spans a whole period is a stall. This is longer than the time slice of cooperative work.
 const PERIOD: Duration = Duration::from_millis(50);
 /// Isolation lasts several times as long as the stalls that caused it, which bounds their share of the time.
 const PERIODS_PER_STALL: u32 = 10;
 const PERIODS_MAX: u32 = 200;
-/// A task is expensive once an isolated poll has used more CPU time than this.
+/// An isolated poll that uses more CPU time than this is expensive.
 const CHEAP_POLL_TIME_MAX: Duration = Duration::from_millis(10);
+/// After an expensive poll, a task needs turns for this many times as long. So its wait depends on its own cost, not on that of others.
+const THROTTLE_FACTOR: u32 = 16;
+const THROTTLE_TIME_MAX: Duration = Duration::from_secs(10);
 
 pub struct Isolation {
     is_active: AtomicBool,
@@ -77,22 +81,28 @@ impl Isolation {
     }
 
     async fn run(self: Arc<Self>, mut task: Pin<Box<dyn Future<Output = ()> + Send>>) {
-        let (mut is_expensive, mut waiting) = (false, None);
+        let (mut throttled_until, mut waiting) = (None, None);
         poll_fn(|cx| {
             if !self.is_active.load(Ordering::Relaxed) {
-                (is_expensive, waiting) = (false, None);
+                (throttled_until, waiting) = (None, None);
                 let _running = self.count_poll();
                 return task.as_mut().poll(cx);
             }
-            let _turn = if is_expensive {
-                Some(ready!(waiting.get_or_insert_with(|| Box::pin(self.turns.acquire())).as_mut().poll(cx)))
-            } else {
-                None
+            let _turn = match throttled_until.filter(|until| Instant::now() < *until) {
+                Some(until) => {
+                    let turn =
+                        waiting.get_or_insert_with(|| Box::pin(timeout_at(until, self.turns.acquire())));
+                    ready!(turn.as_mut().poll(cx)).ok()
+                }
+                None => None,
             };
             waiting = None;
             let before = thread_cpu_time();
             let polled = poll_off_worker(task.as_mut(), cx);
-            is_expensive |= thread_cpu_time().saturating_sub(before) > CHEAP_POLL_TIME_MAX;
+            let cost = thread_cpu_time().saturating_sub(before);
+            if cost > CHEAP_POLL_TIME_MAX {
+                throttled_until = Some(Instant::now() + (THROTTLE_FACTOR * cost).min(THROTTLE_TIME_MAX));
+            }
             polled
         })
         .await;
@@ -112,7 +122,7 @@ fn poll_off_worker(task: Pin<&mut (dyn Future<Output = ()> + Send)>, cx: &mut Co
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{Barrier, mpsc};
+    use std::sync::mpsc;
 
     use tokio::runtime::{Builder, Runtime};
 
@@ -156,27 +166,19 @@ mod tests {
     }
 
     #[test]
-    fn expensive_tasks_take_turns_and_cheap_ones_do_not() {
+    fn an_expensive_task_waits_for_a_turn_but_not_forever() {
         let (runtime, isolation) = two_workers();
         let _entered = runtime.enter();
         isolation.is_active.store(true, Ordering::Relaxed);
-        let all_turns = isolation.turns.try_acquire_many(2).unwrap();
-        let ((finished, finishes), first_polls) = (mpsc::channel(), Arc::new(Barrier::new(2)));
-        for (cpu_time, yields) in [(2 * CHEAP_POLL_TIME_MAX, 1), (Duration::ZERO, 100)] {
-            let (finished, first_polls) = (finished.clone(), Arc::clone(&first_polls));
-            isolation.spawn(async move {
-                let end = thread_cpu_time() + cpu_time;
-                while thread_cpu_time() < end {}
-                first_polls.wait();
-                for _ in 0..yields {
-                    tokio::task::yield_now().await;
-                }
-                finished.send(yields).unwrap();
-            });
-        }
-        assert_eq!(finishes.recv_timeout(PATIENCE), Ok(100));
-        assert!(finishes.try_recv().is_err());
-        drop(all_turns);
-        assert_eq!(finishes.recv_timeout(PATIENCE), Ok(1));
+        let _all_turns = isolation.turns.try_acquire_many(2).unwrap();
+        let ((finished, waits), cost) = (mpsc::channel(), 2 * CHEAP_POLL_TIME_MAX);
+        isolation.spawn(async move {
+            let end = thread_cpu_time() + cost;
+            while thread_cpu_time() < end {}
+            let yielded = Instant::now();
+            tokio::task::yield_now().await;
+            finished.send(yielded.elapsed()).unwrap();
+        });
+        assert!(waits.recv_timeout(PATIENCE).unwrap() >= THROTTLE_FACTOR * cost);
     }
 }

@@ -164,6 +164,20 @@ impl Graph {
             }
             _ => {
                 let Some(set) = self.by_label.get(usize::from(label.0)) else { return 0 };
+                // Scan the smaller of the label and the type.
+                if let Some(of_type) = type_id.and_then(|type_id| self.by_type.get(usize::from(type_id.0)))
+                    && of_type.len() < set.len()
+                {
+                    let has_label = |ends: RelationshipEnds| {
+                        self.has_label(
+                            if direction == Direction::Outgoing { ends.start } else { ends.end },
+                            label,
+                        )
+                    };
+                    return of_type.count_from(0, |id| {
+                        self.seen_relationship(RelationshipId(id)).is_some_and(has_label)
+                    });
+                }
                 let mut count = 0;
                 set.scan(0, usize::MAX, |id| count += self.degree(NodeId(id), direction, type_id));
                 count

@@ -42,7 +42,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     lenient("has any label", 2..=2, |a, c| has_labels(a, c, |mut names, is_one| names.any(is_one))),
     strict("apoc.any.property", 2..=2, |a, c| {
         let key = string_argument("apoc.any.property", &a[1])?;
-        match schema_graph::property(&a[0], key, c)? {
+        match schema_graph::property(&a[0], key, || c.check_before_count().map(|()| c.graph()))? {
             Some(value) => Ok(value),
             None => match &a[0] {
                 Value::Map(_)
