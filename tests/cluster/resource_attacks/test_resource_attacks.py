@@ -236,3 +236,19 @@ def test_generated_attacks(cluster: Cluster) -> None:
     run.run(range(25), clients=1)
     assert run.findings == []
     assert run.outcomes["ok"] > 0
+
+
+def test_a_schema_that_repeats_long_names_does_not_break_compilation(cluster: Cluster) -> None:
+    node, keys = cluster.nodes[0], ", ".join(f"n.{'k' * 15_000}{number}" for number in range(3))
+    administer(node, "CREATE DATABASE names WAIT")
+    with connect(node) as connection:
+        connection.run(
+            """CREATE (n:$([i IN range(1, 1000) | 'L' + i]))
+            FOREACH (i IN range(1, 4) | CREATE (n)-[:$(apoc.text.repeat('T', 16000) + i)]->(n))""",
+            db="names",
+        )
+        assert connection.run("MATCH (n:L1) RETURN count(n)", db="names").value == 1
+        for pattern in (*(f"(n:L{number}) ON ({keys})" for number in (1, 2, 3)), "(n:L1) ON n.id"):
+            connection.run(f"CREATE INDEX FOR {pattern}", db="names")
+        hinted = "EXPLAIN MATCH (n:L1 {id: 1}) USING INDEX n:L1(id) RETURN n"
+        assert "NodeIndexSeek" in str(connection.run(hinted, db="names").summary["plan"])

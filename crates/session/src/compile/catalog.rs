@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, HashSet};
 use samyama_graph::{Direction, EntityKind, Graph, IndexDefinition, IndexKind, KeyId, LabelId, TypeId};
 use serde::Serialize;
 
+type PatternDegrees<'a> = BTreeMap<&'a str, BTreeMap<&'a str, (u64, u64)>>;
+
 #[derive(Serialize)]
 pub struct Catalog<'a> {
     nodes: u64,
@@ -14,7 +16,7 @@ pub struct Catalog<'a> {
     types: BTreeMap<&'a str, u64>,
     keys: Vec<&'a str>,
     indexes: Vec<Index<'a>>,
-    patterns: BTreeMap<&'a str, BTreeMap<&'a str, (u64, u64)>>,
+    patterns: PatternDegrees<'a>,
     /// The name of the database if that is a composite one. Otherwise empty.
     composite: &'a str,
 }
@@ -27,9 +29,20 @@ const INDEXES_TOLD_MIN: usize = 64;
 /// The same holds for the names of labels, types and keys if they take more than this.
 const NAMES_BYTES_MAX: usize = 1 << 20;
 
+/// Searching a longer query for each name would take too long.
+const SEARCHED_TEXT_BYTES_MAX: usize = 1_024;
+
 /// Estimates what a name takes while it is encoded, and while Python has it.
 fn name_bytes(name: &str) -> usize {
     128 + 8 * name.len()
+}
+
+fn are_few<'a>(mut names: impl Iterator<Item = &'a str>) -> bool {
+    names.try_fold(NAMES_BYTES_MAX, |left, name| left.checked_sub(name_bytes(name))).is_some()
+}
+
+fn pattern_names<'a>(patterns: &PatternDegrees<'a>) -> impl Iterator<Item = &'a str> {
+    patterns.iter().flat_map(|(label, types)| types.keys().chain([label])).copied()
 }
 
 impl Catalog<'_> {
@@ -37,9 +50,8 @@ impl Catalog<'_> {
     pub fn memory_bytes(&self) -> usize {
         let of_indexes =
             self.indexes.iter().flat_map(|index| index.keys.iter().chain([&index.name, &index.label]));
-        let of_patterns = self.patterns.iter().flat_map(|(label, types)| types.keys().chain([label]));
         let names = self.labels.keys().chain(self.types.keys()).chain(&self.keys);
-        names.chain(of_indexes).chain(of_patterns).copied().map(name_bytes).sum()
+        names.chain(of_indexes).copied().chain(pattern_names(&self.patterns)).map(name_bytes).sum()
     }
 
     pub fn encode(self) -> Result<Vec<u8>, rmp_serde::encode::Error> {
@@ -69,10 +81,24 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
     let types =
         (0..type_count).map(|id| TypeId(id as u16)).map(|id| (&**graph.relationship_type_name(id), id));
     let keys = (0..key_count).map(|id| &**graph.property_key_name(KeyId(id)));
-    let mut names = labels.clone().map(|one| one.0).chain(types.clone().map(|one| one.0)).chain(keys.clone());
-    let has_few_names =
-        names.try_fold(NAMES_BYTES_MAX, |left, name| left.checked_sub(name_bytes(name))).is_some();
-    let words = Words::of(text, !has_few_names || graph.indexes().nth(INDEXES_TOLD_MIN).is_some());
+    let names = labels.clone().map(|one| one.0).chain(types.clone().map(|one| one.0)).chain(keys.clone());
+    let has_few_names = are_few(names);
+    let has_small_indexes = are_few(graph.indexes().flat_map(|index| {
+        key_names(graph, &index.keys).into_iter().chain([&index.name, describe_entity(graph, index.entity).1])
+    }));
+    let words = Words::of(
+        text,
+        !has_few_names || !has_small_indexes || graph.indexes().nth(INDEXES_TOLD_MIN).is_some(),
+    );
+    let is_usable = |index: &IndexDefinition| match index.kind {
+        IndexKind::Vector { .. } => words.may_have(&index.name),
+        _ => key_names(graph, &index.keys).iter().all(|key| words.may_have(key)),
+    };
+    // The name of a type is repeated for each label.
+    let mut patterns = patterns(graph, label_count, type_count, &words);
+    if !are_few(pattern_names(&patterns)) {
+        patterns.clear();
+    }
     let is_told = |name: &str| has_few_names || (name.len() <= text.len() && words.may_have(name));
     Catalog {
         nodes: graph.node_count(),
@@ -80,12 +106,12 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
         labels: labels.filter(|one| is_told(one.0)).map(|(name, id)| (name, graph.label_count(id))).collect(),
         types: types.filter(|one| is_told(one.0)).map(|(name, id)| (name, graph.type_count(id))).collect(),
         keys: keys.filter(|name| is_told(name)).collect(),
-        patterns: patterns(graph, label_count, type_count, &words),
+        patterns,
         composite,
         indexes: graph
             .indexes()
             .map(|index| (index, describe_entity(graph, index.entity)))
-            .filter(|(_, (_, label))| words.may_have(label))
+            .filter(|(index, (_, label))| words.may_have(label) && (has_small_indexes || is_usable(index)))
             .map(|(index, about)| describe_index(graph, index, about))
             .collect(),
     }
@@ -93,12 +119,7 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
 
 /// Returns, by label and by relationship type, how many relationships start at nodes with the label, and how
 /// many end there. The empty type stands for any type. A pair is included if the query can name its label or its type.
-fn patterns<'a>(
-    graph: &'a Graph,
-    labels: u32,
-    types: u32,
-    words: &Words<'_>,
-) -> BTreeMap<&'a str, BTreeMap<&'a str, (u64, u64)>> {
+fn patterns<'a>(graph: &'a Graph, labels: u32, types: u32, words: &Words<'_>) -> PatternDegrees<'a> {
     let mut found = BTreeMap::new();
     if labels.saturating_mul(types.max(1)) > PATTERNS_MAX {
         return found;
@@ -165,7 +186,10 @@ fn key_names<'a>(graph: &'a Graph, keys: &[KeyId]) -> Vec<&'a str> {
 
 /// The words of a query. They select the indexes and labels for its catalog: the planner can use no others,
 /// and to encode and decode thousands of them takes longer than planning. None selects all.
-struct Words<'a>(Option<HashSet<&'a str>>);
+struct Words<'a> {
+    text: &'a str,
+    selected: Option<HashSet<&'a str>>,
+}
 
 impl<'a> Words<'a> {
     /// Returns the words of `text`. Unless the schema is large, all are selected, because the planner keeps
@@ -173,14 +197,21 @@ impl<'a> Words<'a> {
     fn of(text: &'a str, is_large: bool) -> Self {
         // Names that are written with escapes are not among the words.
         let is_plain = !text.contains("\\u");
-        Self((is_plain && is_large).then(|| text.split(|c| !is_of_word(c)).collect()))
+        Self { text, selected: (is_plain && is_large).then(|| text.split(|c| !is_of_word(c)).collect()) }
     }
 
-    /// Returns true if the query may contain this name. Only the first word of the name is looked up, since
-    /// `Blood type` is two words of the text.
+    /// Returns true if the query may contain this name. A name such as `Blood type` is several words of the text.
     fn may_have(&self, name: &str) -> bool {
-        let Some(words) = &self.0 else { return true };
-        name.split(|c| !is_of_word(c)).next().is_none_or(|first| words.contains(first))
+        let Some(words) = &self.selected else { return true };
+        // Any number of names can consist of the same words and different punctuation.
+        let occurs = || {
+            self.text.len() > SEARCHED_TEXT_BYTES_MAX
+                || self.text.contains(&name.replace('`', "``"))
+                || self.text.contains(name)
+        };
+        name.len() <= self.text.len()
+            && name.split(|c| !is_of_word(c)).all(|word| words.contains(word))
+            && occurs()
     }
 }
 
@@ -195,13 +226,13 @@ mod tests {
     #[test]
     fn every_name_that_a_query_can_mean_is_among_its_words() {
         let text = "MATCH (n:Person&`Blood type`)-[:KNOWS]->(:Größe {`a-b`: 1}) RETURN n:`-x`";
-        let words = Words(Some(text.split(|c| !is_of_word(c)).collect()));
+        let words = Words::of(text, true);
         for name in ["Person", "Blood type", "KNOWS", "Größe", "a-b", "-x", ""] {
             assert!(words.may_have(name), "{name}");
         }
-        for name in ["Perso", "Persons", "knows", "Other"] {
+        for name in ["Perso", "Persons", "knows", "Other", "Blood!type", "!?"] {
             assert!(!words.may_have(name), "{name}");
         }
-        assert!(Words(None).may_have("Other"));
+        assert!(Words::of(text, false).may_have("Other"));
     }
 }
