@@ -1,8 +1,6 @@
-//! The clocks of the system.
+//! The time of the system's clock.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
-use rustix::time::{ClockId, clock_gettime};
+use std::time::{SystemTime, UNIX_EPOCH};
 
 /// Returns the time in nanoseconds since the epoch, UTC.
 pub fn now_ns() -> i128 {
@@ -12,9 +10,4 @@ pub fn now_ns() -> i128 {
 /// Converts a time in nanoseconds since the epoch. An earlier time than the epoch becomes 0.
 pub fn microseconds(time_ns: i128) -> u64 {
     (time_ns / 1_000).clamp(0, i64::MAX.into()) as u64
-}
-
-/// Returns the CPU time that the calling thread has used.
-pub fn thread_cpu_time() -> Duration {
-    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }

@@ -10,7 +10,6 @@ mod encryption;
 mod files;
 mod first_user;
 mod http;
-mod isolation;
 mod keepalive;
 mod limits;
 mod listen;

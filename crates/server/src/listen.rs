@@ -21,7 +21,6 @@ use tracing::Instrument;
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::files;
 use crate::http::Queries;
-use crate::isolation::Isolation;
 use crate::keepalive::notice_lost_peers;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 use crate::web_pages::WebPages;
@@ -33,7 +32,6 @@ pub struct BoltListener {
     bolt: Arc<ServerConfig>,
     encryption: Arc<Encryption>,
     node_context: Arc<NodeContext>,
-    isolation: Arc<Isolation>,
     /// Limits how often connections that end with an error are logged.
     endings: LogThrottle,
 }
@@ -44,7 +42,6 @@ impl BoltListener {
         config: &Config,
         encryption: Arc<Encryption>,
         node_context: Arc<NodeContext>,
-        isolation: Arc<Isolation>,
         files_max: u64,
     ) -> Self {
         let limits = samyama_bolt::ProtocolLimits {
@@ -69,7 +66,6 @@ impl BoltListener {
             bolt: Arc::new(bolt),
             encryption,
             node_context,
-            isolation,
             endings: LogThrottle::default(),
         }
     }
@@ -79,7 +75,6 @@ impl BoltListener {
         Queries::new(
             Arc::clone(&self.backend),
             Arc::clone(&self.connections),
-            Arc::clone(&self.isolation),
             self.bolt.limits.message_bytes_max,
         )
     }
@@ -96,6 +91,7 @@ impl BoltListener {
         let peer = address.map(|peer| peer.to_string()).unwrap_or_default();
         let span = tracing::debug_span!("connection", peer, forwarded_by);
         let connection = self.connections.arrive(address);
+        let owner = Arc::clone(&connection);
         let serving = async move {
             let Security { throttle, audit, .. } = &bolt_listener.node_context.security;
             let serving = pin!(async {
@@ -137,7 +133,7 @@ impl BoltListener {
                 }
             }
         };
-        self.isolation.spawn(serving.instrument(span));
+        owner.spawn(serving.instrument(span));
     }
 
     /// Speaks Bolt with a client, inside TLS if the client begins it. Members have done that already if they have to:

@@ -43,6 +43,8 @@ use samyama_session::node::databases::{OpenDatabases, seeds};
 use samyama_session::node::lifecycle::Lifecycle;
 use samyama_session::node::old_views::limit_old_views;
 use samyama_session::run::SessionFactory;
+use samyama_session::shares::Shares;
+use samyama_session::shares::isolation::Isolation;
 use tokio::net::TcpListener;
 use tokio::runtime::{Builder, Handle, Runtime};
 use tokio::sync::{mpsc, oneshot};
@@ -50,7 +52,6 @@ use tokio::sync::{mpsc, oneshot};
 use crate::encryption::Encryption;
 use crate::first_user::ensure_first_user;
 use crate::http::{self, Handlers, HttpState};
-use crate::isolation::Isolation;
 use crate::limits::{
     DRAIN_POLL_INTERVAL, DRAIN_TIMEOUT, START_POLL_INTERVAL, THREAD_END_TIMEOUT, TRANSFER_TIMEOUT,
 };
@@ -87,6 +88,8 @@ struct RaftThread {
 struct NodeThreads {
     /// None for a database in memory.
     raft: Option<RaftThread>,
+    /// Stops before `serving`, whose pool lends it threads after `block_in_place`.
+    isolated: Runtime,
     serving: Runtime,
     _tickers: [Ticker; 2],
 }
@@ -125,8 +128,9 @@ impl Node {
         let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
         let starting = Starting::new(memory, Arc::clone(&lifecycle));
         let serving = serving_runtime(lifecycle.end_node(), config)?;
-        let isolation = Isolation::new(serving.handle());
-        let tickers = [Ticker::start()?, Arc::clone(&isolation).watch(serving.handle().clone())?];
+        let isolated = isolated_runtime(lifecycle.end_node(), serving.metrics().num_workers())?;
+        let isolation = Isolation::new(serving.handle().clone(), isolated.handle().clone());
+        let tickers = [Ticker::start()?, Arc::clone(&isolation).watch()?];
         let http_state = Arc::new(HttpState::new(config, starting, Arc::new(encryption), isolation));
         let replica = reconciler::replica(config, &http_state.starting.memory);
         let catalog = SharedCatalog::new();
@@ -156,7 +160,7 @@ impl Node {
                 lifecycle,
                 procedures,
                 planner,
-                memory,
+                Shares::new(config, memory, Arc::clone(&http_state.isolation)),
                 raft.clone(),
                 OpenDatabases::new(database, catalog),
             )?;
@@ -189,7 +193,7 @@ impl Node {
                 );
             }
         }
-        let threads = Mutex::new(Some(NodeThreads { raft: thread, serving, _tickers: tickers }));
+        let threads = Mutex::new(Some(NodeThreads { raft: thread, serving, isolated, _tickers: tickers }));
         Ok(Node { node_context, backend, addresses, threads, stopping: Mutex::new(()) })
     }
 
@@ -257,6 +261,7 @@ impl Node {
             let leaving = self.node_context.lifecycle.stop_blocked_threads();
             let _ = tokio::time::timeout(THREAD_END_TIMEOUT, leaving).await;
         });
+        threads.isolated.shutdown_timeout(THREAD_END_TIMEOUT);
         threads.serving.shutdown_timeout(THREAD_END_TIMEOUT);
         tracing::info!(node = self.node_context.settings.node, "the node has stopped");
         logging::flush(&self.node_context);
@@ -350,7 +355,6 @@ async fn serve(
         config,
         Arc::clone(&encryption),
         Arc::clone(&node_context),
-        Arc::clone(&http_state.isolation),
         files_max,
     );
     let (queries, bolt_listener) = (bolt_listener.for_http(), Arc::new(bolt_listener));
@@ -511,7 +515,7 @@ fn about_directory(directory: &str, error: io::Error) -> io::Error {
 
 /// Creates the serving runtime, with a thread for each core.
 fn serving_runtime(end_node: EndNode, config: &Config) -> io::Result<Runtime> {
-    // Each connection can have a long write or an isolated poll. Those of one user must not take the threads of reads.
+    // Each connection can have a long write. Those of one user must not take the threads of reads.
     let writes_max = config.limits.connections_max.min(usize::MAX / 2);
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let mut builder = Builder::new_multi_thread();
@@ -524,6 +528,16 @@ fn serving_runtime(end_node: EndNode, config: &Config) -> io::Result<Runtime> {
             panics::belong_to(Some(Arc::clone(&end_node)));
             poller.enter();
         })
+        .enable_all()
+        .build()
+}
+
+/// Creates the runtime to which [`Isolation`] moves tasks.
+fn isolated_runtime(end_node: EndNode, workers: usize) -> io::Result<Runtime> {
+    Builder::new_multi_thread()
+        .worker_threads(workers)
+        .thread_name("samyama-isolate")
+        .on_thread_start(move || panics::belong_to(Some(Arc::clone(&end_node))))
         .enable_all()
         .build()
 }

@@ -44,6 +44,7 @@ use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
 use samyama_session::security::{Actor, Event};
 use samyama_session::shares::address_slots::AddressSlots;
+use samyama_session::shares::isolation::Isolation;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -56,7 +57,6 @@ use self::query::HttpClient;
 pub use self::query::Queries;
 use self::routes::{GetRoute, PostRoute, Route};
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
-use crate::isolation::Isolation;
 use crate::keepalive::notice_lost_peers;
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
@@ -152,8 +152,14 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
         drop(stream.set_nodelay(true));
         notice_lost_peers(&stream);
         let peer = stream.peer_addr().ok();
-        let client =
-            HttpClient { peer, slot: slots.arrive(peer, CONNECTIONS_MAX), logged_on: Default::default() };
+        let client = Arc::new(HttpClient {
+            peer,
+            slot: slots.arrive(peer, CONNECTIONS_MAX),
+            logged_on: Default::default(),
+        });
+        let watched = Arc::clone(&client);
+        let is_limited =
+            move || watched.logged_on.lock().as_ref().is_some_and(|connection| connection.is_limited());
         let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
         let serving = async move {
             if let Some(Err(error)) =
@@ -166,7 +172,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
                 }
             }
         };
-        isolation.spawn(serving);
+        isolation.spawn(is_limited, serving);
     }
 }
 

@@ -81,6 +81,9 @@ impl ClientContext {
         }
         self.unchecked = matches!(principal, Principal::Claimed(_)).then_some(auth);
         self.become_client(principal);
+        if let Some(connection) = self.registration.connection() {
+            connection.yield_if_limited().await;
+        }
         Ok(())
     }
 

@@ -109,10 +109,11 @@ impl NodeContext {
         lifecycle: Arc<Lifecycle>,
         procedures: Arc<ProcedureRegistry>,
         planner: Planner,
-        memory: Arc<MemoryManager>,
+        shares: Arc<Shares>,
         raft: Option<RaftProcess>,
         databases: OpenDatabases,
     ) -> io::Result<Arc<Self>> {
+        let memory = Arc::clone(&shares.memory);
         let declarations = procedures.encode();
         databases.system.plans.define_procedures(Arc::clone(&declarations));
         let resources = Resources {
@@ -144,7 +145,7 @@ impl NodeContext {
             slow: SlowStatements::default(),
             planner,
             security: Security::start(config, Arc::clone(&databases.system), Arc::clone(&databases.catalog))?,
-            shares: Shares::new(config, Arc::clone(&memory)),
+            shares,
             memory,
             stopping: AtomicBool::new(false),
             raft,

@@ -103,6 +103,28 @@ impl Connections {
 }
 
 impl ClientConnection {
+    /// Returns whether a user other than an administrator has logged on.
+    pub fn is_limited(&self) -> bool {
+        self.held.lock().memory.limited_user().is_some()
+    }
+
+    /// Lets a task be isolated after a logon, before it handles what the client has sent ahead.
+    pub async fn yield_if_limited(&self) {
+        if self.is_limited() {
+            tokio::task::yield_now().await;
+        }
+    }
+
+    /// Spawns a task that works for the client of this connection.
+    pub fn spawn(self: Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
+        // The task may release the connection before it ends.
+        let connection = Arc::downgrade(&self);
+        self.all
+            .shares
+            .isolation
+            .spawn(move || connection.upgrade().is_some_and(|connection| connection.is_limited()), task);
+    }
+
     /// Returns memory for encoding results. It is charged to whoever is logged on at the time.
     pub fn output_memory(self: &Arc<Self>) -> OutputMemory {
         let connection = Arc::clone(self);

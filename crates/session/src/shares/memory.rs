@@ -53,6 +53,15 @@ pub struct Unsent {
 }
 
 impl TenantMemory {
+    /// Spawns a task that works for this tenant.
+    pub(crate) fn spawn(
+        &self,
+        task: impl Future<Output = ()> + Send + 'static,
+    ) -> tokio::task::JoinHandle<()> {
+        let is_limited = self.limited_user().is_some();
+        self.shares.isolation.spawn(move || is_limited, task)
+    }
+
     pub fn new(shares: &Arc<Shares>, tenant: &Arc<Tenant>) -> Arc<Self> {
         Arc::new(Self { shares: Arc::clone(shares), tenant: Arc::clone(tenant), charged: Mutex::new(0) })
     }

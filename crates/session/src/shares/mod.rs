@@ -9,6 +9,7 @@
 
 pub mod address_slots;
 pub mod connections;
+pub mod isolation;
 pub mod memory;
 pub mod processor;
 pub mod quota;
@@ -22,6 +23,7 @@ use samyama_config::{Config, SharesSection};
 use samyama_graph::{Action, Rights};
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
+use self::isolation::Isolation;
 use self::processor::Processor;
 use self::quota::Quota;
 use self::tenant::{Holder, Tenant, Usage};
@@ -47,13 +49,14 @@ pub struct Shares {
     /// The size of the rows that were made for clients and have not been sent yet.
     pub unsent_bytes: AtomicUsize,
     python_calls: Arc<Quota>,
-    memory: Arc<MemoryManager>,
+    pub isolation: Arc<Isolation>,
+    pub(crate) memory: Arc<MemoryManager>,
     memory_usage: Mutex<Usage>,
     processor: Processor,
 }
 
 impl Shares {
-    pub fn new(config: &Config, memory: Arc<MemoryManager>) -> Arc<Self> {
+    pub fn new(config: &Config, memory: Arc<MemoryManager>, isolation: Arc<Isolation>) -> Arc<Self> {
         let quota = |capacity: usize| Quota::new(capacity as u64);
         Arc::new(Self {
             settings: config.shares.clone(),
@@ -65,6 +68,7 @@ impl Shares {
             spill_bytes: Quota::new(config.limits.spill_bytes_max),
             unsent_bytes: AtomicUsize::new(0),
             python_calls: quota(PYTHON_CALLS_MAX),
+            isolation,
             memory,
             memory_usage: Mutex::default(),
             processor: Processor::default(),

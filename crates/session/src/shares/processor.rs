@@ -12,7 +12,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use samyama_base::clock::thread_cpu_time;
+use rustix::time::{ClockId, clock_gettime};
 use samyama_exec::Scheduler;
 
 use super::Shares;
@@ -145,7 +145,7 @@ impl TenantScheduler {
 
     /// Charges the time of this thread since `CHARGED`. Returns how far the user's clock is ahead.
     fn charge(&self, now: Instant) -> Duration {
-        let used = thread_cpu_time();
+        let used = thread_time();
         let (Some(clock), Some((since, before))) = (&self.clock, CHARGED.replace(Some((now, used)))) else {
             return Duration::ZERO;
         };
@@ -157,9 +157,13 @@ impl TenantScheduler {
     }
 }
 
+fn thread_time() -> Duration {
+    clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
+}
+
 impl Scheduler for TenantScheduler {
     fn begin_run(&self) {
-        CHARGED.set(self.limited_now().map(|now| (now, thread_cpu_time())));
+        CHARGED.set(self.limited_now().map(|now| (now, thread_time())));
     }
 
     fn checkpoint(&self) -> Duration {

@@ -42,7 +42,6 @@ use self::transactions::{OpenTransactions, Owner};
 use super::access::RequestOrigin;
 use super::routes::{Api, Endpoint, Route, TransactionStep};
 use super::{Answer, Handlers, header};
-use crate::isolation::Isolation;
 use crate::starting::Starting;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 
@@ -50,7 +49,6 @@ use crate::statements::{ConnectionBackend, MeteredBackend};
 pub struct Queries {
     backend: Arc<MeteredBackend>,
     connections: Arc<Connections>,
-    isolation: Arc<Isolation>,
     body_bytes_max: usize,
     transactions: Arc<OpenTransactions>,
 }
@@ -81,13 +79,8 @@ impl From<Failure> for Rejection {
 }
 
 impl Queries {
-    pub fn new(
-        backend: Arc<MeteredBackend>,
-        connections: Arc<Connections>,
-        isolation: Arc<Isolation>,
-        body_bytes_max: usize,
-    ) -> Self {
-        Self { backend, connections, isolation, body_bytes_max, transactions: Arc::default() }
+    pub fn new(backend: Arc<MeteredBackend>, connections: Arc<Connections>, body_bytes_max: usize) -> Self {
+        Self { backend, connections, body_bytes_max, transactions: Arc::default() }
     }
 
     async fn log_on(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
@@ -110,6 +103,7 @@ impl Queries {
         })?;
         *client.logged_on.lock() = Some(Arc::clone(&connection));
         client.slot.release();
+        connection.yield_if_limited().await;
         Ok(QuerySession { session, connection })
     }
 }
@@ -183,6 +177,7 @@ async fn begin(
         format!("{}://{}/db/{database}/tx/{}", handlers.scheme(), header(&head.headers, HOST), handle.id)
     });
     let (output, answer) = AnswerStream::new(AnswerDocument::new(format, endpoint.step, url), memory);
-    queries.isolation.spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));
+    Arc::clone(&session.connection)
+        .spawn(Exchange { step: endpoint.step, request, transaction, output }.run(session));
     Ok(answer.await)
 }

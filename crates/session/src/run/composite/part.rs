@@ -119,7 +119,7 @@ impl Part {
             counters,
             failure: None,
         };
-        let task = Handle::current().spawn(server.serve(options, earlier, received));
+        let task = memory.spawn(server.serve(options, earlier, received));
         // The connection to another member is closed with the task.
         let interrupt = interrupt.unwrap_or_else(|| Arc::new(move || task.abort()));
         Self { commands, interrupt, next: 0, asked_bytes: 0 }

@@ -1,0 +1,162 @@
+//! Keeps the tasks of ordinary users from starving administrators, logons and the node's own tasks (decision 0912).
+//!
+//! A watchdog detects stalls of the serving runtime. For a while after one, those tasks run on a second runtime.
+
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::task::Poll;
+use std::time::Duration;
+
+use samyama_base::shards::Sharded;
+use samyama_base::ticks::Ticker;
+use samyama_replica::host::Boxed;
+use tokio::runtime::Handle;
+use tokio::task::{JoinHandle, JoinSet};
+
+/// A poll or a scheduling delay that spans a whole period is a stall. This is longer than a time slice of cooperative work.
+const PERIOD: Duration = Duration::from_millis(50);
+/// Isolation lasts this long after the last stall of either runtime.
+const PERIODS_ISOLATED: u32 = 40;
+
+pub struct Isolation {
+    serving: Handle,
+    /// Only polls tasks. Their sockets, timers and subtasks stay with `serving`.
+    isolated: Handle,
+    is_active: AtomicBool,
+    period: AtomicUsize,
+    /// The running polls, by the parity of the period in which they began.
+    running: [Sharded; 2],
+}
+
+struct ClientTask {
+    future: Boxed<()>,
+    is_limited: Box<dyn Fn() -> bool + Send + Sync>,
+}
+
+/// Counts a poll until it returns or unwinds.
+struct RunningPoll<'a>(&'a Sharded);
+
+impl Drop for RunningPoll<'_> {
+    fn drop(&mut self) {
+        self.0.subtract(1);
+    }
+}
+
+impl Isolation {
+    pub fn new(serving: Handle, isolated: Handle) -> Arc<Self> {
+        Arc::new(Self {
+            serving,
+            isolated,
+            is_active: AtomicBool::new(false),
+            period: AtomicUsize::new(0),
+            running: Default::default(),
+        })
+    }
+
+    /// Starts the watchdog, which runs until the result is dropped.
+    ///
+    /// # Errors
+    /// The system cannot start a thread.
+    pub fn watch(self: Arc<Self>) -> io::Result<Ticker> {
+        let (mut periods_left, mut probes) = (0_u32, Vec::<JoinHandle<()>>::new());
+        Ticker::every("samyama-watch", PERIOD, move || {
+            let next = (self.period.load(Ordering::Relaxed) + 1) % 2;
+            probes.retain(|probe| !probe.is_finished());
+            let is_stalled = self.running[next].sum() > 0 || !probes.is_empty();
+            periods_left = if is_stalled { PERIODS_ISOLATED } else { periods_left.saturating_sub(1) };
+            self.is_active.store(periods_left > 0, Ordering::Relaxed);
+            self.period.store(next, Ordering::Relaxed);
+            // A probe also wakes a sleeping worker if the one that polled sockets and timers is blocked (tokio#4730).
+            if probes.is_empty() && self.running.iter().any(|polls| polls.sum() > 0) {
+                probes.extend(
+                    [&self.serving, &self.isolated].map(|runtime| runtime.spawn(tokio::task::yield_now())),
+                );
+            }
+        })
+    }
+
+    /// Spawns a task that works for a client. `is_limited` returns whether that is now a user other than an administrator.
+    pub fn spawn(
+        self: &Arc<Self>,
+        is_limited: impl Fn() -> bool + Send + Sync + 'static,
+        future: impl Future<Output = ()> + Send + 'static,
+    ) -> JoinHandle<()> {
+        let (isolation, mut task) =
+            (Arc::clone(self), ClientTask { future: Box::pin(future), is_limited: Box::new(is_limited) });
+        self.serving.spawn(async move {
+            while let Some(moved) = Arc::clone(&isolation).run(task, false).await {
+                // Unlike a plain handle, a set aborts its task when this one is aborted.
+                let mut remote = JoinSet::new();
+                remote.spawn_on(Arc::clone(&isolation).run(moved, true), &isolation.isolated);
+                let Some(Ok(Some(returned))) = remote.join_next().await else { return };
+                task = returned;
+            }
+        })
+    }
+
+    /// Runs a task to its end, or returns it as soon as it belongs on the other runtime.
+    async fn run(self: Arc<Self>, mut task: ClientTask, is_isolated: bool) -> Option<ClientTask> {
+        let must_move = poll_fn(|cx| {
+            if is_isolated != (self.is_active.load(Ordering::Relaxed) && (task.is_limited)()) {
+                return Poll::Ready(true);
+            }
+            let _running = self.count_poll();
+            let _entered = is_isolated.then(|| self.serving.enter());
+            task.future.as_mut().poll(cx).map(|()| false)
+        });
+        must_move.await.then_some(task)
+    }
+
+    fn count_poll(&self) -> RunningPoll<'_> {
+        let polls = &self.running[self.period.load(Ordering::Relaxed)];
+        polls.add(1);
+        RunningPoll(polls)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc;
+
+    use tokio::runtime::Builder;
+
+    use super::*;
+
+    const PATIENCE: Duration = Duration::from_secs(60);
+
+    fn becomes(isolation: &Isolation, is_active: bool) -> bool {
+        (0..PATIENCE.as_millis()).any(|_| {
+            std::thread::sleep(Duration::from_millis(1));
+            isolation.is_active.load(Ordering::Relaxed) == is_active
+        })
+    }
+
+    #[test]
+    fn an_administrator_is_served_while_more_tasks_block_than_there_are_workers() {
+        let serving = Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+        let isolated = Builder::new_multi_thread().worker_threads(2).build().unwrap();
+        let isolation = Isolation::new(serving.handle().clone(), isolated.handle().clone());
+        let _watchdog = Arc::clone(&isolation).watch().unwrap();
+        let (finished, finishes) = mpsc::channel();
+        let spawn = |is_limited: bool| {
+            let ((release, released), finished) = (mpsc::channel::<()>(), finished.clone());
+            isolation.spawn(move || is_limited, async move {
+                released.recv().unwrap_err();
+                tokio::task::block_in_place(|| ());
+                tokio::time::sleep(Duration::from_millis(1)).await;
+                finished.send(is_limited).unwrap();
+            });
+            release
+        };
+        let mut releases = vec![spawn(true)];
+        assert!(becomes(&isolation, true));
+        releases.extend((0..7).map(|_| spawn(true)));
+        drop(spawn(false));
+        assert_eq!(finishes.recv_timeout(PATIENCE), Ok(false));
+        drop(releases);
+        assert!((0..8).all(|_| finishes.recv_timeout(PATIENCE) == Ok(true)));
+        assert!(becomes(&isolation, false));
+    }
+}
