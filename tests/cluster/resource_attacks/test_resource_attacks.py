@@ -247,8 +247,10 @@ def test_a_schema_that_repeats_long_names_does_not_break_compilation(cluster: Cl
             FOREACH (i IN range(1, 4) | CREATE (n)-[:$(apoc.text.repeat('T', 16000) + i)]->(n))""",
             db="names",
         )
-        assert connection.run("MATCH (n:L1) RETURN count(n)", db="names").value == 1
         for pattern in (*(f"(n:L{number}) ON ({keys})" for number in (1, 2, 3)), "(n:L1) ON n.id"):
             connection.run(f"CREATE INDEX FOR {pattern}", db="names")
-        hinted = "EXPLAIN MATCH (n:L1 {id: 1}) USING INDEX n:L1(id) RETURN n"
-        assert "NodeIndexSeek" in str(connection.run(hinted, db="names").summary["plan"])
+        connection.run("UNWIND range(1, 100) AS id CREATE (:L1 {id: id})", db="names")
+        # This read also waits until a follower has applied the indexes.
+        assert connection.run("MATCH (n:L1) RETURN count(n)", db="names").value == 101
+        reply = connection.run("EXPLAIN MATCH (n:L1 {id: 1}) RETURN n", db="names")
+        assert "NodeIndexSeek" in str(reply.summary["plan"])
