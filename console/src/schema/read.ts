@@ -32,6 +32,13 @@ export async function readSchema(): Promise<Schema> {
   ]);
   const found = collectGraph([schema?.nodes ?? [], schema?.relationships ?? []]);
   const labels = new Map(found.nodes.map((node) => [node.id, quoteName(node.labels[0] ?? "")]));
+  // The schema graph has no counts for a user from whom something is hidden.
+  for (const { id, properties } of found.nodes) {
+    properties.count ??= await countMatches(`(:${labels.get(id)})`);
+  }
+  for (const { start, type, properties } of found.relationships) {
+    properties.count ??= await countMatches(`(:${labels.get(start)})-[:${quoteName(type)}]->()`);
+  }
   return {
     picture: withCounts(found),
     labels: found.nodes.map(({ labels, properties }) => ({ name: labels[0] ?? "", nodes: Number(properties.count) })),
@@ -41,6 +48,11 @@ export async function readSchema(): Promise<Schema> {
     })),
     indexes: indexes.filter((index) => index.type !== "LOOKUP"),
   };
+}
+
+async function countMatches(pattern: string): Promise<unknown> {
+  const [row] = await ask<{ count: unknown }>(`MATCH ${pattern} RETURN count(*) AS count`);
+  return row?.count;
 }
 
 /** Writes the number of nodes below each label, and that of relationships behind each type. */

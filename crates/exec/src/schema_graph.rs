@@ -17,7 +17,7 @@ use samyama_graph::{
 use crate::ExecError;
 use crate::procedure::ProcedureContext;
 
-pub type Properties = Vec<(Arc<str>, Value)>;
+type Properties = Vec<(Arc<str>, Value)>;
 
 /// Returns the list of nodes and the list of relationships of the schema graph.
 ///
@@ -59,39 +59,48 @@ pub fn node_properties(graph: &Graph, label: LabelId) -> Properties {
     let indexes: Vec<_> = graph.indexes_on(entity).filter(|one| one.entity == entity).map(keys).collect();
     let constraints: Vec<_> =
         graph.constraints_on(entity).map(|one| Value::String(Arc::clone(&one.name))).collect();
-    vec![
+    let mut properties = vec![
         (Arc::from("name"), Value::String(Arc::clone(graph.label_name(label)))),
-        (Arc::from("count"), Value::Integer(graph.label_count(label) as i64)),
         (Arc::from("indexes"), indexes.into()),
         (Arc::from("constraints"), constraints.into()),
-    ]
+    ];
+    properties.extend(count_property(graph, || graph.label_count(label)));
+    properties
 }
 
 /// Returns the properties of the relationship that represents a type: the type's name, and the number of such
 /// relationships that start at a node with the label `start`.
 pub fn relationship_properties(graph: &Graph, start: LabelId, type_id: TypeId) -> Properties {
-    let count = graph.pattern_count(start, Direction::Outgoing, Some(type_id));
+    let count = count_property(graph, || graph.pattern_count(start, Direction::Outgoing, Some(type_id)));
     let name = || Value::String(Arc::clone(graph.relationship_type_name(type_id)));
-    vec![
-        (Arc::from("name"), name()),
-        (Arc::from("type"), name()),
-        (Arc::from("count"), Value::Integer(count as i64)),
-    ]
+    [(Arc::from("name"), name()), (Arc::from("type"), name())].into_iter().chain(count).collect()
+}
+
+/// Returns None for a restricted user. Their counts need a scan, and rows are encoded without a time limit.
+fn count_property(graph: &Graph, count: impl FnOnce() -> u64) -> Option<(Arc<str>, Value)> {
+    (!graph.is_restricted()).then(|| (Arc::from("count"), Value::Integer(count() as i64)))
 }
 
 /// Returns a property of an entity of the schema graph. Returns None if `value` is anything else.
+/// `graph` checks the limits of the statement, so this returns the count for every user.
 pub(crate) fn property<'g>(
     value: &Value,
     name: &str,
     graph: impl FnOnce() -> Result<&'g Graph, ExecError>,
 ) -> Result<Option<Value>, ExecError> {
-    let properties = match value {
-        Value::Node(id) if let Some(label) = id.as_label() => node_properties(graph()?, label),
-        Value::Relationship(id) if let Some((start, type_id, _)) = id.as_pattern() => {
-            relationship_properties(graph()?, start, type_id)
-        }
+    let find =
+        |properties: Properties| properties.into_iter().find(|(key, _)| &**key == name).unwrap_or_default().1;
+    Ok(Some(match value {
+        Value::Node(id) if let Some(label) = id.as_label() => match name {
+            "count" => Value::Integer(graph()?.label_count(label) as i64),
+            _ => find(node_properties(graph()?, label)),
+        },
+        Value::Relationship(id) if let Some((start, type_id, _)) = id.as_pattern() => match name {
+            "count" => {
+                Value::Integer(graph()?.pattern_count(start, Direction::Outgoing, Some(type_id)) as i64)
+            }
+            _ => find(relationship_properties(graph()?, start, type_id)),
+        },
         _ => return Ok(None),
-    };
-    let found = properties.into_iter().find(|(key, _)| &**key == name);
-    Ok(Some(found.map_or(Value::Null, |(_, value)| value)))
+    }))
 }

@@ -17,7 +17,7 @@ use samyama_exec::procedure::{
 use samyama_exec::{CompiledText, ExecError, InnerOutcome, PureCall, Read};
 use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
-use samyama_replica::entities::{GraphEntities, SchemaCache};
+use samyama_replica::entities::GraphEntities;
 use samyama_session::failures::interned;
 use samyama_session::resources::SessionState;
 use samyama_session::run::relay::OnLeader;
@@ -240,7 +240,6 @@ impl HostReply {
     ) -> Result<Self, ExecError> {
         context.ensure_copy(values)?;
         let entities = GraphEntities {
-            schema_cache: &SchemaCache::default(),
             graph: context.graph_for(Read::Schema),
             uuid: &context.caller().resources.database_uuid,
         };

@@ -14,7 +14,7 @@ use samyama_graph::entity_records::{Entities, EntityRecords, NodeRecord, Relatio
 use samyama_graph::{Graph, NodeId, ReadScope, RelationshipId, Value, View, decode_value, encode_value};
 
 use crate::engine::WriteResult;
-use crate::entities::{GraphEntities, SchemaCache};
+use crate::entities::GraphEntities;
 use crate::limits::{ANSWERS_BYTES_MAX, ANSWERS_ROWS_BYTES_MAX};
 
 /// Values that are nested deeper than this are not kept, because the codec could not read them back.
@@ -90,7 +90,7 @@ fn record_rows(scope: ReadScope, result: &WriteResult, answers: &mut Vec<u8>) ->
     answers.put_u32(result.rows.iter().map(|batch| batch.rows as u32).sum());
     let nothing = View::default();
     let graph: &Graph = result.entities.as_ref().unwrap_or(&nothing);
-    let entities = GraphEntities { graph, uuid: "", schema_cache: &SchemaCache::default() };
+    let entities = GraphEntities { graph, uuid: "" };
     let (mut records, mut bytes) = (EntityRecords::default(), 0);
     for value in result.rows.iter().flat_map(|batch| &batch.values) {
         bytes += value_bytes(value) + entity_bytes([value], graph, ROWS_MEMORY_BYTES_MAX);

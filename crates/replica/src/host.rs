@@ -5,6 +5,7 @@
 //! seed always gives the same run. So nothing below the sessions may use tokio or the system's clock directly
 //! (`docs/decisions/0506-the-writer-has-a-host.md`).
 
+use std::cell::Cell;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
@@ -35,6 +36,15 @@ pub trait Host: Send + Sync + 'static {
     fn in_place(&self, work: &mut dyn FnMut());
     /// Returns the time until which a statement that begins now may run on the writer.
     fn budget(&self) -> Instant;
+}
+
+thread_local! {
+    static KEEPS_TASKS: Cell<bool> = const { Cell::new(false) };
+}
+
+/// Makes [`Host::in_place`] block this thread with its tasks from now on, so that its runtime never gains a thread.
+pub fn keep_tasks_on_this_thread() {
+    KEEPS_TASKS.set(true);
 }
 
 /// The host in production.
@@ -72,7 +82,7 @@ impl Host for Tokio {
 
     fn in_place(&self, work: &mut dyn FnMut()) {
         match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-            Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
+            Ok(RuntimeFlavor::MultiThread) if !KEEPS_TASKS.get() => tokio::task::block_in_place(work),
             _ => work(),
         }
     }

@@ -88,7 +88,7 @@ struct RaftThread {
 struct NodeThreads {
     /// None for a database in memory.
     raft: Option<RaftThread>,
-    /// Stops before `serving`, whose pool lends it threads after `block_in_place`.
+    /// Stops before `serving`, whose timers its tasks use.
     isolated: Runtime,
     serving: Runtime,
     _tickers: [Ticker; 2],
@@ -537,7 +537,10 @@ fn isolated_runtime(end_node: EndNode, workers: usize) -> io::Result<Runtime> {
     Builder::new_multi_thread()
         .worker_threads(workers)
         .thread_name("samyama-isolate")
-        .on_thread_start(move || panics::belong_to(Some(Arc::clone(&end_node))))
+        .on_thread_start(move || {
+            panics::belong_to(Some(Arc::clone(&end_node)));
+            samyama_replica::host::keep_tasks_on_this_thread();
+        })
         .enable_all()
         .build()
 }

@@ -17,6 +17,7 @@ from tests.cluster.security.tenants import administer, basic_auth, connect
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import LOGOFF
 
 pytestmark = pytest.mark.cluster
 
@@ -163,6 +164,15 @@ def test_transactions_can_be_listed_and_terminated_while_reads_are_unavailable()
             connection.run("SHOW TRANSACTIONS", tx_metadata={"samyama.read": "linearizable"})
 
 
+def test_a_client_that_sends_only_empty_chunks_is_disconnected(cluster: Cluster) -> None:
+    with connect(cluster.nodes[0]) as connection:
+        connection.send((LOGOFF,))
+        connection.summary()
+        connection.send_raw(bytes(700_000))
+        with pytest.raises(BoltFailure, match="sent before authentication"):
+            connection.summary()
+
+
 def test_omitted_notifications_are_reported(cluster: Cluster) -> None:
     labels = "|".join(f"Unknown{number}" for number in range(100))
     body = {"statements": [{"statement": f"EXPLAIN MATCH (n:{labels}) RETURN n"}] * 12}
@@ -176,9 +186,9 @@ def test_omitted_notifications_are_reported(cluster: Cluster) -> None:
 
 def test_a_restricted_user_gets_visible_counts_in_the_schema_graph(cluster: Cluster) -> None:
     query = """CALL db.schema.visualization() YIELD nodes UNWIND nodes AS n
-        WITH n WHERE apoc.any.property(n, 'name') = 'Fixture' RETURN [i IN range(1, 1000) | n]"""
+        WITH n WHERE apoc.any.property(n, 'name') = 'Fixture' RETURN apoc.any.property(n, 'count')"""
     with connect(cluster.nodes[0], "restricted") as connection:
-        assert {node.fields[2]["count"] for node in connection.run(query).value} == {20_007}
+        assert connection.run(query).value == 20_007
 
 
 @pytest.mark.parametrize("output_format", FORMATS)

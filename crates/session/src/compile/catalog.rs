@@ -99,7 +99,16 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
     if !are_few(pattern_names(&patterns)) {
         patterns.clear();
     }
-    let is_told = |name: &str| has_few_names || (name.len() <= text.len() && words.may_have(name));
+    // Any number of stored names can consist of the words of the text. Omitting one changes only estimates and warnings.
+    let mut budget_bytes = NAMES_BYTES_MAX + name_bytes(text);
+    let mut is_told = |name: &str| {
+        if has_few_names || words.contains(name) {
+            return true;
+        }
+        let fits = name.len() <= text.len() && name_bytes(name) <= budget_bytes && words.may_have(name);
+        budget_bytes -= usize::from(fits) * name_bytes(name);
+        fits
+    };
     Catalog {
         nodes: graph.node_count(),
         relationships: graph.relationship_count(),
@@ -198,6 +207,10 @@ impl<'a> Words<'a> {
         // Names that are written with escapes are not among the words.
         let is_plain = !text.contains("\\u");
         Self { text, selected: (is_plain && is_large).then(|| text.split(|c| !is_of_word(c)).collect()) }
+    }
+
+    fn contains(&self, word: &str) -> bool {
+        word.len() <= self.text.len() && self.selected.as_ref().is_some_and(|words| words.contains(word))
     }
 
     /// Returns true if the query may contain this name. A name such as `Blood type` is several words of the text.

@@ -13,7 +13,7 @@ use samyama_graph::entity_records::{Entities, NoEntities};
 use samyama_graph::{Value, View};
 use samyama_replica::answer::StoredEntities;
 use samyama_replica::engine::{self, RunOn, Statement};
-use samyama_replica::entities::{GraphEntities, SchemaCache};
+use samyama_replica::entities::GraphEntities;
 use samyama_replica::host::{Tokio, in_place};
 use samyama_replica::limits::INLINE_READ_BUDGET;
 
@@ -61,7 +61,6 @@ enum EntitySource {
     Graph {
         view: View,
         uuid: Arc<str>,
-        schema_cache: SchemaCache,
     },
     Recalled(StoredEntities),
 }
@@ -70,9 +69,7 @@ impl EntitySource {
     fn with<T>(&self, work: impl FnOnce(&dyn Entities) -> T) -> T {
         match self {
             EntitySource::Nothing => work(&NoEntities),
-            EntitySource::Graph { view, uuid, schema_cache } => {
-                work(&GraphEntities { graph: view, uuid, schema_cache })
-            }
+            EntitySource::Graph { view, uuid } => work(&GraphEntities { graph: view, uuid }),
             EntitySource::Recalled(recalled) => work(recalled),
         }
     }
@@ -80,7 +77,7 @@ impl EntitySource {
 
 impl Rows {
     pub fn buffered(batches: Vec<Batch>, view: View, uuid: Arc<str>) -> Self {
-        Self::of(batches.into(), EntitySource::Graph { view, uuid, schema_cache: SchemaCache::default() })
+        Self::of(batches.into(), EntitySource::Graph { view, uuid })
     }
 
     /// Makes a result of rows that were given before. `rows` is None if they cannot be given again.
@@ -282,7 +279,6 @@ pub fn read_here(database: &Database, statement: &Statement, view: &View) -> Res
     let has_entities = |batch: &Batch| batch.values.iter().any(engine::has_entities);
     let source = if batches.iter().any(has_entities) {
         EntitySource::Graph {
-            schema_cache: SchemaCache::default(),
             view: statement.security.sees(view).into_owned(),
             uuid: Arc::clone(&database.uuid),
         }

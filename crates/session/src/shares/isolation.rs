@@ -144,7 +144,6 @@ mod tests {
             let ((release, released), finished) = (mpsc::channel::<()>(), finished.clone());
             isolation.spawn(move || is_limited, async move {
                 released.recv().unwrap_err();
-                tokio::task::block_in_place(|| ());
                 tokio::time::sleep(Duration::from_millis(1)).await;
                 finished.send(is_limited).unwrap();
             });
