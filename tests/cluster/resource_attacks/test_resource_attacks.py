@@ -17,7 +17,6 @@ from tests.cluster.security.tenants import administer, basic_auth, connect
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
-from samyama.testing.bolt.connection import LOGOFF
 
 pytestmark = pytest.mark.cluster
 
@@ -162,15 +161,6 @@ def test_transactions_can_be_listed_and_terminated_while_reads_are_unavailable()
             connection.run("SHOW TRANSACTIONS YIELD status WHERE EXISTS { () }")
         with pytest.raises(BoltFailure, match="linearizable"):
             connection.run("SHOW TRANSACTIONS", tx_metadata={"samyama.read": "linearizable"})
-
-
-def test_a_client_that_sends_only_empty_chunks_is_disconnected(cluster: Cluster) -> None:
-    with connect(cluster.nodes[0]) as connection:
-        connection.send((LOGOFF,))
-        connection.summary()
-        connection.send_raw(bytes(700_000))
-        with pytest.raises(BoltFailure, match="sent before authentication"):
-            connection.summary()
 
 
 def test_omitted_notifications_are_reported(cluster: Cluster) -> None:

@@ -24,9 +24,6 @@ use crate::version::Version;
 /// The size of one read when the bytes are only discarded.
 const DISCARDED_BYTES: usize = 8 * 1024;
 
-/// Before authentication, a client may send as much as this many messages of the largest size.
-const ANONYMOUS_MESSAGES_MAX: usize = 8;
-
 /// The reason why no more requests come.
 pub(super) enum End {
     /// The client closed the connection.
@@ -61,8 +58,6 @@ pub(super) struct InputBuffer<R> {
     queue: VecDeque<Queued>,
     /// When bytes were last read.
     pub received: Instant,
-    /// What was read since the client was last authenticated.
-    anonymous_bytes: usize,
     queued_bytes: usize,
     queued_decoded_bytes: usize,
     /// The size of a large answer that the client has not read yet.
@@ -111,7 +106,6 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             from_member,
             authenticated: false,
             queue: VecDeque::new(),
-            anonymous_bytes: 0,
             queued_bytes: 0,
             queued_decoded_bytes: 0,
             unsent_bytes: 0,
@@ -123,9 +117,6 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
 
     /// Returns the next request that has arrived completely.
     pub fn next(&mut self) -> Option<Request> {
-        if self.authenticated {
-            self.anonymous_bytes = 0;
-        }
         if self.queue.is_empty() {
             self.decode();
         }
@@ -260,27 +251,13 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         let read = pin!(self.reader.read_buf(self.dechunker.roomy_buffer())).poll(cx);
         match std::task::ready!(read) {
             Ok(0) => self.end = Some(End::Closed),
-            Ok(bytes) => self.note_read(bytes),
+            Ok(_) => self.received = Instant::now(),
             Err(error) => {
                 let misuse = error.get_ref().filter(|inner| inner.is::<Misuse>()).map(ToString::to_string);
                 self.end = Some(misuse.map_or(End::Io(error), End::Broken));
             }
         }
         Poll::Ready(())
-    }
-
-    fn note_read(&mut self, bytes: usize) {
-        self.received = Instant::now();
-        if self.authenticated {
-            return;
-        }
-        self.anonymous_bytes += bytes;
-        // Empty chunks belong to no message, so no other limit counts them.
-        let bytes_max = ANONYMOUS_MESSAGES_MAX * self.config.limits.message_bytes_max_before_authentication;
-        if self.anonymous_bytes > bytes_max + self.dechunker.pending_bytes() {
-            self.end =
-                Some(End::Broken(format!("more than {bytes_max} bytes were sent before authentication")));
-        }
     }
 
     fn decode(&mut self) {

@@ -44,7 +44,7 @@ use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
 use samyama_session::security::{Actor, Event};
 use samyama_session::shares::address_slots::AddressSlots;
-use samyama_session::shares::isolation::Isolation;
+use samyama_session::shares::isolation::{ClientClass, Isolation};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -158,8 +158,9 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
             logged_on: Default::default(),
         });
         let watched = Arc::clone(&client);
-        let is_limited =
-            move || watched.logged_on.lock().as_ref().is_some_and(|connection| connection.is_limited());
+        let class = move || {
+            watched.logged_on.lock().as_ref().map_or(ClientClass::Anonymous, |connection| connection.class())
+        };
         let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
         let serving = async move {
             if let Some(Err(error)) =
@@ -172,7 +173,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
                 }
             }
         };
-        isolation.spawn(is_limited, serving);
+        isolation.spawn(class, serving);
     }
 }
 

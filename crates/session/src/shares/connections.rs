@@ -11,6 +11,7 @@ use samyama_exec::SharedMemory;
 
 use super::Shares;
 use super::address_slots::{AddressSlot, AddressSlots};
+use super::isolation::ClientClass;
 use super::memory::TenantMemory;
 use super::quota::{Permit, Quota};
 use super::tenant::Tenant;
@@ -103,14 +104,14 @@ impl Connections {
 }
 
 impl ClientConnection {
-    /// Returns whether a user other than an administrator has logged on.
-    pub fn is_limited(&self) -> bool {
-        self.held.lock().memory.limited_user().is_some()
+    pub fn class(&self) -> ClientClass {
+        let held = self.held.lock();
+        if held.permit.is_some() { held.memory.class() } else { ClientClass::Anonymous }
     }
 
     /// Lets a task be isolated after a logon, before it handles what the client has sent ahead.
     pub async fn yield_if_limited(&self) {
-        if self.is_limited() {
+        if self.class() == ClientClass::Ordinary {
             tokio::task::yield_now().await;
         }
     }
@@ -119,10 +120,10 @@ impl ClientConnection {
     pub fn spawn(self: Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
         // The task may release the connection before it ends.
         let connection = Arc::downgrade(&self);
-        self.all
-            .shares
-            .isolation
-            .spawn(move || connection.upgrade().is_some_and(|connection| connection.is_limited()), task);
+        self.all.shares.isolation.spawn(
+            move || connection.upgrade().map_or(ClientClass::Anonymous, |connection| connection.class()),
+            task,
+        );
     }
 
     /// Returns memory for encoding results. It is charged to whoever is logged on at the time.

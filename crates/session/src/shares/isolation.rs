@@ -6,19 +6,34 @@ use std::future::poll_fn;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::task::Poll;
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use samyama_base::shards::Sharded;
 use samyama_base::ticks::Ticker;
 use samyama_replica::host::Boxed;
 use tokio::runtime::Handle;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::{JoinHandle, JoinSet, coop};
+
+use super::processor::thread_time;
 
 /// A poll or a scheduling delay that spans a whole period is a stall. This is longer than a time slice of cooperative work.
 const PERIOD: Duration = Duration::from_millis(50);
 /// Isolation lasts this long after the last stall of either runtime.
 const PERIODS_ISOLATED: u32 = 40;
+/// During isolation, an anonymous task is isolated too once it has used this much CPU time. A logon takes less.
+const ANONYMOUS_TIME_MAX: Duration = Duration::from_millis(10);
+/// Until then, each of its polls is denied this much of Tokio's budget of 128 reads and writes.
+const ANONYMOUS_BUDGET_WITHHELD: usize = 124;
+
+/// For whom a task works at the moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ClientClass {
+    Anonymous,
+    Ordinary,
+    /// Also any client of a node without authentication.
+    Administrator,
+}
 
 pub struct Isolation {
     serving: Handle,
@@ -32,7 +47,20 @@ pub struct Isolation {
 
 struct ClientTask {
     future: Boxed<()>,
-    is_limited: Box<dyn Fn() -> bool + Send + Sync>,
+    class: Box<dyn Fn() -> ClientClass + Send + Sync>,
+    anonymous_time: Duration,
+}
+
+impl ClientTask {
+    fn poll_anonymous(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        for _ in 0..ANONYMOUS_BUDGET_WITHHELD {
+            std::task::ready!(coop::poll_proceed(cx)).made_progress();
+        }
+        let before = thread_time();
+        let polled = self.future.as_mut().poll(cx);
+        self.anonymous_time += thread_time().saturating_sub(before);
+        polled
+    }
 }
 
 /// Counts a poll until it returns or unwinds.
@@ -77,14 +105,15 @@ impl Isolation {
         })
     }
 
-    /// Spawns a task that works for a client. `is_limited` returns whether that is now a user other than an administrator.
+    /// Spawns a task that works for a client.
     pub fn spawn(
         self: &Arc<Self>,
-        is_limited: impl Fn() -> bool + Send + Sync + 'static,
+        class: impl Fn() -> ClientClass + Send + Sync + 'static,
         future: impl Future<Output = ()> + Send + 'static,
     ) -> JoinHandle<()> {
-        let (isolation, mut task) =
-            (Arc::clone(self), ClientTask { future: Box::pin(future), is_limited: Box::new(is_limited) });
+        let isolation = Arc::clone(self);
+        let mut task =
+            ClientTask { future: Box::pin(future), class: Box::new(class), anonymous_time: Duration::ZERO };
         self.serving.spawn(async move {
             while let Some(moved) = Arc::clone(&isolation).run(task, false).await {
                 // Unlike a plain handle, a set aborts its task when this one is aborted.
@@ -99,12 +128,20 @@ impl Isolation {
     /// Runs a task to its end, or returns it as soon as it belongs on the other runtime.
     async fn run(self: Arc<Self>, mut task: ClientTask, is_isolated: bool) -> Option<ClientTask> {
         let must_move = poll_fn(|cx| {
-            if is_isolated != (self.is_active.load(Ordering::Relaxed) && (task.is_limited)()) {
+            let class = self.is_active.load(Ordering::Relaxed).then(&task.class);
+            let is_anonymous = class == Some(ClientClass::Anonymous);
+            if !is_anonymous {
+                task.anonymous_time = Duration::ZERO;
+            }
+            if is_isolated
+                != (class == Some(ClientClass::Ordinary) || task.anonymous_time > ANONYMOUS_TIME_MAX)
+            {
                 return Poll::Ready(true);
             }
             let _running = self.count_poll();
             let _entered = is_isolated.then(|| self.serving.enter());
-            task.future.as_mut().poll(cx).map(|()| false)
+            let polled = if is_anonymous { task.poll_anonymous(cx) } else { task.future.as_mut().poll(cx) };
+            polled.map(|()| false)
         });
         must_move.await.then_some(task)
     }
@@ -140,22 +177,25 @@ mod tests {
         let isolation = Isolation::new(serving.handle().clone(), isolated.handle().clone());
         let _watchdog = Arc::clone(&isolation).watch().unwrap();
         let (finished, finishes) = mpsc::channel();
-        let spawn = |is_limited: bool| {
+        let spawn = |class: ClientClass| {
             let ((release, released), finished) = (mpsc::channel::<()>(), finished.clone());
-            isolation.spawn(move || is_limited, async move {
+            isolation.spawn(move || class, async move {
+                let end = thread_time() + 2 * ANONYMOUS_TIME_MAX;
+                while thread_time() < end {}
+                tokio::task::yield_now().await;
                 released.recv().unwrap_err();
                 tokio::time::sleep(Duration::from_millis(1)).await;
-                finished.send(is_limited).unwrap();
+                finished.send(class).unwrap();
             });
             release
         };
-        let mut releases = vec![spawn(true)];
+        let mut releases = vec![spawn(ClientClass::Ordinary)];
         assert!(becomes(&isolation, true));
-        releases.extend((0..7).map(|_| spawn(true)));
-        drop(spawn(false));
-        assert_eq!(finishes.recv_timeout(PATIENCE), Ok(false));
+        releases.extend([ClientClass::Ordinary, ClientClass::Anonymous].repeat(4).into_iter().map(spawn));
+        drop(spawn(ClientClass::Administrator));
+        assert_eq!(finishes.recv_timeout(PATIENCE), Ok(ClientClass::Administrator));
         drop(releases);
-        assert!((0..8).all(|_| finishes.recv_timeout(PATIENCE) == Ok(true)));
+        assert!((0..9).all(|_| finishes.recv_timeout(PATIENCE).is_ok()));
         assert!(becomes(&isolation, false));
     }
 }

@@ -12,6 +12,7 @@ use samyama_exec::{ExecError, Growth, Reservation, SharedMemory};
 use samyama_graph::Graph;
 
 use super::Shares;
+use super::isolation::ClientClass;
 use super::quota::Permit;
 use super::tenant::Tenant;
 
@@ -58,8 +59,12 @@ impl TenantMemory {
         &self,
         task: impl Future<Output = ()> + Send + 'static,
     ) -> tokio::task::JoinHandle<()> {
-        let is_limited = self.limited_user().is_some();
-        self.shares.isolation.spawn(move || is_limited, task)
+        let class = self.class();
+        self.shares.isolation.spawn(move || class, task)
+    }
+
+    pub(super) fn class(&self) -> ClientClass {
+        if self.limited_user().is_some() { ClientClass::Ordinary } else { ClientClass::Administrator }
     }
 
     pub fn new(shares: &Arc<Shares>, tenant: &Arc<Tenant>) -> Arc<Self> {
