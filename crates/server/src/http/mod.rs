@@ -44,7 +44,7 @@ use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
 use samyama_session::security::{Actor, Event};
 use samyama_session::shares::address_slots::AddressSlots;
-use samyama_session::shares::isolation::{ClientClass, Isolation};
+use samyama_session::shares::isolation::Isolation;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
@@ -159,7 +159,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
         });
         let watched = Arc::clone(&client);
         let class = move || {
-            watched.logged_on.lock().as_ref().map_or(ClientClass::Anonymous, |connection| connection.class())
+            watched.logged_on.lock().as_ref().map_or(watched.slot.class, |connection| connection.class())
         };
         let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
         let serving = async move {

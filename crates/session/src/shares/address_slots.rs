@@ -11,6 +11,11 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::isolation::ClientClass;
+
+/// Only this many connections of one address get the CPU time that is set aside for logons during a stall.
+const ANONYMOUS_MAX: usize = 16;
+
 #[derive(Default)]
 pub struct AddressSlots(Mutex<SlotsByAddress>);
 
@@ -51,6 +56,8 @@ pub struct AddressSlot {
     closing: Arc<Notify>,
     /// Whether another connection was closed for this one.
     pub(super) has_evicted: bool,
+    /// How the client is scheduled until it has logged on.
+    pub class: ClientClass,
 }
 
 impl AddressSlots {
@@ -63,8 +70,11 @@ impl AddressSlots {
         }
         (state.arrivals, state.count) = (state.arrivals + 1, state.count + 1);
         let (address, number, closing) = (network_of(peer), state.arrivals, Arc::new(Notify::new()));
-        state.open.entry(address).or_default().insert(number, Arc::clone(&closing));
-        AddressSlot { slots: Arc::clone(self), address, number, closing, has_evicted }
+        let of_address = state.open.entry(address).or_default();
+        let class =
+            if of_address.len() < ANONYMOUS_MAX { ClientClass::Anonymous } else { ClientClass::Ordinary };
+        of_address.insert(number, Arc::clone(&closing));
+        AddressSlot { slots: Arc::clone(self), address, number, closing, has_evicted, class }
     }
 }
 
@@ -100,4 +110,19 @@ pub fn network_of(address: Option<SocketAddr>) -> Option<IpAddr> {
         IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
         address => address,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_crowded_address_does_not_demote_another() {
+        let slots = Arc::new(AddressSlots::default());
+        let arrive = |host| slots.arrive(Some(([10, 0, 0, host], 1).into()), u64::MAX);
+        let crowd: Vec<_> = (0..ANONYMOUS_MAX).map(|_| arrive(1)).collect();
+        assert_eq!([arrive(1).class, arrive(2).class], [ClientClass::Ordinary, ClientClass::Anonymous]);
+        drop(crowd);
+        assert_eq!(arrive(1).class, ClientClass::Anonymous);
+    }
 }

@@ -106,7 +106,7 @@ impl Connections {
 impl ClientConnection {
     pub fn class(&self) -> ClientClass {
         let held = self.held.lock();
-        if held.permit.is_some() { held.memory.class() } else { ClientClass::Anonymous }
+        if held.permit.is_some() { held.memory.class() } else { self.slot.class }
     }
 
     /// Lets a task be isolated after a logon, before it handles what the client has sent ahead.
@@ -121,7 +121,7 @@ impl ClientConnection {
         // The task may release the connection before it ends.
         let connection = Arc::downgrade(&self);
         self.all.shares.isolation.spawn(
-            move || connection.upgrade().map_or(ClientClass::Anonymous, |connection| connection.class()),
+            move || connection.upgrade().map_or(ClientClass::Ordinary, |connection| connection.class()),
             task,
         );
     }

@@ -179,14 +179,15 @@ mod tests {
         let (finished, finishes) = mpsc::channel();
         let spawn = |class: ClientClass| {
             let ((release, released), finished) = (mpsc::channel::<()>(), finished.clone());
-            isolation.spawn(move || class, async move {
+            let task = async move {
                 let end = thread_time() + 2 * ANONYMOUS_TIME_MAX;
                 while thread_time() < end {}
                 tokio::task::yield_now().await;
                 released.recv().unwrap_err();
                 tokio::time::sleep(Duration::from_millis(1)).await;
                 finished.send(class).unwrap();
-            });
+            };
+            isolation.spawn(move || class, task);
             release
         };
         let mut releases = vec![spawn(ClientClass::Ordinary)];
