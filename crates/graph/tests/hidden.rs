@@ -230,6 +230,7 @@ fn answers(graph: &Graph) -> String {
         note!((0..3).map(|key| graph.node_property(id, KeyId(key))).collect::<Vec<_>>());
         note!(graph.entity_property(EntityKind::Node(LabelId(0)), id.0, KeyId(0)));
         note!(graph.node_properties(id).collect::<Vec<_>>());
+        note!(graph.node_keys(id).collect::<Vec<_>>());
         for (side, of) in directions.iter().flat_map(|side| types.map(|of| (*side, of))) {
             note!((graph.degree(id, side, of), graph.adjacency(id, side, of).flatten().collect::<Vec<_>>()));
             let mut towards = Vec::new();
@@ -243,6 +244,7 @@ fn answers(graph: &Graph) -> String {
         note!((id, graph.relationship(id)));
         note!((0..3).map(|key| graph.relationship_property(id, KeyId(key))).collect::<Vec<_>>());
         note!(graph.relationship_properties(id).collect::<Vec<_>>());
+        note!(graph.relationship_keys(id).collect::<Vec<_>>());
     }
     check_readers(graph);
     scans(graph, &mut out);
