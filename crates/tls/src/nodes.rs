@@ -23,6 +23,9 @@ use rustls::{
 use crate::cryptography;
 use crate::files::{TlsError, read_authorities};
 
+/// Building a path takes exponential time in the number of intermediates, and anybody who reaches the port can send them.
+const INTERMEDIATES_MAX: usize = 4;
+
 /// The configurations for connections that other nodes open, and for those that this node opens.
 pub type NodeConfigurations = (Arc<ServerConfig>, Arc<ClientConfig>);
 
@@ -85,6 +88,11 @@ impl NodeTls {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<(), Error> {
+        if intermediates.len() > INTERMEDIATES_MAX {
+            return Err(Error::General(format!(
+                "a node's chain has at most {INTERMEDIATES_MAX} intermediate certificates"
+            )));
+        }
         verify_server_cert_signed_by_trust_anchor(
             &ParsedCertificate::try_from(certificate)?,
             &self.authorities,
@@ -184,5 +192,18 @@ impl ClientCertVerifier for NodeTls {
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
         ServerCertVerifier::supported_verify_schemes(self)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_chain_is_rejected_before_it_is_parsed() {
+        let nodes = NodeTls { authorities: RootCertStore::empty(), cryptography: quick_cryptography() };
+        let error = |length| nodes.check_own(&vec![CertificateDer::from(vec![0]); length]).unwrap_err();
+        assert!(matches!(error(5), Error::InvalidCertificate(_)));
+        assert!(error(6).to_string().contains("at most 4 intermediate"));
     }
 }
