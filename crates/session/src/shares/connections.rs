@@ -70,10 +70,14 @@ impl Connections {
         })
     }
 
-    pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>) -> Arc<ClientConnection> {
+    pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>, is_member: bool) -> Arc<ClientConnection> {
         self.metrics.open.fetch_add(1, Ordering::Relaxed);
         let free = self.logged_on.capacity.saturating_sub(self.logged_on.used());
-        let slot = self.logging_on.arrive(peer, free.saturating_add(LOGON_RESERVE));
+        let mut slot = self.logging_on.arrive(peer, free.saturating_add(LOGON_RESERVE));
+        if is_member {
+            // A member logs on at once, and forwards for all its users from one address.
+            slot.class = ClientClass::Anonymous;
+        }
         if slot.has_evicted {
             self.note_refusal(self.why_full);
         }

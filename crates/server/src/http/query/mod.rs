@@ -85,7 +85,7 @@ impl Queries {
 
     async fn log_on(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
         client.logged_on.lock().take();
-        let connection = self.connections.arrive(client.peer);
+        let connection = self.connections.arrive(client.peer, false);
         let backend =
             ConnectionBackend { shared: Arc::clone(&self.backend), connection: Arc::clone(&connection) };
         let mut session = backend.connect(ConnectionInfo {
