@@ -244,9 +244,8 @@ def test_a_compilation_gets_only_the_names_that_its_text_can_mean(node: Node) ->
     with connect(node, "small") as connection:
         reply = connection.run("MATCH (n:Item) WHERE n.key < 3 RETURN count(n)")
         assert (reply.value, "UnknownLabel" in str(reply.summary)) == (2, False)
-        # With an escape, a long text can mean any name.
-        with pytest.raises(BoltFailure, match=SHARE_IS_USED):
-            connection.run(f"MATCH (n:`\\u0078{'x' * 16_100}`) RETURN n")
+        # With an escape, a long text can mean any name. The catalog omits those that exceed its budget.
+        assert connection.run(f"MATCH (n:`\\u0078{'x' * 15_999}200`) RETURN count(n)").value == 1
 
 
 @pytest.mark.parametrize(
