@@ -5,6 +5,9 @@ use std::time::Duration;
 /// A leader that was asked and has sent nothing for this long, not even a sign of life, is given up.
 pub const FORWARD_SILENCE_MAX: Duration = Duration::from_secs(5);
 
+/// How many forwarding connections are being opened to one member at a time. In a larger burst, all handshakes time out.
+pub const FORWARD_CONNECTS_MAX: usize = 8;
+
 /// When another leader is known, the old one may still answer for this long.
 pub const FORWARD_DEPOSED_GRACE: Duration = Duration::from_millis(100);
 

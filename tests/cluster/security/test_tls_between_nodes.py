@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ssl
+from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
@@ -14,6 +15,7 @@ from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt.connection import DISCARD, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -95,6 +97,22 @@ def test_writes_go_on_while_strangers_begin_handshakes(files: Files) -> None:
         wait_until("another write", lambda: writing.count > before)
         assert writing.stop() > 0
         assert (cluster.leader(), leader.status().term) == (leader, term)
+
+
+def test_a_burst_of_writes_is_forwarded(files: Files) -> None:
+    with (
+        Cluster(3, settings={**files.settings("off", "required"), **STEADY}) as cluster,
+        ExitStack() as stack,
+    ):
+        follower = cluster.followers()[0]
+        clients = [
+            stack.enter_context(BoltConnection(follower.bolt, timeout_s=60)) for _ in range(300)
+        ]
+        for client in clients:
+            client.send((RUN, "CREATE ()", {}, {}), (DISCARD, {"n": -1}))
+        for client in 2 * clients:
+            client.summary()
+        assert {status.nodes for status in cluster.wait_equal().values()} == {len(clients)}
 
 
 def restart_each(cluster: Cluster, settings: dict[str, dict[str, str]]) -> None:

@@ -286,11 +286,11 @@ impl ForwardConnection {
 
 /// Waits for the next answer. Gives up if the node is known to have lost its leadership and has had some time
 /// to say so itself.
-async fn answer<'a>(
-    response: impl Future<Output = Result<Response<'a>, ClientError>>,
+pub(super) async fn answer<T>(
+    response: impl Future<Output = Result<T, ClientError>>,
     leader: &mut watch::Receiver<Option<MemberId>>,
     node: MemberId,
-) -> Result<Response<'a>, ClientError> {
+) -> Result<T, ClientError> {
     let deposed = async {
         // An error means that this node stops.
         let _ = leader.wait_for(|leader| leader.is_some_and(|leader| leader != node)).await;

@@ -11,6 +11,7 @@ mod seen;
 pub mod zones;
 
 use std::collections::{HashMap, VecDeque};
+use std::io;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -22,8 +23,11 @@ use samyama_bolt::Version;
 use samyama_bolt::client::{ClientError, Introduction};
 use samyama_raft::network::PeerStream;
 use samyama_raft::{MemberId, RaftProcess};
+use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
+use tokio::time::timeout;
 
-use crate::limits::{FORWARD_POOL_MAX, FORWARD_SILENCE_MAX};
+use crate::limits::{FORWARD_CONNECTS_MAX, FORWARD_POOL_MAX, FORWARD_SILENCE_MAX};
 use crate::security::FORWARDED;
 use crate::security::principal::Principal;
 use crate::shares::memory::TenantMemory;
@@ -61,6 +65,7 @@ pub struct Forwarder {
     idle_max: usize,
     /// The idle connections to each member, least recently used first. They are logged on, and nothing is open on them.
     pool: Mutex<HashMap<MemberId, VecDeque<(PeerClient, PoolKey)>>>,
+    connecting: Mutex<HashMap<MemberId, Arc<Semaphore>>>,
 }
 
 impl Forwarder {
@@ -69,7 +74,13 @@ impl Forwarder {
     pub fn new(raft: Option<RaftProcess>, connect_timeout: Duration, connections_max: usize) -> Arc<Self> {
         // The leader most likely has the same limit, and idle connections must not use it up.
         let idle_max = FORWARD_POOL_MAX.min(connections_max / 10);
-        Arc::new(Self { raft, connect_timeout, idle_max, pool: Mutex::default() })
+        Arc::new(Self {
+            raft,
+            connect_timeout,
+            idle_max,
+            pool: Mutex::default(),
+            connecting: Mutex::default(),
+        })
     }
 
     /// Returns a connection to a member, in the version that the client speaks. If it comes from the pool, it
@@ -81,7 +92,7 @@ impl Forwarder {
         principal: &Principal,
         info: &ConnectionInfo,
         bookmark_prefix: Arc<str>,
-        leader: watch::Receiver<Option<MemberId>>,
+        mut leader: watch::Receiver<Option<MemberId>>,
         memory: &Arc<TenantMemory>,
     ) -> Result<ForwardConnection, ForwardError> {
         failpoints::pass(Place::Forward);
@@ -105,18 +116,36 @@ impl Forwarder {
             utc_patch: utc_datetimes,
             auth: credentials(&key.principal),
         };
-        let connect = async {
-            let stream = raft.open_stream(node, self.connect_timeout).await?;
-            PeerClient::connect(stream, &introduction).await
-        };
-        match tokio::time::timeout(self.connect_timeout, connect).await {
-            Ok(Ok(mut client)) => {
+        match connection::answer(self.connect(raft.clone(), node, introduction), &mut leader, node).await {
+            Ok(mut client) => {
                 client.set_silence_max(FORWARD_SILENCE_MAX);
                 Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory))
             }
-            Ok(Err(ClientError::Refused(failure))) => Err(ForwardError::Answered(failure)),
-            Ok(Err(error)) => Err(ForwardError::Lost(error.to_string())),
-            Err(_) => Err(ForwardError::Lost("it does not answer".into())),
+            Err(ClientError::Refused(failure)) => Err(ForwardError::Answered(failure)),
+            Err(error) => Err(ForwardError::Lost(error.to_string())),
+        }
+    }
+
+    /// Connects in a task of its own, so that a client whose task is isolated does not delay those queued behind it.
+    async fn connect(
+        &self,
+        raft: RaftProcess,
+        node: MemberId,
+        introduction: Introduction,
+    ) -> Result<PeerClient, ClientError> {
+        let new_queue = || Arc::new(Semaphore::new(FORWARD_CONNECTS_MAX));
+        let queue = Arc::clone(self.connecting.lock().entry(node).or_insert_with(new_queue));
+        let (connect_timeout, mut task) = (self.connect_timeout, JoinSet::new());
+        task.spawn(async move {
+            let _turn = timeout(FORWARD_SILENCE_MAX, queue.acquire()).await?;
+            let connect = async {
+                PeerClient::connect(raft.open_stream(node, connect_timeout).await?, &introduction).await
+            };
+            timeout(connect_timeout, connect).await
+        });
+        match task.join_next().await {
+            Some(Ok(Ok(connected))) => connected,
+            _ => Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer").into()),
         }
     }
 
