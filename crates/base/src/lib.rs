@@ -4,6 +4,7 @@ pub mod allocator;
 pub mod clock;
 pub mod directory;
 pub mod failpoints;
+pub mod fair_queue;
 pub mod fatal_signals;
 pub mod histogram;
 pub mod log_queue;

@@ -90,7 +90,7 @@ impl BoltListener {
         let address = stream.socket().peer_addr().ok();
         let peer = address.map(|peer| peer.to_string()).unwrap_or_default();
         let span = tracing::debug_span!("connection", peer, forwarded_by);
-        let connection = self.connections.arrive(address, forwarded_by.is_some());
+        let connection = self.connections.arrive(address);
         let owner = Arc::clone(&connection);
         let serving = async move {
             let Security { throttle, audit, .. } = &bolt_listener.node_context.security;

@@ -89,9 +89,10 @@ struct NodeThreads {
     /// None for a database in memory.
     raft: Option<RaftThread>,
     /// Stops before `serving`, whose timers its tasks use.
-    isolated: Runtime,
+    /// None in an embedded database, which has no clients to isolate.
+    isolated: Option<Runtime>,
     serving: Runtime,
-    _tickers: [Ticker; 2],
+    _tickers: (Ticker, Option<Ticker>),
 }
 
 impl Node {
@@ -119,8 +120,9 @@ impl Node {
     ) -> io::Result<Node> {
         reserve_standard_streams();
         let memory = MemoryManager::new(config.limits.memory_bytes_max);
+        let is_server = !config.listen.bolt.is_empty();
         // An embedded database leaves the settings of its process alone.
-        if !config.listen.bolt.is_empty() {
+        if is_server {
             memory.limit_huge_pages();
         }
         let _purging = memory.purge_while_starting();
@@ -128,9 +130,11 @@ impl Node {
         let seed = seeds::in_directory(&config.node.data_directory, &memory)?;
         let starting = Starting::new(memory, Arc::clone(&lifecycle));
         let serving = serving_runtime(lifecycle.end_node(), config)?;
-        let isolated = isolated_runtime(lifecycle.end_node(), serving.metrics().num_workers())?;
-        let isolation = Isolation::new(serving.handle().clone(), isolated.handle().clone());
-        let tickers = [Ticker::start()?, Arc::clone(&isolation).watch()?];
+        let workers = serving.metrics().num_workers();
+        let isolated = is_server.then(|| isolated_runtime(lifecycle.end_node(), workers)).transpose()?;
+        let isolation =
+            Isolation::new(serving.handle().clone(), isolated.as_ref().unwrap_or(&serving).handle().clone());
+        let tickers = (Ticker::start()?, is_server.then(|| Arc::clone(&isolation).watch()).transpose()?);
         let http_state = Arc::new(HttpState::new(config, starting, Arc::new(encryption), isolation));
         let replica = reconciler::replica(config, &http_state.starting.memory);
         let catalog = SharedCatalog::new();
@@ -261,7 +265,9 @@ impl Node {
             let leaving = self.node_context.lifecycle.stop_blocked_threads();
             let _ = tokio::time::timeout(THREAD_END_TIMEOUT, leaving).await;
         });
-        threads.isolated.shutdown_timeout(THREAD_END_TIMEOUT);
+        if let Some(isolated) = threads.isolated {
+            isolated.shutdown_timeout(THREAD_END_TIMEOUT);
+        }
         threads.serving.shutdown_timeout(THREAD_END_TIMEOUT);
         tracing::info!(node = self.node_context.settings.node, "the node has stopped");
         logging::flush(&self.node_context);

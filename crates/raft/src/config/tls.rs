@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use samyama_base::fair_queue::FairQueue;
 use samyama_base::log_throttle::LogThrottle;
 use samyama_base::watch;
 use tokio::runtime::Handle;
@@ -23,6 +24,7 @@ pub struct PeerTls {
     configurations: watch::Receiver<TlsConfigurations>,
     /// Where handshakes are computed.
     pub(crate) runtime: Handle,
+    pub(crate) accepted_handshakes: Arc<FairQueue>,
     /// Limits how often connections without TLS are logged.
     plain: Arc<LogThrottle>,
 }
@@ -37,7 +39,13 @@ impl PeerTls {
         configurations: watch::Receiver<TlsConfigurations>,
         runtime: Handle,
     ) -> Self {
-        Self { is_optional, configurations, runtime, plain: Arc::default() }
+        Self {
+            is_optional,
+            configurations,
+            runtime,
+            accepted_handshakes: Arc::default(),
+            plain: Arc::default(),
+        }
     }
 
     /// Logs now and then that a connection is not encrypted.

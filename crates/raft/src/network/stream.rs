@@ -3,8 +3,10 @@
 use std::io;
 use std::os::fd::AsFd;
 use std::pin::{Pin, pin};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
+use samyama_base::fair_queue::network_of;
 use samyama_base::panics;
 use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
@@ -78,7 +80,10 @@ pub(crate) async fn accept(stream: TcpStream, tls: Option<&PeerTls>) -> io::Resu
         return Ok(PeerStream::Plain(stream));
     }
     let acceptor = TlsAcceptor::from(tls.configurations().0);
-    encrypt(stream, tls, async move |stream| acceptor.accept(stream).await.map(TlsStream::from)).await
+    let (queue, network) = (Arc::clone(&tls.accepted_handshakes), network_of(Some(stream.peer_addr()?)));
+    let handshake =
+        async move |stream| queue.run(network, acceptor.accept(stream)).await.map(TlsStream::from);
+    encrypt(stream, tls, handshake).await
 }
 
 fn prepare(stream: &TcpStream) -> io::Result<()> {

@@ -159,7 +159,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
         });
         let watched = Arc::clone(&client);
         let class = move || {
-            watched.logged_on.lock().as_ref().map_or(watched.slot.class, |connection| connection.class())
+            watched.logged_on.lock().as_ref().map_or(watched.slot.class(), |connection| connection.class())
         };
         let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
         let serving = async move {

@@ -15,8 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-
-use crate::shares::address_slots::network_of;
+use samyama_base::fair_queue::network_of;
 
 /// The same numbers as in Neo4j.
 const FAILURES_MAX: u32 = 3;

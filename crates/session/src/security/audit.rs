@@ -12,13 +12,13 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use samyama_base::clock::now_ns;
+use samyama_base::fair_queue::network_of;
 use samyama_base::log_queue::LogQueue;
 use samyama_base::log_throttle::LogThrottle;
 use samyama_raft::MemberId;
 use serde::Serialize;
 
 use super::audit_file::AuditFile;
-use crate::shares::address_slots::network_of;
 
 const NAME_BYTES_MAX: usize = 256;
 /// The longest statement, or reason for a refusal.

@@ -9,12 +9,10 @@ use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use samyama_base::fair_queue::network_of;
 use tokio::sync::Notify;
 
 use super::isolation::ClientClass;
-
-/// Only this many connections of one address get the CPU time that is set aside for logons during a stall.
-const ANONYMOUS_MAX: usize = 16;
 
 #[derive(Default)]
 pub struct AddressSlots(Mutex<SlotsByAddress>);
@@ -56,8 +54,6 @@ pub struct AddressSlot {
     closing: Arc<Notify>,
     /// Whether another connection was closed for this one.
     pub(super) has_evicted: bool,
-    /// How the client is scheduled until it has logged on.
-    pub class: ClientClass,
 }
 
 impl AddressSlots {
@@ -70,15 +66,17 @@ impl AddressSlots {
         }
         (state.arrivals, state.count) = (state.arrivals + 1, state.count + 1);
         let (address, number, closing) = (network_of(peer), state.arrivals, Arc::new(Notify::new()));
-        let of_address = state.open.entry(address).or_default();
-        let class =
-            if of_address.len() < ANONYMOUS_MAX { ClientClass::Anonymous } else { ClientClass::Ordinary };
-        of_address.insert(number, Arc::clone(&closing));
-        AddressSlot { slots: Arc::clone(self), address, number, closing, has_evicted, class }
+        state.open.entry(address).or_default().insert(number, Arc::clone(&closing));
+        AddressSlot { slots: Arc::clone(self), address, number, closing, has_evicted }
     }
 }
 
 impl AddressSlot {
+    /// Returns how the client is scheduled until it has logged on.
+    pub fn class(&self) -> ClientClass {
+        ClientClass::Anonymous(self.address)
+    }
+
     /// Runs `serving` until it ends. Returns None if the connection has to be closed first.
     pub async fn unless_closed<T>(&self, serving: impl Future<Output = T>) -> Option<T> {
         tokio::select! {
@@ -101,28 +99,5 @@ impl AddressSlot {
 impl Drop for AddressSlot {
     fn drop(&mut self) {
         self.release();
-    }
-}
-
-/// Returns the address, or for IPv6 the network that belongs to one customer.
-pub fn network_of(address: Option<SocketAddr>) -> Option<IpAddr> {
-    Some(match address?.ip().to_canonical() {
-        IpAddr::V6(address) => IpAddr::V6((address.to_bits() >> 64 << 64).into()),
-        address => address,
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_crowded_address_does_not_demote_another() {
-        let slots = Arc::new(AddressSlots::default());
-        let arrive = |host| slots.arrive(Some(([10, 0, 0, host], 1).into()), u64::MAX);
-        let crowd: Vec<_> = (0..ANONYMOUS_MAX).map(|_| arrive(1)).collect();
-        assert_eq!([arrive(1).class, arrive(2).class], [ClientClass::Ordinary, ClientClass::Anonymous]);
-        drop(crowd);
-        assert_eq!(arrive(1).class, ClientClass::Anonymous);
     }
 }

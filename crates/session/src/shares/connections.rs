@@ -70,14 +70,10 @@ impl Connections {
         })
     }
 
-    pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>, is_member: bool) -> Arc<ClientConnection> {
+    pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>) -> Arc<ClientConnection> {
         self.metrics.open.fetch_add(1, Ordering::Relaxed);
         let free = self.logged_on.capacity.saturating_sub(self.logged_on.used());
-        let mut slot = self.logging_on.arrive(peer, free.saturating_add(LOGON_RESERVE));
-        if is_member {
-            // A member logs on at once, and forwards for all its users from one address.
-            slot.class = ClientClass::Anonymous;
-        }
+        let slot = self.logging_on.arrive(peer, free.saturating_add(LOGON_RESERVE));
         if slot.has_evicted {
             self.note_refusal(self.why_full);
         }
@@ -110,7 +106,7 @@ impl Connections {
 impl ClientConnection {
     pub fn class(&self) -> ClientClass {
         let held = self.held.lock();
-        if held.permit.is_some() { held.memory.class() } else { self.slot.class }
+        if held.permit.is_some() { held.memory.class() } else { self.slot.class() }
     }
 
     /// Lets a task be isolated after a logon, before it handles what the client has sent ahead.

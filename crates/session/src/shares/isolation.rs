@@ -4,16 +4,18 @@
 
 use std::future::poll_fn;
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use samyama_base::fair_queue::{FairQueue, woken};
 use samyama_base::shards::Sharded;
 use samyama_base::ticks::Ticker;
 use samyama_replica::host::Boxed;
 use tokio::runtime::Handle;
-use tokio::task::{JoinHandle, JoinSet, coop};
+use tokio::task::{JoinHandle, JoinSet};
 
 use super::processor::thread_time;
 
@@ -23,13 +25,12 @@ const PERIOD: Duration = Duration::from_millis(50);
 const PERIODS_ISOLATED: u32 = 40;
 /// During isolation, an anonymous task is isolated too once it has used this much CPU time. A logon takes less.
 const ANONYMOUS_TIME_MAX: Duration = Duration::from_millis(10);
-/// Until then, each of its polls is denied this much of Tokio's budget of 128 reads and writes.
-const ANONYMOUS_BUDGET_WITHHELD: usize = 124;
 
 /// For whom a task works at the moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientClass {
-    Anonymous,
+    /// Not logged on, from this network.
+    Anonymous(Option<IpAddr>),
     Ordinary,
     /// Also any client of a node without authentication.
     Administrator,
@@ -43,24 +44,14 @@ pub struct Isolation {
     period: AtomicUsize,
     /// The running polls, by the parity of the period in which they began.
     running: [Sharded; 2],
+    /// The turns of anonymous tasks during isolation, on `serving` and on `isolated`.
+    anonymous: [FairQueue; 2],
 }
 
 struct ClientTask {
     future: Boxed<()>,
     class: Box<dyn Fn() -> ClientClass + Send + Sync>,
     anonymous_time: Duration,
-}
-
-impl ClientTask {
-    fn poll_anonymous(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        for _ in 0..ANONYMOUS_BUDGET_WITHHELD {
-            std::task::ready!(coop::poll_proceed(cx)).made_progress();
-        }
-        let before = thread_time();
-        let polled = self.future.as_mut().poll(cx);
-        self.anonymous_time += thread_time().saturating_sub(before);
-        polled
-    }
 }
 
 /// Counts a poll until it returns or unwinds.
@@ -80,6 +71,7 @@ impl Isolation {
             is_active: AtomicBool::new(false),
             period: AtomicUsize::new(0),
             running: Default::default(),
+            anonymous: Default::default(),
         })
     }
 
@@ -127,23 +119,36 @@ impl Isolation {
 
     /// Runs a task to its end, or returns it as soon as it belongs on the other runtime.
     async fn run(self: Arc<Self>, mut task: ClientTask, is_isolated: bool) -> Option<ClientTask> {
-        let must_move = poll_fn(|cx| {
+        loop {
             let class = self.is_active.load(Ordering::Relaxed).then(&task.class);
-            let is_anonymous = class == Some(ClientClass::Anonymous);
-            if !is_anonymous {
+            if !matches!(class, Some(ClientClass::Anonymous(_))) {
                 task.anonymous_time = Duration::ZERO;
             }
             if is_isolated
                 != (class == Some(ClientClass::Ordinary) || task.anonymous_time > ANONYMOUS_TIME_MAX)
             {
-                return Poll::Ready(true);
+                return Some(task);
             }
-            let _running = self.count_poll();
-            let _entered = is_isolated.then(|| self.serving.enter());
-            let polled = if is_anonymous { task.poll_anonymous(cx) } else { task.future.as_mut().poll(cx) };
-            polled.map(|()| false)
-        });
-        must_move.await.then_some(task)
+            let mut poll = |cx: &mut Context<'_>| {
+                let _running = self.count_poll();
+                let _entered = is_isolated.then(|| self.serving.enter());
+                task.future.as_mut().poll(cx)
+            };
+            let polled = if let Some(ClientClass::Anonymous(network)) = class {
+                let timed = |cx: &mut Context<'_>| {
+                    let (before, polled) = (thread_time(), poll(cx));
+                    task.anonymous_time += thread_time().saturating_sub(before);
+                    polled
+                };
+                self.anonymous[usize::from(is_isolated)].poll(network, timed).await
+            } else {
+                poll_fn(|cx| Poll::Ready(poll(cx))).await
+            };
+            if polled.is_ready() {
+                return None;
+            }
+            woken().await;
+        }
     }
 
     fn count_poll(&self) -> RunningPoll<'_> {
@@ -192,7 +197,8 @@ mod tests {
         };
         let mut releases = vec![spawn(ClientClass::Ordinary)];
         assert!(becomes(&isolation, true));
-        releases.extend([ClientClass::Ordinary, ClientClass::Anonymous].repeat(4).into_iter().map(spawn));
+        releases
+            .extend([ClientClass::Ordinary, ClientClass::Anonymous(None)].repeat(4).into_iter().map(spawn));
         drop(spawn(ClientClass::Administrator));
         assert_eq!(finishes.recv_timeout(PATIENCE), Ok(ClientClass::Administrator));
         drop(releases);

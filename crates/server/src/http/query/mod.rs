@@ -85,7 +85,7 @@ impl Queries {
 
     async fn log_on(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
         client.logged_on.lock().take();
-        let connection = self.connections.arrive(client.peer, false);
+        let connection = self.connections.arrive(client.peer);
         let backend =
             ConnectionBackend { shared: Arc::clone(&self.backend), connection: Arc::clone(&connection) };
         let mut session = backend.connect(ConnectionInfo {
@@ -103,6 +103,7 @@ impl Queries {
         })?;
         *client.logged_on.lock() = Some(Arc::clone(&connection));
         client.slot.release();
+        // The task has the class of its user only now.
         connection.yield_if_limited().await;
         Ok(QuerySession { session, connection })
     }
