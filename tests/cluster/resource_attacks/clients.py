@@ -11,7 +11,7 @@ from contextlib import closing
 from typing import Any
 
 from tests.cluster.query_api.client import ARROW
-from tests.cluster.resource_attacks.floods import FLOODS, flood
+from tests.cluster.resource_attacks.floods import ANONYMOUS_FLOODS, FLOODS, flood, flood_anonymously
 from tests.cluster.resource_attacks.statements import Attack
 from tests.cluster.security.tenants import basic_auth, connect
 
@@ -35,6 +35,9 @@ _STATUS_CODE = re.compile(rb"Neo\.\w+Error\.\w+\.([A-Za-z]+)")
 
 def send(node: Node, user: str, attack: Attack, output_format: str, timeout_s: float) -> str:
     """Return ``ok``, ``abandoned``, ``disconnected``, or the last part of the status code."""
+    if output_format in ANONYMOUS_FLOODS:
+        flood_anonymously(node, output_format, timeout_s)
+        return "abandoned"
     try:
         if output_format in _MEDIA_TYPES:
             ending = _over_http(node, user, attack, output_format, timeout_s)

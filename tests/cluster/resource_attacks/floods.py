@@ -2,27 +2,31 @@
 
 from __future__ import annotations
 
+import socket
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import Any
 
 from tests.cluster.resource_attacks.statements import Attack
+from tests.cluster.sockets.web_socket import BINARY, CONTINUATION, frame, request
 
+from samyama.testing import Node
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.connection import (
     BEGIN,
     DISCARD,
+    MAGIC,
     PULL,
     RESET,
     ROLLBACK,
     ROUTE,
     RUN,
-    chunked,
+    encode_messages,
 )
-from samyama.testing.bolt.packstream import Structure, pack
 
-__all__ = ["FLOODS", "flood"]
+__all__ = ["ANONYMOUS_FLOODS", "FLOODS", "flood", "flood_anonymously"]
 
 _Messages = list[tuple[Any, ...]]
 _DISCARD_ALL = (DISCARD, {"n": -1})
@@ -47,10 +51,43 @@ FLOODS: dict[str, Callable[[Attack], _Messages]] = {
     "reset_flood": lambda _: [(RESET,)],
 }
 
+_HANDSHAKE = MAGIC + b"\0\0\4\5" + bytes(12)
+#: The port, the first write, and the bytes that are repeated after the server has answered it.
+ANONYMOUS_FLOODS = {
+    "noop_flood": ("bolt", _HANDSHAKE, b"\0\0"),
+    "fragment_flood": (
+        "bolt",
+        request("localhost", None),
+        frame(BINARY, is_last=False)
+        + 5_000 * frame(CONTINUATION, is_last=False)
+        + frame(CONTINUATION),
+    ),
+    "http_flood": ("http", b"", b"GET /health HTTP/1.1\r\nHost: localhost\r\n\r\n"),
+    # A ClientHello in TLS records of one byte.
+    "peer_flood": ("peer", b"", b"".join(b"\x16\3\1\0\1%c" % byte for byte in b"\1\0\xff\0")),
+}
+
+
+def flood_anonymously(node: Node, kind: str, duration_s: float) -> None:
+    """Send without logging on, and reconnect whenever the node disconnects."""
+    listener, opening, repeated = ANONYMOUS_FLOODS[kind]
+    host, port = getattr(node, listener).split(":")
+    repeated *= 1 + _WRITE_BYTES_MIN // len(repeated)
+    deadline = time.monotonic() + duration_s
+    while (left_s := deadline - time.monotonic()) > 0:
+        with suppress(OSError), socket.create_connection((host, port), left_s) as connection:
+            # Otherwise the node has megabytes to read after the flood.
+            connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _WRITE_BYTES_MIN)
+            if opening:
+                connection.sendall(opening)
+                connection.recv(1 << 12)
+            while time.monotonic() < deadline:
+                connection.sendall(repeated)
+
 
 def flood(connection: BoltConnection, messages: _Messages, duration_s: float) -> None:
     """Repeat the requests, and discard the answers."""
-    encoded = b"".join(chunked(pack(Structure(tag, fields))) for tag, *fields in messages)
+    encoded = encode_messages(*messages)
     encoded *= 1 + _WRITE_BYTES_MIN // len(encoded)
     deadline = time.monotonic() + duration_s
 

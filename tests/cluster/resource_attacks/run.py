@@ -17,7 +17,7 @@ from pathlib import Path
 from unittest.mock import patch
 
 from tests.cluster.resource_attacks.clients import FORMATS, send_all
-from tests.cluster.resource_attacks.floods import FLOODS
+from tests.cluster.resource_attacks.floods import ANONYMOUS_FLOODS, FLOODS
 from tests.cluster.resource_attacks.statements import FIXTURE, Attack, Routine, generate
 from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
 
@@ -141,6 +141,9 @@ class AttackRun:
                 replace(attack, connections=rng.randint(2, 16)),
                 rng.choice([*FLOODS]),
             )
+        if rng.random() < 0.01:
+            attack = replace(attack, connections=rng.randint(16, 200))
+            output_format = rng.choice([*ANONYMOUS_FLOODS])
         return node, user, attack, output_format
 
     def run(self, seeds: Iterable[int], clients: int) -> None:

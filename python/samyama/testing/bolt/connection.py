@@ -285,9 +285,7 @@ class BoltConnection:
             ConnectionLost: The connection broke or timed out.
         """
         self._unanswered += len(messages)
-        self.send_raw(
-            b"".join(chunked(pack(Structure(tag, list(fields)))) for tag, *fields in messages)
-        )
+        self.send_raw(encode_messages(*messages))
 
     def send_raw(self, data: bytes) -> None:
         """Send any bytes.
@@ -394,6 +392,15 @@ class BoltConnection:
         self.summary()
         self.send((LOGON, dict(auth)))
         self.summary()
+
+
+def encode_messages(*messages: tuple[Any, ...]) -> bytes:
+    """Return messages as they are sent.
+
+    Args:
+        *messages: Each is a tuple of the tag and the fields.
+    """
+    return b"".join(chunked(pack(Structure(tag, fields))) for tag, *fields in messages)
 
 
 def chunked(message: bytes) -> bytes:
