@@ -165,6 +165,12 @@ impl ExecError {
         Self::query("EntityNotFound", "DeletedEntityAccess", code, "25N13", message)
     }
 
+    /// The query used an entity of the schema graph like a stored one.
+    pub(crate) fn virtual_entity() -> Self {
+        let message = "The entities of the schema graph are virtual. Return them, or read them with apoc.any.property().";
+        Self::query("EntityNotFound", "", "Neo.ClientError.Statement.EntityNotFound", "25N13", message)
+    }
+
     pub fn missing_parameter(name: &str) -> Self {
         let message = format!("Expected parameter(s): {name}");
         let code = "Neo.ClientError.Statement.ParameterMissing";

@@ -71,9 +71,13 @@ pub fn node_properties(graph: &Graph, label: LabelId) -> Properties {
 /// Returns the properties of the relationship that represents a type: the type's name, and the number of such
 /// relationships that start at a node with the label `start`.
 pub fn relationship_properties(graph: &Graph, start: LabelId, type_id: TypeId) -> Properties {
-    let count = count_property(graph, || graph.pattern_count(start, Direction::Outgoing, Some(type_id)));
+    let count = count_property(graph, || outgoing_count(graph, start, type_id));
     let name = || Value::String(Arc::clone(graph.relationship_type_name(type_id)));
     [(Arc::from("name"), name()), (Arc::from("type"), name())].into_iter().chain(count).collect()
+}
+
+fn outgoing_count(graph: &Graph, start: LabelId, type_id: TypeId) -> u64 {
+    graph.pattern_count(start, Direction::Outgoing, Some(type_id))
 }
 
 /// Returns None for a restricted user. Their counts need a scan, and rows are encoded without a time limit.
@@ -96,9 +100,7 @@ pub(crate) fn property<'g>(
             _ => find(node_properties(graph()?, label)),
         },
         Value::Relationship(id) if let Some((start, type_id, _)) = id.as_pattern() => match name {
-            "count" => {
-                Value::Integer(graph()?.pattern_count(start, Direction::Outgoing, Some(type_id)) as i64)
-            }
+            "count" => Value::Integer(outgoing_count(graph()?, start, type_id) as i64),
             _ => find(relationship_properties(graph()?, start, type_id)),
         },
         _ => return Ok(None),

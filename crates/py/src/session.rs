@@ -158,7 +158,9 @@ impl Session {
         discard: bool,
         into: Option<&ArrowEncoder>,
     ) -> PyResult<Pulled<'py>> {
-        convert::require_stack(STACK_BYTES_MIN, "the stack of this thread is too small to fetch rows")?;
+        let failed = |error| self.conversion_error(py, error);
+        convert::require_stack(STACK_BYTES_MIN, "the stack of this thread is too small to fetch rows")
+            .map_err(failed)?;
         let (collected, reply) = self.with(py, async move |session| {
             let mut collected = Collected::default();
             let qid = (qid >= 0).then_some(qid);
@@ -168,7 +170,6 @@ impl Session {
             };
             Ok((collected, reply))
         })?;
-        let failed = |error| self.conversion_error(py, error);
         let rows = convert::rows_to_python(py, &collected).map_err(failed)?;
         let summary = match reply {
             PullReply::HasMore => None,

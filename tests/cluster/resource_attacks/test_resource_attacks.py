@@ -179,6 +179,8 @@ def test_a_restricted_user_gets_visible_counts_in_the_schema_graph(cluster: Clus
         WITH n WHERE apoc.any.property(n, 'name') = 'Fixture' RETURN apoc.any.property(n, 'count')"""
     with connect(cluster.nodes[0], "restricted") as connection:
         assert connection.run(query).value == 20_007
+        with pytest.raises(BoltFailure, match="are virtual"):
+            connection.run("CALL db.schema.visualization() YIELD nodes RETURN nodes[0].name")
 
 
 @pytest.mark.parametrize("output_format", FORMATS)

@@ -248,6 +248,17 @@ def test_a_compilation_gets_only_the_names_that_its_text_can_mean(node: Node) ->
         assert connection.run(f"MATCH (n:`\\u0078{'x' * 15_999}200`) RETURN count(n)").value == 1
 
 
+def test_the_catalog_is_charged_to_the_statement(node: Node) -> None:
+    name = "i" * 16_000
+    keys = [f"k{number}" for number in range(120)]
+    administer(node, *(f"CREATE INDEX {name}{key} FOR (n:Wide) ON (n.{key})" for key in keys))
+    query = f"RETURN [{', '.join(f'n.{key}' for key in keys)}] AS values LIMIT 1"
+    with connect(node, "small") as connection:
+        connection.run(f"MATCH (n:Item) {query}")
+        with pytest.raises(BoltFailure, match=SHARE_IS_USED):
+            connection.run(f"MATCH (n:Wide) {query}")
+
+
 @pytest.mark.parametrize(
     ("database", "query"),
     [

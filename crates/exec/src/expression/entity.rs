@@ -9,11 +9,19 @@ use super::{Context, KeyRef, Labels};
 use crate::ExecError;
 
 pub(crate) fn deleted_node(id: NodeId) -> ExecError {
-    ExecError::deleted_entity("Node", id.0)
+    if id.as_label().is_some() {
+        ExecError::virtual_entity()
+    } else {
+        ExecError::deleted_entity("Node", id.0)
+    }
 }
 
 pub(crate) fn deleted_relationship(id: RelationshipId) -> ExecError {
-    ExecError::deleted_entity("Relationship", id.0)
+    if id.as_pattern().is_some() {
+        ExecError::virtual_entity()
+    } else {
+        ExecError::deleted_entity("Relationship", id.0)
+    }
 }
 
 /// Returns the node that a variable of a pattern is bound to, or None for null.

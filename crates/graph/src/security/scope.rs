@@ -33,10 +33,12 @@ impl<T: Copy + Ord> NameSet<T> {
     /// without labels.
     fn has_any(&self, of: &[T]) -> bool {
         // A node can have thousands of labels, and `contains` is vectorized.
-        if of.len() > self.some.len() {
-            return self.all || self.some.iter().any(|name| of.contains(name));
-        }
-        of.iter().any(|name| self.has(*name)) || self.all
+        self.all
+            || if of.len() > self.some.len() {
+                self.some.iter().any(|name| of.contains(name))
+            } else {
+                of.iter().any(|name| self.has(*name))
+            }
     }
 
     fn is_empty(&self) -> bool {

@@ -15,6 +15,8 @@ use super::{fuzzy, phrase};
 /// The usual constants of BM25.
 const K1: f32 = 1.2;
 const B: f32 = 0.75;
+/// Memory is checked after this many terms, and not only at each tick.
+const CHECK_EVERY: usize = 256;
 
 pub(super) struct Searcher<'a> {
     graph: &'a Graph,
@@ -104,8 +106,8 @@ fn constant<'a>(
     context: &dyn ProcedureContext,
 ) -> Result<Hits, ExecError> {
     let (mut bitmap, mut ids, mut hits) = (FxHashMap::<u64, u64>::default(), Vec::new(), Hits::new());
-    for list in lists {
-        context.check_if_ticked()?;
+    for (number, list) in lists.enumerate() {
+        if number.is_multiple_of(CHECK_EVERY) { context.check() } else { context.check_if_ticked() }?;
         list.inspect(|list| list.map_into(&mut ids, |posting| posting.id()));
         ids.drain(..).for_each(|id| *bitmap.entry(id / 64).or_default() |= 1 << (id % 64));
     }
