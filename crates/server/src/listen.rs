@@ -81,7 +81,7 @@ impl BoltListener {
 
     /// Serves a connection in a task of its own. `forwarded_by` is the member that has opened it for one of
     /// its clients.
-    fn serve(self: &Arc<Self>, stream: PeerStream, forwarded_by: Option<u64>) {
+    async fn serve(self: &Arc<Self>, stream: PeerStream, forwarded_by: Option<u64>) {
         notice_lost_peers(stream.socket());
         samyama_base::polling::watch(stream.socket());
         let bolt_listener = Arc::clone(self);
@@ -103,12 +103,7 @@ impl BoltListener {
             });
             // A panic can be contained here: everything that a connection holds is its own and is released
             // when it is dropped, as if its client had gone away.
-            let Some(served) = connection.slot.unless_closed(panics::contained_future(serving)).await else {
-                return tracing::debug!(
-                    "a connection was closed: its user is gone, or too many have not logged on"
-                );
-            };
-            match served {
+            match panics::contained_future(serving).await {
                 Err(id) => {
                     tracing::warn!(client = peer, "a connection was closed: a bug of Samyama, see {id}")
                 }
@@ -133,7 +128,8 @@ impl BoltListener {
                 }
             }
         };
-        owner.spawn(serving.instrument(span));
+        tokio::spawn(Arc::clone(&owner).serve(Box::pin(serving.instrument(span))));
+        owner.slot.yield_after_eviction().await;
     }
 
     /// Speaks Bolt with a client, inside TLS if the client begins it. Members have done that already if they have to:
@@ -198,7 +194,7 @@ pub async fn clients(listener: TcpListener, bolt_listener: Arc<BoltListener>) {
         bolt_listener.node_context.connections.accepted.fetch_add(1, Ordering::Relaxed);
         // Small answers must not wait until there is more to send.
         drop(stream.set_nodelay(true));
-        bolt_listener.serve(MaybeTls::Plain(stream), None);
+        bolt_listener.serve(MaybeTls::Plain(stream), None).await;
     }
 }
 
@@ -211,7 +207,7 @@ pub async fn members(
         bolt_listener.node_context.connections.forwarded_in.fetch_add(1, Ordering::Relaxed);
         // The stream was accepted by the runtime of consensus.
         match stream.move_here() {
-            Ok(stream) => bolt_listener.serve(stream, Some(from)),
+            Ok(stream) => bolt_listener.serve(stream, Some(from)).await,
             Err(error) => tracing::warn!(from, %error, "a forwarded connection could not be taken over"),
         }
     }

@@ -157,15 +157,13 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
             slot: slots.arrive(peer, CONNECTIONS_MAX),
             logged_on: Default::default(),
         });
-        let watched = Arc::clone(&client);
+        let [watched, served, owner] = [&client; 3].map(Arc::clone);
         let class = move || {
             watched.logged_on.lock().as_ref().map_or(watched.slot.class(), |connection| connection.class())
         };
         let (http_state, refusals) = (Arc::clone(&http_state), Arc::clone(&refusals));
         let serving = async move {
-            if let Some(Err(error)) =
-                client.slot.unless_closed(serve_client(stream, &client, &http_state)).await
-            {
+            if let Err(error) = serve_client(stream, &served, &http_state).await {
                 let suppressed = matches!(error, Unopened::Refused(_)).then(|| refusals.due()).flatten();
                 match suppressed {
                     Some(suppressed) => tracing::info!(suppressed, %error, "an HTTP connection was ended"),
@@ -173,7 +171,9 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
                 }
             }
         };
-        isolation.spawn(class, serving);
+        let supervised = Arc::clone(isolation).supervise(class, Box::pin(serving));
+        tokio::spawn(async move { owner.slot.unless_closed(supervised).await });
+        client.slot.yield_after_eviction().await;
     }
 }
 

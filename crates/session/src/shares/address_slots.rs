@@ -86,6 +86,13 @@ impl AddressSlot {
         }
     }
 
+    /// Lets the connection that was evicted for this one close before another is accepted.
+    pub async fn yield_after_eviction(&self) {
+        if self.has_evicted {
+            tokio::task::yield_now().await;
+        }
+    }
+
     pub(crate) fn close(&self) {
         self.closing.notify_one();
     }

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use samyama_api::{Failure, OutputMemory, ReceiveMemory};
 use samyama_base::log_throttle::LogThrottle;
 use samyama_exec::SharedMemory;
+use samyama_replica::host::Boxed;
 
 use super::Shares;
 use super::address_slots::{AddressSlot, AddressSlots};
@@ -124,6 +125,12 @@ impl ClientConnection {
             move || connection.upgrade().map_or(ClientClass::Ordinary, |connection| connection.class()),
             task,
         );
+    }
+
+    /// Runs the task of this connection. Returns None if the connection was evicted or closed first.
+    pub async fn serve(self: Arc<Self>, task: Boxed<()>) -> Option<()> {
+        let (isolation, connection) = (Arc::clone(&self.all.shares.isolation), Arc::clone(&self));
+        self.slot.unless_closed(isolation.supervise(move || connection.class(), task)).await
     }
 
     /// Returns memory for encoding results. It is charged to whoever is logged on at the time.

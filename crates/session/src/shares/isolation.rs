@@ -17,14 +17,10 @@ use samyama_replica::host::Boxed;
 use tokio::runtime::Handle;
 use tokio::task::{JoinHandle, JoinSet};
 
-use super::processor::thread_time;
-
 /// A poll or a scheduling delay that spans a whole period is a stall. This is longer than a time slice of cooperative work.
 const PERIOD: Duration = Duration::from_millis(50);
 /// Isolation lasts this long after the last stall of either runtime.
 const PERIODS_ISOLATED: u32 = 40;
-/// During isolation, an anonymous task is isolated too once it has used this much CPU time. A logon takes less.
-const ANONYMOUS_TIME_MAX: Duration = Duration::from_millis(10);
 
 /// For whom a task works at the moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,14 +40,13 @@ pub struct Isolation {
     period: AtomicUsize,
     /// The running polls, by the parity of the period in which they began.
     running: [Sharded; 2],
-    /// The turns of anonymous tasks during isolation, on `serving` and on `isolated`.
-    anonymous: [FairQueue; 2],
+    /// The turns of anonymous tasks during isolation. They may be those of administrators, so they stay on `serving`.
+    anonymous: FairQueue,
 }
 
 struct ClientTask {
     future: Boxed<()>,
     class: Box<dyn Fn() -> ClientClass + Send + Sync>,
-    anonymous_time: Duration,
 }
 
 /// Counts a poll until it returns or unwinds.
@@ -97,36 +92,36 @@ impl Isolation {
         })
     }
 
+    /// Returns a task for `serving` that does the work of a client. Dropping it ends that work without waiting for a turn.
+    pub async fn supervise(
+        self: Arc<Self>,
+        class: impl Fn() -> ClientClass + Send + Sync + 'static,
+        future: Boxed<()>,
+    ) {
+        let mut task = ClientTask { future, class: Box::new(class) };
+        while let Some(moved) = Arc::clone(&self).run(task, false).await {
+            // Unlike a plain handle, a set aborts its task when this one is aborted.
+            let mut remote = JoinSet::new();
+            remote.spawn_on(Arc::clone(&self).run(moved, true), &self.isolated);
+            let Some(Ok(Some(returned))) = remote.join_next().await else { return };
+            task = returned;
+        }
+    }
+
     /// Spawns a task that works for a client.
     pub fn spawn(
         self: &Arc<Self>,
         class: impl Fn() -> ClientClass + Send + Sync + 'static,
         future: impl Future<Output = ()> + Send + 'static,
     ) -> JoinHandle<()> {
-        let isolation = Arc::clone(self);
-        let mut task =
-            ClientTask { future: Box::pin(future), class: Box::new(class), anonymous_time: Duration::ZERO };
-        self.serving.spawn(async move {
-            while let Some(moved) = Arc::clone(&isolation).run(task, false).await {
-                // Unlike a plain handle, a set aborts its task when this one is aborted.
-                let mut remote = JoinSet::new();
-                remote.spawn_on(Arc::clone(&isolation).run(moved, true), &isolation.isolated);
-                let Some(Ok(Some(returned))) = remote.join_next().await else { return };
-                task = returned;
-            }
-        })
+        self.serving.spawn(Arc::clone(self).supervise(class, Box::pin(future)))
     }
 
     /// Runs a task to its end, or returns it as soon as it belongs on the other runtime.
     async fn run(self: Arc<Self>, mut task: ClientTask, is_isolated: bool) -> Option<ClientTask> {
         loop {
             let class = self.is_active.load(Ordering::Relaxed).then(&task.class);
-            if !matches!(class, Some(ClientClass::Anonymous(_))) {
-                task.anonymous_time = Duration::ZERO;
-            }
-            if is_isolated
-                != (class == Some(ClientClass::Ordinary) || task.anonymous_time > ANONYMOUS_TIME_MAX)
-            {
+            if is_isolated != (class == Some(ClientClass::Ordinary)) {
                 return Some(task);
             }
             let mut poll = |cx: &mut Context<'_>| {
@@ -135,12 +130,7 @@ impl Isolation {
                 task.future.as_mut().poll(cx)
             };
             let polled = if let Some(ClientClass::Anonymous(network)) = class {
-                let timed = |cx: &mut Context<'_>| {
-                    let (before, polled) = (thread_time(), poll(cx));
-                    task.anonymous_time += thread_time().saturating_sub(before);
-                    polled
-                };
-                self.anonymous[usize::from(is_isolated)].poll(network, timed).await
+                self.anonymous.poll(network, poll).await
             } else {
                 poll_fn(|cx| Poll::Ready(poll(cx))).await
             };
@@ -185,9 +175,6 @@ mod tests {
         let spawn = |class: ClientClass| {
             let ((release, released), finished) = (mpsc::channel::<()>(), finished.clone());
             let task = async move {
-                let end = thread_time() + 2 * ANONYMOUS_TIME_MAX;
-                while thread_time() < end {}
-                tokio::task::yield_now().await;
                 released.recv().unwrap_err();
                 tokio::time::sleep(Duration::from_millis(1)).await;
                 finished.send(class).unwrap();
@@ -197,8 +184,7 @@ mod tests {
         };
         let mut releases = vec![spawn(ClientClass::Ordinary)];
         assert!(becomes(&isolation, true));
-        releases
-            .extend([ClientClass::Ordinary, ClientClass::Anonymous(None)].repeat(4).into_iter().map(spawn));
+        releases.extend([ClientClass::Ordinary; 8].map(spawn));
         drop(spawn(ClientClass::Administrator));
         assert_eq!(finishes.recv_timeout(PATIENCE), Ok(ClientClass::Administrator));
         drop(releases);

@@ -157,7 +157,7 @@ impl TenantScheduler {
     }
 }
 
-pub(super) fn thread_time() -> Duration {
+fn thread_time() -> Duration {
     clock_gettime(ClockId::ThreadCPUTime).try_into().unwrap_or_default()
 }
 
