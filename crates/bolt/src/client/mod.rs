@@ -18,7 +18,7 @@ use tokio::net::TcpStream;
 use crate::chunk::{Dechunker, begin_message, end_message};
 use crate::failure::read_failure;
 use crate::handshake;
-use crate::limits::{ANSWER_BYTES_MAX, ANSWER_NESTING_DEPTH_MAX, IDLE_BUFFER_BYTES};
+use crate::limits::{ANSWER_BYTES_MAX, ANSWER_NESTING_DEPTH_MAX, FLUSH_BYTES, IDLE_BUFFER_BYTES};
 use crate::message::{FORWARD, Summary, tag, write_options, write_request_run};
 use crate::packstream::{DecodeError, Decoder, EncodeError, Encoder, Interner, UtcOnly, Zones};
 use crate::version::{Dialect, Version};
@@ -270,10 +270,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     pub async fn flush(&mut self) -> io::Result<()> {
-        self.stream.write_all(&self.out).await?;
+        for chunk in self.out.chunks(FLUSH_BYTES) {
+            unless_silent(self.silence_max, self.stream.write_all(chunk)).await?;
+        }
         self.out.clear();
         self.out.shrink_to(IDLE_BUFFER_BYTES);
-        self.stream.flush().await
+        unless_silent(self.silence_max, self.stream.flush()).await
     }
 
     /// Waits for the next answer.
@@ -315,14 +317,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     async fn read(&mut self) -> io::Result<usize> {
-        let reading = self.stream.read_buf(self.dechunker.roomy_buffer());
-        match self.silence_max {
-            None => reading.await,
-            Some(most) => match tokio::time::timeout(most, reading).await {
-                Ok(read) => read,
-                Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, "the server has gone silent")),
-            },
-        }
+        unless_silent(self.silence_max, self.stream.read_buf(self.dechunker.roomy_buffer())).await
     }
 
     async fn expect_success(&mut self) -> Result<Map, ClientError> {
@@ -332,6 +327,15 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             other => Err(ClientError::Protocol(format!("{other:?} where SUCCESS was expected"))),
         }
     }
+}
+
+async fn unless_silent<T>(
+    silence_max: Option<Duration>,
+    io: impl Future<Output = io::Result<T>>,
+) -> io::Result<T> {
+    let Some(silence_max) = silence_max else { return io.await };
+    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the server has gone silent");
+    tokio::time::timeout(silence_max, io).await.map_err(silent)?
 }
 
 /// Decodes the records of a connection.

@@ -11,6 +11,7 @@ use samyama_exec::SharedMemory;
 use samyama_graph::{Map, Value};
 use samyama_raft::{LogIndex, MemberId};
 use samyama_replica::submit::key_allocator::ForwardNote;
+use tokio::time::timeout;
 
 use super::seen::{Passing, Seen};
 use super::{PeerClient, PoolKey};
@@ -22,6 +23,7 @@ use crate::shares::memory::TenantMemory;
 /// A record is in a buffer that may have twice its size, and then in a second one.
 const RECORD_COPIES: usize = 3;
 const RESERVED_STEP_BYTES: usize = 256 << 10;
+const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Why a forwarded request failed.
 #[derive(Debug)]
@@ -90,6 +92,8 @@ pub struct ForwardConnection {
     result: usize,
     /// Whether both sides agree on the state of the conversation, so that the connection can be used again.
     is_clean: bool,
+    /// Whether the leader has answered with a failure, and ignores everything until RESET.
+    has_failed: bool,
 }
 
 impl ForwardConnection {
@@ -111,6 +115,7 @@ impl ForwardConnection {
             qids: Vec::new(),
             result: 0,
             is_clean: true,
+            has_failed: false,
         }
     }
 
@@ -203,7 +208,7 @@ impl ForwardConnection {
                     }
                     return Ok(PullReply::Done(summary));
                 }
-                Response::Failure(failure) => return Err(ForwardError::Answered(failure)),
+                Response::Failure(failure) => return Err(self.failed(failure)),
                 Response::Ignored => return Err(out_of_step()),
             }
             if passing.differs {
@@ -223,7 +228,10 @@ impl ForwardConnection {
     /// Sends everything that is written, and takes the answers that come before that of the current request.
     async fn send(&mut self) -> Result<(), ForwardError> {
         self.is_clean = false;
-        self.client.flush().await.map_err(|error| ForwardError::Lost(error.to_string()))?;
+        let flushing = async { Ok(self.client.flush().await?) };
+        answer(flushing, &mut self.leader, self.key.node)
+            .await
+            .map_err(|error| ForwardError::Lost(error.to_string()))?;
         self.request_memory.release();
         while let Some(owed) = self.owed.pop_front() {
             let response = answer(self.client.response(), &mut self.leader, self.key.node).await;
@@ -236,7 +244,7 @@ impl ForwardConnection {
                         });
                     }
                 }
-                Response::Failure(failure) => return Err(ForwardError::Answered(failure)),
+                Response::Failure(failure) => return Err(self.failed(failure)),
                 _ => return Err(out_of_step()),
             }
         }
@@ -252,7 +260,7 @@ impl ForwardConnection {
                 self.is_clean = true;
                 Ok(map)
             }
-            Response::Failure(failure) => Err(ForwardError::Answered(failure)),
+            Response::Failure(failure) => Err(self.failed(failure)),
             _ => Err(out_of_step()),
         }
     }
@@ -275,12 +283,34 @@ impl ForwardConnection {
 
     /// Rolls back. Returns true if the connection can be used like a new one.
     pub async fn rollback(&mut self) -> bool {
+        // Closing the connection rolls back as well.
+        if self.has_failed {
+            return matches!(timeout(ROLLBACK_TIMEOUT, self.reset()).await, Ok(Ok(true)));
+        }
         if !self.is_clean {
             return false;
         }
         self.client.send_rollback();
-        // Closing the connection rolls back as well.
-        matches!(tokio::time::timeout(Duration::from_secs(1), self.summary()).await, Ok(Ok(_)))
+        matches!(timeout(ROLLBACK_TIMEOUT, self.summary()).await, Ok(Ok(_)))
+    }
+
+    fn failed(&mut self, failure: Failure) -> ForwardError {
+        self.has_failed = true;
+        ForwardError::Answered(failure)
+    }
+
+    async fn reset(&mut self) -> Result<bool, ClientError> {
+        self.has_failed = false;
+        self.owed.clear();
+        self.client.send_reset();
+        self.client.flush().await?;
+        self.is_clean = loop {
+            match self.client.response().await? {
+                Response::Ignored => {}
+                response => break matches!(response, Response::Success(_)),
+            }
+        };
+        Ok(self.is_clean)
     }
 }
 

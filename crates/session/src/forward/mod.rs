@@ -65,12 +65,12 @@ pub struct Forwarder {
     idle_max: usize,
     /// The idle connections to each member, least recently used first. They are logged on, and nothing is open on them.
     pool: Mutex<HashMap<MemberId, VecDeque<(PeerClient, PoolKey)>>>,
-    connecting: Mutex<HashMap<MemberId, Arc<Semaphore>>>,
+    /// The queues for new connections, by member and by whether the user's share is limited.
+    connecting: Mutex<HashMap<(MemberId, bool), Arc<Semaphore>>>,
 }
 
 impl Forwarder {
-    /// `connect_timeout` has to be enough for four round trips: the connection, the greetings of the peers,
-    /// those of Bolt, and the login.
+    /// `connect_timeout` has to be enough for the connection, TLS and the greetings of the peers.
     pub fn new(raft: Option<RaftProcess>, connect_timeout: Duration, connections_max: usize) -> Arc<Self> {
         // The leader most likely has the same limit, and idle connections must not use it up.
         let idle_max = FORWARD_POOL_MAX.min(connections_max / 10);
@@ -116,7 +116,9 @@ impl Forwarder {
             utc_patch: utc_datetimes,
             auth: credentials(&key.principal),
         };
-        match connection::answer(self.connect(raft.clone(), node, introduction), &mut leader, node).await {
+        match connection::answer(self.connect(raft.clone(), node, memory, introduction), &mut leader, node)
+            .await
+        {
             Ok(mut client) => {
                 client.set_silence_max(FORWARD_SILENCE_MAX);
                 Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory))
@@ -131,17 +133,20 @@ impl Forwarder {
         &self,
         raft: RaftProcess,
         node: MemberId,
+        memory: &TenantMemory,
         introduction: Introduction,
     ) -> Result<PeerClient, ClientError> {
         let new_queue = || Arc::new(Semaphore::new(FORWARD_CONNECTS_MAX));
-        let queue = Arc::clone(self.connecting.lock().entry(node).or_insert_with(new_queue));
+        let queue = Arc::clone(
+            self.connecting.lock().entry((node, memory.limited_user().is_some())).or_insert_with(new_queue),
+        );
         let (connect_timeout, mut task) = (self.connect_timeout, JoinSet::new());
         task.spawn(async move {
-            let _turn = timeout(FORWARD_SILENCE_MAX, queue.acquire()).await?;
-            let connect = async {
-                PeerClient::connect(raft.open_stream(node, connect_timeout).await?, &introduction).await
-            };
-            timeout(connect_timeout, connect).await
+            let turn = timeout(FORWARD_SILENCE_MAX, queue.acquire()).await?;
+            let stream = raft.open_stream(node, connect_timeout).await;
+            // A busy leader answers the logon of an ordinary user late.
+            drop(turn);
+            timeout(FORWARD_SILENCE_MAX, async { PeerClient::connect(stream?, &introduction).await }).await
         });
         match task.join_next().await {
             Some(Ok(Ok(connected))) => connected,

@@ -76,6 +76,9 @@ impl ClientSession {
             ForwardError::Differs => AttemptError::Final(failures::rows_lost(pending.seen.count)),
             error => self.attempt_error(node, error),
         };
+        if matches!(attempt_error, AttemptError::Failed(_)) && Box::pin(forwarded.forward.rollback()).await {
+            self.forwarder.give_back(forwarded.forward);
+        }
         let is_lost = matches!(attempt_error, AttemptError::Unknown);
         self.again(&mut pending, Some(node), attempt_error).await?;
         if is_lost && let Err(crash) = self.forwarder.check_retry(node, sent_at) {
