@@ -17,6 +17,7 @@ from tests.cluster.security.tenants import administer, basic_auth, connect
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import DISCARD, RUN
 
 pytestmark = pytest.mark.cluster
 
@@ -256,3 +257,27 @@ def test_a_schema_that_repeats_long_names_does_not_break_compilation(cluster: Cl
         assert connection.run("MATCH (n:L1) RETURN count(n)", db="names").value == 101
         reply = connection.run("EXPLAIN MATCH (n:L1 {id: 1}) RETURN n", db="names")
         assert "NodeIndexSeek" in str(reply.summary["plan"])
+
+
+def test_a_forwarded_failure_keeps_its_connection(cluster: Cluster) -> None:
+    leader, name = cluster.leader(), "samyama_bolt_connections_forwarded_total"
+    before = leader.metrics()[name]
+    for is_explicit in 5 * [False, True]:
+        with connect(cluster.followers()[0], "writer") as connection:
+            if is_explicit:
+                connection.begin()
+            with pytest.raises(BoltFailure, match="ArithmeticError"):
+                connection.run("CREATE ({x: 1 / $zero})", {"zero": 0})
+    assert leader.metrics()[name] - before < 5
+
+
+@pytest.mark.parametrize("rows", [2, 3_000])
+def test_discarding_rows_does_not_skip_the_end_of_a_batched_write(
+    cluster: Cluster, rows: int
+) -> None:
+    query = "UNWIND range($rows, 0, -1) AS i CALL (i) { MERGE (:Discarded) } IN TRANSACTIONS RETURN 1 / i"
+    with connect(cluster.leader(), "writer") as connection:
+        connection.send((RUN, query, {"rows": rows}, {}), (DISCARD, {"n": -1}))
+        connection.summary()
+        with pytest.raises(BoltFailure, match="by zero"):
+            connection.summary()

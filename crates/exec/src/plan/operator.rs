@@ -72,6 +72,12 @@ impl Operator {
         self.children().first().copied()
     }
 
+    /// Returns whether this operator or one below it takes the rows of the previous stage.
+    pub fn uses_batch_rows(&self) -> bool {
+        matches!(self, Operator::Unwind(o) if matches!(&o.list, Expression::Parameter { name } if &**name == super::ROWS))
+            || self.children().into_iter().any(Operator::uses_batch_rows)
+    }
+
     /// Returns the number of operators from this one down, including itself.
     pub(crate) fn size(&self) -> usize {
         self.children().into_iter().map(Operator::size).sum::<usize>() + 1

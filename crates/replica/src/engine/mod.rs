@@ -84,9 +84,10 @@ pub struct Statement {
 }
 
 impl Statement {
-    /// Returns true if the client wants a profile, for which the statement has to run to its end.
-    pub fn is_profiled(&self) -> bool {
-        self.program.plan().is_some_and(|plan| plan.mode() == PlanMode::Profile)
+    /// Returns whether a read runs to its end even if its rows are discarded: for its profile, or because it is the end of a
+    /// statement that writes.
+    pub fn must_finish(&self) -> bool {
+        self.program.plan().is_some_and(|plan| plan.mode() == PlanMode::Profile || plan.is_batched())
     }
 
     /// Returns whether its open transaction may keep others waiting. A command that needs no privilege must not, because any

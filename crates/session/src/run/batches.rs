@@ -163,7 +163,8 @@ impl ClientSession {
             let rows = (at > 0).then(|| std::mem::take(&mut done.rows));
             // These rows stay in memory while the stage makes its own.
             let _charge = done.charge.take();
-            (done.bytes, done.keeps_rows) = (0, at + 1 < plan.stages().len() || !plan.columns().is_empty());
+            (done.bytes, done.keeps_rows) =
+                (0, at + 1 < plan.stages().len() || plan.root().input.uses_batch_rows());
             let view = first_view.take();
             let view = view.unwrap_or_else(|| pending.admitted.settings.database.published().view.clone());
             let outer = self.part(pending, Arc::clone(&stage.outer), rows, &done.cancel);

@@ -41,8 +41,8 @@ pub struct Rows {
     pub reserved: Option<Reservation>,
     /// The error of the statement, if it has failed after the `ready` rows.
     failure: Option<ExecError>,
-    /// Whether the client wants a profile of the statement.
-    is_profiled: bool,
+    /// See [`Statement::must_finish`].
+    must_finish: bool,
     /// Whether the rows are not available: they were given before, and cannot be given again.
     pub are_missing: bool,
     /// The number of rows that the client has received from another member. They are not given again.
@@ -95,7 +95,7 @@ impl Rows {
             gathered: Vec::new(),
             reserved: None,
             failure: None,
-            is_profiled: false,
+            must_finish: false,
             are_missing: false,
             sent_before: 0,
             source,
@@ -227,9 +227,9 @@ impl Rows {
     }
 
     /// Drops the rows that are left, and ends the statement that still makes them. Returns false if the
-    /// statement has to run to its end because the client wants its profile.
+    /// statement has to run to its end.
     fn give_up(&mut self) -> bool {
-        if self.is_profiled && self.stream.is_some() {
+        if self.must_finish && (self.stream.is_some() || self.failure.is_some()) {
             return false;
         }
         self.any |= self.stream.is_some() || !self.is_over();
@@ -285,7 +285,7 @@ pub fn read_here(database: &Database, statement: &Statement, view: &View) -> Res
     } else {
         EntitySource::Nothing
     };
-    Ok(Some(Rows { profile, failure, ..Rows::of(batches, source) }))
+    Ok(Some(Rows { profile, failure, must_finish: statement.must_finish(), ..Rows::of(batches, source) }))
 }
 
 /// Runs a read on a view: on this thread if it is short, otherwise on the pool.
@@ -309,8 +309,8 @@ pub async fn read_on_pool(
     view: View,
 ) -> Result<Rows, ExecError> {
     let uuid = Arc::clone(&database.uuid);
-    let is_profiled = statement.is_profiled();
+    let must_finish = statement.must_finish();
     let seen = statement.security.sees(&view).into_owned();
     let stream = Stream::start(node_context, database, statement, view).await?;
-    Ok(Rows { stream: Some(stream), is_profiled, ..Rows::buffered(Vec::new(), seen, uuid) })
+    Ok(Rows { stream: Some(stream), must_finish, ..Rows::buffered(Vec::new(), seen, uuid) })
 }

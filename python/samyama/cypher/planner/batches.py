@@ -10,6 +10,7 @@ commits transactions by itself.
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Any
 
 from samyama.cypher import ast
@@ -63,7 +64,7 @@ def plan_batches(
     for at, clause in enumerate(clauses):
         if at == 0 and isinstance(clause, ast.ProcedureCall) and _commits(context, clause):
             yielded = [variable for _, variable in clause.yields or []]
-            stages.add_whole([clause], set(yielded), committing_call=clause)
+            stages.add_committing_call(clause, set(yielded))
             if len(clauses) == 1:
                 return stages.root([(name, 0, None) for name in yielded])
         elif isinstance(clause, ast.CallSubquery) and clause.in_transactions:
@@ -76,7 +77,7 @@ def plan_batches(
             waiting.append(clause)
     if stages.writes(waiting):
         return stages.root(stages.add_last(waiting))
-    if not waiting:
+    if all(isinstance(clause, ast.Finish) for clause in waiting):
         return stages.root([])
     part = _over_rows(context, stages.names or [])
     part.run(waiting)
@@ -127,13 +128,23 @@ class _Stages:
     def _add_alone(self, plan: p.Plan) -> None:
         self.found.append(p.Batched(plan, None, p.Literal(1), "fail", status=False))
 
-    def add_whole(
-        self,
-        clauses: list[ast.Clause],
-        used: set[str],
-        committing_call: ast.ProcedureCall | None = None,
-    ) -> None:
-        self._add_alone(self._passing_on(self._planned(clauses, committing_call), used))
+    def add_whole(self, clauses: list[ast.Clause], used: set[str]) -> None:
+        self._add_alone(self._passing_on(self._planned(clauses), used))
+
+    def add_committing_call(self, call: ast.ProcedureCall, yielded: set[str]) -> None:
+        """Adds the call, and then its WHERE, which has to see what the call has committed."""
+        bare = replace(call, where=None, optional=False)
+        self._add_alone(self._passing_on(self._planned([bare], bare), yielded))
+        if call.where is None and not call.optional:
+            return
+        part = self._planned([])
+        if call.where is not None:
+            predicate = Lowering(part.context, part.names, Patterns).lower(call.where)
+            part.source = p.Filter(input=part.source, predicate=predicate)
+        if call.optional:
+            slots = list(part.names.values())
+            part.source = p.OptionalApply(input=p.Argument(), right=part.source, slots=slots)
+        self._add_alone(self._passing_on(part, yielded))
 
     def add_batches(self, before: list[ast.Clause], call: ast.CallSubquery, used: set[str]) -> None:
         assert call.batches is not None, "the caller has looked"

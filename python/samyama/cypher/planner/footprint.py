@@ -25,7 +25,7 @@ _FUNCTIONS = READS | {
     p.HAS_ANY_LABEL: frozenset([Reads.LABELS]),
 }
 #: Arguments that are certainly no entity: `point({x: 1, y: 2})` reads nothing of the graph.
-_NO_ENTITIES = (p.MapLiteral, p.Parameter, p.Literal, p.AutoParameter)
+_NO_ENTITIES = (p.MapLiteral, p.Literal, p.AutoParameter)
 _DELETIONS_AND_COMMANDS = (
     p.Delete,
     p.ProcedureCall,

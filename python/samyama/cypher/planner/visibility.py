@@ -30,7 +30,7 @@ _READERS = (
     ast.PatternComprehension,
 )
 #: Arguments that are certainly no entity. A function that reads properties of entities reads nothing of the graph here.
-_NO_ENTITIES = (ast.MapLiteral, ast.Parameter, ast.Literal)
+_NO_ENTITIES = (ast.MapLiteral, ast.Literal)
 
 
 def reads_graph(node: ast.Node) -> bool:

@@ -12,6 +12,7 @@ It does not apply
 
 - if nodes have few such relationships, by the counts of the store,
 - if a key, a predicate or another aggregate uses the last relationship or its end node,
+- if a key or an argument is random,
 - if the end node is already bound,
 - to relationships without a direction, whose number has to be found by following them,
 - if there are other aggregates whose result depends on how often a row occurs.
@@ -26,7 +27,7 @@ import msgspec
 from samyama.cypher import plan as p
 from samyama.cypher.catalog import Catalog
 from samyama.cypher.planner.context import Context
-from samyama.cypher.planner.slots import slots_read
+from samyama.cypher.planner.slots import is_drawn, slots_read
 
 __all__ = ["apply"]
 
@@ -96,5 +97,5 @@ def _is_only_counted(
         return False
     if not all(a.function in ("min", "max") or a.distinct for a in others):
         return False
-    looked_at = slots_read([*keys, *(a.arguments for a in others)])
-    return not looked_at & {hop.to, hop.relationship}
+    expressions = [*keys, *(a.arguments for a in others)]
+    return not is_drawn(expressions) and not slots_read(expressions) & {hop.to, hop.relationship}
