@@ -43,3 +43,14 @@ def test_time_in_which_no_node_ran_is_not_the_silence_of_a_leader() -> None:
                 node.resume()
             time.sleep(0.4)
         assert terms(cluster) == before
+
+
+def test_a_write_larger_than_the_socket_buffers_leaves_a_frozen_leader() -> None:
+    query, size = "CREATE (n {size: size($text)}) RETURN n.size", 12 << 20
+    with Cluster(3) as cluster:
+        leader = cluster.leader()
+        with BoltConnection(cluster.followers()[0].bolt, timeout_s=120) as connection:
+            connection.run(query, {"text": ""})
+            leader.pause()
+            assert connection.run(query, {"text": "x" * size}).value == size
+        leader.resume()

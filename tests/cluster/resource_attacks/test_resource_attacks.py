@@ -1,6 +1,8 @@
 """Statements that once stopped a node or took several times its memory limit, and a sample of generated ones."""
 
 from collections.abc import Iterator
+from contextlib import ExitStack, closing
+from http.client import HTTPConnection
 
 import pytest
 from tests.cluster.query_api.client import request
@@ -281,3 +283,20 @@ def test_discarding_rows_does_not_skip_the_end_of_a_batched_write(
         connection.summary()
         with pytest.raises(BoltFailure, match="by zero"):
             connection.summary()
+
+
+def test_a_query_does_not_exempt_later_pages_from_the_connection_limit(cluster: Cluster) -> None:
+    headers = {"Authorization": basic_auth("writer"), "Content-Type": "application/json"}
+    with ExitStack() as stack:
+        clients = [
+            stack.enter_context(closing(HTTPConnection(cluster.leader().http, timeout=60)))
+            for _ in range(70)
+        ]
+        for client in clients:
+            client.request("POST", "/db/neo4j/query/v2", '{"statement": "RETURN 1"}', headers)
+            client.getresponse().read()
+            client.request("GET", "/health/live")
+            client.getresponse().read()
+        clients[0].request("GET", "/health/live")
+        with pytest.raises(ConnectionError):
+            clients[0].getresponse()

@@ -3,7 +3,8 @@
 //!
 //! The files are in a directory that Python names when the node starts. They are built by `npm` and may be missing.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use http_body_util::Full;
@@ -13,6 +14,7 @@ use hyper::header::{
     HeaderName, HeaderValue, LOCATION, REFERRER_POLICY, VARY, X_CONTENT_TYPE_OPTIONS,
 };
 use hyper::{Request, Response, StatusCode};
+use parking_lot::Mutex;
 use samyama_config::TlsUse;
 use serde_json::json;
 
@@ -161,14 +163,27 @@ fn is_file_name(name: &str) -> bool {
 async fn file(directory: &Path, name: &str, accepted: &str) -> Option<Response<Full<Bytes>>> {
     for (encoding, ending) in [("br", ".br"), ("gzip", ".gz")] {
         let is_accepted = accepted.split(',').any(|one| one.trim() == encoding);
-        if is_accepted && let Ok(bytes) = tokio::fs::read(directory.join(format!("{name}{ending}"))).await {
-            let mut response = content(name, bytes.into());
+        if is_accepted && let Ok(bytes) = read_shared(directory.join(format!("{name}{ending}"))).await {
+            let mut response = content(name, bytes);
             response.headers_mut().insert(CONTENT_ENCODING, HeaderValue::from_static(encoding));
             return Some(response);
         }
     }
-    let bytes = tokio::fs::read(directory.join(name)).await.ok()?;
-    Some(content(name, bytes.into()))
+    let bytes = read_shared(directory.join(name)).await.ok()?;
+    Some(content(name, bytes))
+}
+
+/// Reads a file. All responses that are being sent share one copy.
+async fn read_shared(path: PathBuf) -> std::io::Result<Bytes> {
+    static SENDING: Mutex<BTreeMap<PathBuf, Bytes>> = Mutex::new(BTreeMap::new());
+    let reading = tokio::task::spawn_blocking(move || {
+        let mut sending = SENDING.lock();
+        sending.retain(|_, bytes| !bytes.is_unique());
+        let bytes = sending.get(&path).cloned().map_or_else(|| std::fs::read(&path).map(Bytes::from), Ok)?;
+        sending.insert(path, bytes.clone());
+        Ok(bytes)
+    });
+    reading.await?
 }
 
 fn content(name: &str, bytes: Bytes) -> Response<Full<Bytes>> {

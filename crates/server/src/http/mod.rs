@@ -270,6 +270,10 @@ async fn answer(http_state: &HttpState, request: Request<Incoming>, client: &Htt
     if let Route::Query(endpoint) = route {
         return Box::pin(query::answer(handlers, client, endpoint, &variable, request)).await;
     }
+    // Pages are charged to no user, so only the slots limit their memory.
+    if client.logged_on.lock().take().is_some() {
+        client.slot.reacquire(CONNECTIONS_MAX);
+    }
     let peer = client.peer;
     let origin = RequestOrigin::of(&request, route, peer);
     let permission = match origin.check(handlers).await {

@@ -26,6 +26,17 @@ struct SlotsByAddress {
 }
 
 impl SlotsByAddress {
+    /// Returns whether another connection was evicted.
+    fn insert(&mut self, address: Option<IpAddr>, number: u64, closing: &Arc<Notify>, capacity: u64) -> bool {
+        let is_full = self.count >= capacity;
+        if is_full && let Some(evicted) = self.evict() {
+            evicted.notify_one();
+        }
+        self.count += 1;
+        self.open.entry(address).or_default().insert(number, Arc::clone(closing));
+        is_full
+    }
+
     fn remove(&mut self, address: Option<IpAddr>, number: u64) -> Option<Arc<Notify>> {
         let of_address = self.open.get_mut(&address)?;
         let closing = of_address.remove(&number)?;
@@ -60,13 +71,9 @@ impl AddressSlots {
     /// Gives a place to a new connection, and closes another one if there are `capacity` already.
     pub fn arrive(self: &Arc<Self>, peer: Option<SocketAddr>, capacity: u64) -> AddressSlot {
         let mut state = self.0.lock();
-        let has_evicted = state.count >= capacity;
-        if has_evicted && let Some(evicted) = state.evict() {
-            evicted.notify_one();
-        }
-        (state.arrivals, state.count) = (state.arrivals + 1, state.count + 1);
+        state.arrivals += 1;
         let (address, number, closing) = (network_of(peer), state.arrivals, Arc::new(Notify::new()));
-        state.open.entry(address).or_default().insert(number, Arc::clone(&closing));
+        let has_evicted = state.insert(address, number, &closing, capacity);
         AddressSlot { slots: Arc::clone(self), address, number, closing, has_evicted }
     }
 }
@@ -95,6 +102,11 @@ impl AddressSlot {
 
     pub(crate) fn close(&self) {
         self.closing.notify_one();
+    }
+
+    /// Takes a place again after [`AddressSlot::release`].
+    pub fn reacquire(&self, capacity: u64) {
+        self.slots.0.lock().insert(self.address, self.number, &self.closing, capacity);
     }
 
     /// Gives the place back while the connection stays open.
