@@ -84,6 +84,7 @@ pub async fn run_command(
         cancel: CancelFlag::default(),
         exclusive_timeout: COMMAND_TIMEOUT,
         transaction_ns: now_ns(),
+        statement_ns: None,
         resources: Arc::new(state.into_resources()),
         security: SecurityContext::default(),
         keys: TransactionKeys::default(),

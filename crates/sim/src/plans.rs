@@ -78,6 +78,7 @@ pub fn keyed_statement(
         cancel: cancel.clone(),
         exclusive_timeout: std::time::Duration::from_secs(3_600),
         transaction_ns: 0,
+        statement_ns: None,
         resources: Arc::default(),
         security: SecurityContext::default(),
         keys,

@@ -71,13 +71,12 @@ impl<'a> Execution<'a> {
         plan: &'a Plan,
         access: Access<'a>,
         parameters: &'a Parameters,
-        mut clock_and_seed: ClockAndSeed,
+        clock_and_seed: ClockAndSeed,
         limits: Limits,
         cancel: CancelFlag,
         caller: Caller<'a>,
     ) -> Result<Self, ExecError> {
         plan.check_parameters(parameters)?;
-        clock_and_seed.statement_ns -= caller.waits.sleep_credit_ns();
         let is_write = matches!(access, Access::Write(_));
         let access = match access {
             // Such a plan only reads, and the column runtime borrows values from the graph.

@@ -66,8 +66,10 @@ pub struct Statement {
     /// How long the statement may run on the writer after it has conflicted too often on the pool.
     pub exclusive_timeout: Duration,
     pub cancel: CancelFlag,
-    /// The time at which the transaction began. The statement's own time is taken at each run.
+    /// The time at which the transaction began.
     pub transaction_ns: i128,
+    /// The statement clock, if this is one stage of a longer statement. Otherwise it is read at each run.
+    pub statement_ns: Option<i128>,
     pub resources: Arc<Resources>,
     /// The user on whose behalf it runs.
     pub security: SecurityContext,
@@ -120,8 +122,7 @@ impl Statement {
         }
     }
 
-    fn begin_run(&self) -> Caller<'_> {
-        self.waits.begin_run();
+    fn caller(&self) -> Caller<'_> {
         Caller { resources: &self.resources, security: &self.security, waits: &self.waits }
     }
 
@@ -147,10 +148,11 @@ impl Statement {
         Limits { memory_bytes_max: self.memory_bytes_max, deadline, budget, may_wait }
     }
 
-    fn clock_and_seed(&self, host: &dyn Host) -> ClockAndSeed {
+    fn begin_run(&self, host: &dyn Host) -> ClockAndSeed {
+        self.waits.begin_run();
         ClockAndSeed {
             random_seed: host.random(),
-            statement_ns: host.now_ns(),
+            statement_ns: self.statement_ns.unwrap_or_else(|| host.now_ns() - self.waits.sleep_credit_ns()),
             transaction_ns: self.transaction_ns,
         }
     }
@@ -229,7 +231,7 @@ fn execute_write(
     run_on: RunOn,
 ) -> Result<WriteResult, Failed> {
     let mut result = WriteResult::default();
-    let clock_and_seed = statement.clock_and_seed(host);
+    let clock_and_seed = statement.begin_run(host);
     let limits = statement.limits(run_on);
     #[cfg(test)]
     if let Program::Script(script) = &statement.program {
@@ -244,7 +246,7 @@ fn execute_write(
             clock_and_seed,
             limits,
             statement.cancel.clone(),
-            statement.begin_run(),
+            statement.caller(),
         )
         .map_err(|error| Failed { error, dirty: false })?;
         let mut bytes = 0;
@@ -341,10 +343,10 @@ fn execute_read(
         statement.program.plan().ok_or_else(no_plan)?,
         Access::Read(graph),
         &statement.parameters,
-        statement.clock_and_seed(&host::Tokio),
+        statement.begin_run(&host::Tokio),
         statement.limits(run_on),
         statement.cancel.clone(),
-        statement.begin_run(),
+        statement.caller(),
     )?;
     let mut next = || {
         let _busy = matches!(run_on, RunOn::Pool).then(|| CORES.occupy());

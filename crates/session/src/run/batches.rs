@@ -64,6 +64,7 @@ struct BatchesResult {
     cancel: CancelFlag,
     /// Whether a batch has changed anything, so that the query must not run again.
     has_begun: bool,
+    began_ns: i128,
 }
 
 /// How a batch ended.
@@ -141,6 +142,7 @@ impl ClientSession {
             leader: published.leader,
             cancel: CancelFlag::default(),
             has_begun: false,
+            began_ns: now_ns(),
         };
         let running = self.run_parts(pending, published.view.clone(), &mut done).await;
         running.map_err(|attempt_error| match attempt_error {
@@ -167,7 +169,7 @@ impl ClientSession {
                 (0, at + 1 < plan.stages().len() || plan.root().input.uses_batch_rows());
             let view = first_view.take();
             let view = view.unwrap_or_else(|| pending.admitted.settings.database.published().view.clone());
-            let outer = self.part(pending, Arc::clone(&stage.outer), rows, &done.cancel);
+            let outer = self.outer_part(pending, &stage.outer, rows, done);
             match &stage.inner {
                 Some(inner) => self.run_stage(pending, (stage, inner), outer, view, done).await?,
                 None if stage.outer.kind() == PlanKind::Read => {
@@ -261,6 +263,18 @@ impl ClientSession {
             statement.parameters.named = Arc::new(named);
         }
         statement
+    }
+
+    /// The clauses outside the batches are one statement, so they share its clocks.
+    fn outer_part(
+        &self,
+        pending: &Pending,
+        plan: &Arc<Plan>,
+        rows: Option<BatchRows>,
+        done: &BatchesResult,
+    ) -> Statement {
+        let part = self.part(pending, Arc::clone(plan), rows, &done.cancel);
+        Statement { transaction_ns: done.began_ns, statement_ns: Some(done.began_ns), ..part }
     }
 
     /// Runs one batch, which is one transaction. If `is_broken` is set, the batch is skipped: an earlier one
@@ -458,12 +472,8 @@ impl ClientSession {
     async fn finish_batches(&self, pending: &Pending, done: &mut BatchesResult) -> Result<Running, Failure> {
         let database = &pending.admitted.settings.database;
         let published = database.published();
-        let statement = self.part(
-            pending,
-            Arc::clone(&pending.admitted.prepared.plan),
-            Some(std::mem::take(&mut done.rows)),
-            &done.cancel,
-        );
+        let rows = Some(std::mem::take(&mut done.rows));
+        let statement = self.outer_part(pending, &pending.admitted.prepared.plan, rows, done);
         let rows = super::result::read(
             &self.client.node_context,
             database,

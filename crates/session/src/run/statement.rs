@@ -275,6 +275,7 @@ impl ClientSession {
             exclusive_timeout: self.client.node_context.settings.exclusive_write_timeout,
             cancel,
             transaction_ns,
+            statement_ns: None,
             resources: match prepared.plan.administration() {
                 // An operator must be able to drop a database or lock out a user when the memory is full.
                 Some(_) if prepared.memory_bytes + map_bytes(parameters) <= COMMAND_BYTES_FREE => {

@@ -321,6 +321,7 @@ fn plain_statement(script: Script) -> Statement {
         cancel: CancelFlag::default(),
         exclusive_timeout: Duration::from_secs(60),
         transaction_ns: 0,
+        statement_ns: None,
         resources: Arc::default(),
         security: samyama_exec::SecurityContext::default(),
         keys: TransactionKeys::default(),
