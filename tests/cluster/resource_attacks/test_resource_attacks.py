@@ -1,5 +1,6 @@
 """Statements that once stopped a node or took several times its memory limit, and a sample of generated ones."""
 
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
@@ -15,9 +16,9 @@ from tests.cluster.resource_attacks.run import (
     target_cluster,
 )
 from tests.cluster.resource_attacks.statements import Attack
-from tests.cluster.security.tenants import administer, basic_auth, connect
+from tests.cluster.security.tenants import administer, basic_auth, connect, create_user
 
-from samyama.testing import Cluster
+from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import DISCARD, RUN
 
@@ -300,3 +301,18 @@ def test_a_query_does_not_exempt_later_pages_from_the_connection_limit(cluster: 
         clients[0].request("GET", "/health/live")
         with pytest.raises(ConnectionError):
             clients[0].getresponse()
+
+
+def test_a_suspended_user_loses_an_http_connection_with_an_unread_answer(cluster: Cluster) -> None:
+    create_user(node := cluster.leader(), "leaving")
+    headers = {"Authorization": basic_auth("leaving"), "Content-Type": "application/json"}
+    body = '{"statement": "UNWIND range(1, 100000000) AS i RETURN i"}'
+    with closing(HTTPConnection(node.http, timeout=60)) as client:
+        client.request("POST", "/db/neo4j/query/v2", body, headers)
+        with client.getresponse() as response:
+            time.sleep(1)
+            administer(node, "ALTER USER leaving SET STATUS SUSPENDED")
+            # Bytes that are sent to a closed socket are answered with a reset.
+            with pytest.raises(ConnectionError):
+                wait_until("the reset", lambda: client.send(b" "))
+            assert response.status == 202

@@ -7,6 +7,8 @@ use tokio::net::{TcpListener, TcpStream};
 
 /// The pause after an error.
 const PAUSE: Duration = Duration::from_millis(50);
+/// Tokio's default of 128 overflows in a burst, and each dropped SYN costs its client a second.
+const BACKLOG: i32 = 4_096;
 
 /// A listener that continues after errors.
 pub struct Acceptor {
@@ -18,6 +20,9 @@ pub struct Acceptor {
 
 impl Acceptor {
     pub fn new(listener: TcpListener, what: &'static str) -> Self {
+        if let Err(error) = socket2::SockRef::from(&listener).listen(BACKLOG) {
+            tracing::debug!(%error, "the listen backlog could not be raised");
+        }
         Self { listener, what, failures: LogThrottle::default() }
     }
 

@@ -251,6 +251,7 @@ async fn serve_requests(
     tokio::select! {
         biased;
         () = leaving => true,
+        () = client.revoked() => true,
         served = http.serve_connection(TokioIo::new(tokio::io::join(reader, writer)), service) => {
             served.err().is_none_or(|error| !error.is_parse())
         }

@@ -77,7 +77,9 @@ impl ClientContext {
             let catalog = self.node_context.catalog();
             let tenant =
                 self.node_context.shares.tenant(&catalog, principal.system_rights(&catalog).as_ref(), SYSTEM);
-            connection.assign(&tenant).map_err(refused)?;
+            let (logon, catalog) = (principal.clone(), Arc::clone(self.node_context.shared_catalog()));
+            let is_revoked = move || logon.user().is_some_and(|user| !user.is_current(&catalog.load()));
+            connection.assign(&tenant, Box::new(is_revoked)).map_err(refused)?;
         }
         self.unchecked = matches!(principal, Principal::Claimed(_)).then_some(auth);
         self.become_client(principal);

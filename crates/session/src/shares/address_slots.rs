@@ -6,13 +6,16 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
 use samyama_base::fair_queue::network_of;
 use tokio::sync::Notify;
 
 use super::isolation::ClientClass;
+
+/// How many evicted connections may still be open before the listener slows down.
+const CLOSING_MAX: usize = 64;
 
 #[derive(Default)]
 pub struct AddressSlots(Mutex<SlotsByAddress>);
@@ -23,6 +26,8 @@ struct SlotsByAddress {
     count: u64,
     /// The connections of each address, by the number of their arrival. No list is empty.
     open: HashMap<Option<IpAddr>, BTreeMap<u64, Arc<Notify>>>,
+    /// Evicted connections that may still be open.
+    closing: Vec<Weak<Notify>>,
 }
 
 impl SlotsByAddress {
@@ -31,6 +36,8 @@ impl SlotsByAddress {
         let is_full = self.count >= capacity;
         if is_full && let Some(evicted) = self.evict() {
             evicted.notify_one();
+            self.closing.retain(|connection| connection.strong_count() > 0);
+            self.closing.push(Arc::downgrade(&evicted));
         }
         self.count += 1;
         self.open.entry(address).or_default().insert(number, Arc::clone(closing));
@@ -93,9 +100,9 @@ impl AddressSlot {
         }
     }
 
-    /// Lets the connection that was evicted for this one close before another is accepted.
+    /// Lets evicted connections close before more are accepted. Yielding for each would overflow the listen backlog.
     pub async fn yield_after_eviction(&self) {
-        if self.has_evicted {
+        if self.has_evicted && self.slots.0.lock().closing.len() > CLOSING_MAX {
             tokio::task::yield_now().await;
         }
     }

@@ -51,6 +51,7 @@ struct ConnectionUsage {
     permit: Option<Permit>,
     memory: Arc<TenantMemory>,
     received_bytes: usize,
+    is_revoked: Box<dyn Fn() -> bool + Send>,
 }
 
 impl Connections {
@@ -82,7 +83,12 @@ impl Connections {
         Arc::new(ClientConnection {
             all: Arc::clone(self),
             slot,
-            held: Mutex::new(ConnectionUsage { permit: None, memory, received_bytes: 0 }),
+            held: Mutex::new(ConnectionUsage {
+                permit: None,
+                memory,
+                received_bytes: 0,
+                is_revoked: Box::new(|| false),
+            }),
         })
     }
 
@@ -108,6 +114,11 @@ impl ClientConnection {
     pub fn class(&self) -> ClientClass {
         let held = self.held.lock();
         if held.permit.is_some() { held.memory.class() } else { self.slot.class() }
+    }
+
+    /// Returns whether the user was dropped, suspended or renamed since the logon.
+    pub fn is_revoked(&self) -> bool {
+        (self.held.lock().is_revoked)()
     }
 
     /// Lets a task be isolated after a logon, before it handles what the client has sent ahead.
@@ -143,11 +154,16 @@ impl ClientConnection {
     ///
     /// # Errors
     /// The node or the user has too many connections, or no memory for what the client has sent ahead.
-    pub fn assign(&self, tenant: &Arc<Tenant>) -> Result<(), Failure> {
+    pub fn assign(
+        &self,
+        tenant: &Arc<Tenant>,
+        is_revoked: Box<dyn Fn() -> bool + Send>,
+    ) -> Result<(), Failure> {
         let mut held = self.held.lock();
         held.permit = None;
         held.permit =
             Some(self.all.logged_on.try_acquire(tenant, 1).ok_or_else(|| self.all.refusal(tenant))?);
+        held.is_revoked = is_revoked;
         self.slot.release();
         let memory = TenantMemory::new(&self.all.shares, tenant);
         if held.received_bytes > 0 && !memory.take(held.received_bytes) {

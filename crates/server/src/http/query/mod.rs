@@ -30,6 +30,7 @@ use parking_lot::Mutex;
 use percent_encoding::percent_decode_str;
 use samyama_api::{Auth, Backend, ConnectionInfo, Failure, Session};
 use samyama_bolt::Version;
+use samyama_session::limits::CLOSE_GRACE;
 use samyama_session::shares::address_slots::AddressSlot;
 use samyama_session::shares::connections::{ClientConnection, Connections};
 
@@ -58,6 +59,20 @@ pub struct HttpClient {
     pub peer: Option<SocketAddr>,
     pub slot: AddressSlot,
     pub logged_on: Mutex<Option<Arc<ClientConnection>>>,
+}
+
+impl HttpClient {
+    /// Resolves soon after the user's logon is revoked. An unread answer outlives its session, so the registry cannot end it.
+    pub async fn revoked(&self) {
+        let mut was_revoked = false;
+        loop {
+            tokio::time::sleep(CLOSE_GRACE / 2).await;
+            let is_revoked = self.logged_on.lock().as_ref().is_some_and(|connection| connection.is_revoked());
+            if std::mem::replace(&mut was_revoked, is_revoked) && is_revoked {
+                return;
+            }
+        }
+    }
 }
 
 /// A request that is answered with an error before anything has run.
