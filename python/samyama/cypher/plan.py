@@ -924,6 +924,8 @@ class LoadCsv(Operator_, tag="LoadCsv", frozen=True):
 
     input: Operator
     slot: int
+    #: Receive the values of ``file()`` and ``linenumber()``.
+    position_slots: list[int]
     url: Expression
     headers: bool
     delimiter: Expression | None = None

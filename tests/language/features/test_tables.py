@@ -14,7 +14,7 @@ from samyama.errors import QueryError
 from samyama.procedures import built_in
 
 #: Read by the planner as something else than a function of the executor.
-REWRITTEN = {"exists"}
+REWRITTEN = {"exists", "file", "linenumber"}
 
 
 #: Arguments that cannot be null.

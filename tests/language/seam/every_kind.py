@@ -133,8 +133,8 @@ def operators() -> list[p.Operator]:
         p.Foreach(a, 0, p.Slot(1), a),
         p.ProcedureCall(a, "db.labels", [ONE], ["label"], [0]),
         p.CountStore(a, 0, "nodes", label="A"),
-        p.LoadCsv(a, 0, ONE, True, ONE),
-        p.LoadCsv(a, 0, ONE, False),
+        p.LoadCsv(a, 0, [1, 2], ONE, True, ONE),
+        p.LoadCsv(a, 0, [1, 2], ONE, False),
         p.RunOnGraph(a, ONE, False, ["RETURN ", 0], ["x"], ["@@y"], [ONE], [0], True),
         p.CountStore(a, 0, "relationships", types=["T"], start_label="A"),
         p.CreateIndex(

@@ -1,7 +1,6 @@
 //! What a statement has done and read so far: effects, counters and the read set.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
@@ -30,8 +29,6 @@ pub struct Statement<'a> {
     pub deleted_relationships: FxHashMap<RelationshipId, RelationshipEnds>,
     /// The plan that runs. An UNWIND looks up in it what its elements are used for.
     pub(crate) plan: Option<&'a Plan>,
-    /// The file that LOAD CSV read last, with the current line, for `file()` and `linenumber()`.
-    pub csv: Option<(Arc<str>, u64)>,
     /// Relationships that left the graph because a node at one of their ends was deleted. The statement must
     /// delete them too before it ends.
     pub(crate) dangling: BTreeMap<RelationshipId, Dangling>,

@@ -13,6 +13,7 @@ use crate::expression::{Context, Expression};
 pub(super) struct LoadCsv {
     pub(super) input: Source,
     pub(super) slot: usize,
+    pub(super) position_slots: [usize; 2],
     pub(super) url: Expression,
     pub(super) headers: bool,
     pub(super) delimiter: Option<Expression>,
@@ -58,7 +59,6 @@ impl OpenCsv {
     fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Value>, ExecError> {
         let record = self.reader.record().map_err(|error| over(context).unwrap_or(error));
         let Some(fields) = record? else { return Ok(None) };
-        context.statement.csv = Some((Arc::clone(&self.file), self.reader.line));
         let value = |field: Option<String>| field.map_or(Value::Null, Value::from);
         Ok(Some(match &self.names {
             None => Value::from(fields.into_iter().map(value).collect::<Vec<_>>()),
@@ -89,6 +89,9 @@ impl RowOperator for LoadCsv {
             if let Some(open) = &mut self.open {
                 if let Some(value) = open.next(context)? {
                     row[self.slot] = value;
+                    let [file, line] = self.position_slots;
+                    row[file] = Value::String(Arc::clone(&open.file));
+                    row[line] = Value::Integer(open.reader.line as i64);
                     return Ok(true);
                 }
                 self.open = None;

@@ -220,6 +220,8 @@ pub struct LoadCsv {
     pub info: Info,
     pub input: Operator,
     pub slot: u32,
+    /// Receive the values of `file()` and `linenumber()`.
+    pub position_slots: [u32; 2],
     pub url: Expression,
     pub headers: bool,
     /// The character between two fields. A comma if not given.

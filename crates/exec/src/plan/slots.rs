@@ -84,7 +84,7 @@ impl Operator {
             O::CountStore(o) => SlotSet::of([&o.slot]),
             O::SelectPaths(o) => SlotSet::of([&o.slot]),
             O::Unwind(o) => SlotSet::of([&o.slot]),
-            O::LoadCsv(o) => SlotSet::of([&o.slot]),
+            O::LoadCsv(o) => SlotSet::of(o.position_slots.iter().chain([&o.slot])),
             O::RelationshipIndexSeek(o) => SlotSet::of(&[o.relationship, o.start, o.end]),
             O::RelationshipScan(o) => SlotSet::of(&[o.relationship, o.start, o.end]),
             O::BoundRelationships(o) => SlotSet::of(&[o.start, o.end]),

@@ -160,7 +160,7 @@ impl Check {
                 .and(self.slots(name, &o.dead)),
             O::Unwind(o) => self.slot(name, o.slot),
             O::SelectPaths(o) => self.slot(name, o.slot),
-            O::LoadCsv(o) => self.slot(name, o.slot),
+            O::LoadCsv(o) => self.slot(name, o.slot).and(self.slots(name, &o.position_slots)),
             O::RunOnGraph(o) => {
                 equal_lengths("imports and values of RunOnGraph", o.imports.len(), o.values.len())?;
                 if o.once && (o.writes || o.slots.is_empty() || !o.imports.is_empty()) {

@@ -22,6 +22,7 @@ from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.projection import Column
 from samyama.cypher.planner.query import Part
 from samyama.cypher.planner.rules import improved
+from samyama.cypher.semantic.signatures import CSV_POSITION
 from samyama.cypher.tree import walk
 
 __all__ = ["ROWS", "is_batched", "plan_batches"]
@@ -188,6 +189,8 @@ def _used(clauses: list[ast.Clause]) -> set[str]:
                 found.add(node.name)
             elif isinstance(node, ast.NodePattern | ast.RelationshipPattern | ast.PathPattern):
                 found |= {node.variable} if node.variable is not None else set()
+            elif isinstance(node, ast.Call) and node.name.lower() in CSV_POSITION:
+                found.add(CSV_POSITION[node.name.lower()])
             elif isinstance(node, ast.Hint):
                 found.update(node.variables)
     return found

@@ -17,6 +17,7 @@ from samyama.cypher.privileges import OWN_FUNCTIONS
 from samyama.cypher.semantic.aggregation import is_aggregate
 from samyama.cypher.semantic.signatures import (
     BY_NAME,
+    CSV_POSITION,
     DEFINED,
     NEW_FOR_EACH_ROW,
     Argument,
@@ -244,6 +245,8 @@ class Lowering:
             return self.aggregate(node)
         if name == FIRST_COLUMN:
             return self._first_column(node)
+        if variable := CSV_POSITION.get(name):
+            return p.Slot(self.names[variable]) if variable in self.names else p.Literal(None)
         if name == "exists":
             return p.Unary("is_not_null", self.lower(node.arguments[0]))
         return self._of_list(p.Function(name, self.all(node.arguments)))

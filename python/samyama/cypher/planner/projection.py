@@ -11,6 +11,7 @@ from samyama.cypher.planner.expressions import Lowering, filtered
 from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.slots import is_drawing_call
 from samyama.cypher.semantic.aggregation import find_aggregate, is_aggregate, is_simple_key
+from samyama.cypher.semantic.signatures import CSV_POSITION
 from samyama.cypher.tree import conjuncts, signature, walk
 
 __all__ = ["Column", "plan_projection"]
@@ -34,11 +35,16 @@ def plan_projection(
         source = p.Distinct(input=source, slots=list(new.values()))
     # Names that are no longer visible stay in ``names``, because no later clause uses them.
     # Variables from outside a subquery are still needed.
-    names = names | new
+    names = (_without_position(names) if is_grouped else names) | new
     source = _order(context, source, clause, names)
     lowering = Lowering(context, names, Patterns)
     source = filtered(source, [lowering.lower(condition) for condition in conjuncts(clause.where)])
     return source, names, columns
+
+
+def _without_position(names: Names) -> Names:
+    """A group is from no single line of a file."""
+    return {name: slot for name, slot in names.items() if name not in CSV_POSITION.values()}
 
 
 def _project(
@@ -72,7 +78,7 @@ def _aggregate(
     keys = Lowering(context, names, Patterns)
     key_slots: dict[int, int] = {}
     expressions: list[p.Expression] = []
-    beside = dict(names)
+    beside = _without_position(names)
     for place, item in enumerate(items):
         if find_aggregate(item.expression):
             continue

@@ -27,6 +27,7 @@ from samyama.cypher.planner.writes import plan_write
 from samyama.cypher.privileges import COMMANDS
 from samyama.cypher.semantic.aggregation import find_aggregate
 from samyama.cypher.semantic.queries import WRITES
+from samyama.cypher.semantic.signatures import CSV_POSITION
 
 __all__ = ["Part", "plan_inner", "plan_query"]
 
@@ -41,6 +42,8 @@ class Part:
     def __init__(self, context: Context, source: p.Operator, names: Names, *, top: bool) -> None:
         self.context, self.source, self.names = context, source, names
         self.columns: list[Column] = []
+        #: The variables of the outer row, which an aggregation keeps.
+        self._outer = {} if top else names
         #: This is the whole statement or a part of its UNION, and no subquery.
         self.top = top
         #: There is at most one row here, so no Eager is needed.
@@ -97,6 +100,7 @@ class Part:
                 self.source, self.names, columns = plan_projection(
                     self.context, self.source, self.names, clause
                 )
+                self.names = self._outer | self.names
                 self.columns = columns if clause.is_return else []
                 self.rows = _rows_projected(clause, self.rows)
             case ast.Create() | ast.Merge() | ast.Set() | ast.Delete() | ast.Foreach():
@@ -136,6 +140,7 @@ class Part:
         self.source = p.LoadCsv(
             input=self.source,
             slot=self._bind(clause.variable),
+            position_slots=[self._bind(name) for name in CSV_POSITION.values()],
             url=url,
             headers=clause.with_headers,
             delimiter=delimiter,

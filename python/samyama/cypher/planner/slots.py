@@ -11,7 +11,7 @@ from typing import Any
 
 from samyama.cypher import ast
 from samyama.cypher import plan as p
-from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW, SAME_FOR_ONE_INPUT
+from samyama.cypher.semantic.signatures import NEW_FOR_EACH_ROW
 
 __all__ = [
     "FIRST_COLUMN_PROCEDURE",
@@ -20,7 +20,6 @@ __all__ = [
     "slot_uses",
     "slots_read",
     "slots_written",
-    "varies_with_input",
 ]
 
 #: The procedure that runs the query of ``apoc.cypher.runFirstColumnMany``. That query may call rand().
@@ -32,7 +31,7 @@ _NUMBERS = ("min", "max", "value", "index")
 #: compares it (``into``).
 _WRITES = ("slot", "relationship", "relationships", "start", "end", "to")
 #: Fields that list slots which the operator writes.
-_LISTS = ("slots", "key_slots", "right_slots", "yield_slots", "groups")
+_LISTS = ("slots", "key_slots", "right_slots", "yield_slots", "position_slots", "groups")
 
 
 def slots_read(value: Any) -> set[int]:
@@ -105,19 +104,9 @@ def is_drawing_call(node: ast.Node) -> bool:
 
 def is_drawn(value: Any) -> bool:
     """Returns whether an expression gives a new value at each evaluation, as rand() does."""
-    return _calls(value, _DRAWING)
-
-
-def varies_with_input(value: Any) -> bool:
-    """Returns whether an expression depends on the position of LOAD CSV, as linenumber() does."""
-    return _calls(value, SAME_FOR_ONE_INPUT)
-
-
-def _calls(value: Any, names: frozenset[str]) -> bool:
-    """Returns whether a function or procedure with one of these names is called in an expression."""
-    if isinstance(value, p.Function | p.ProcedureCall) and value.name in names:
+    if isinstance(value, p.Function | p.ProcedureCall) and value.name in _DRAWING:
         return True
     if isinstance(value, list):
-        return any(_calls(item, names) for item in value)
+        return any(map(is_drawn, value))
     fields = getattr(value, "__struct_fields__", ())
-    return any(_calls(getattr(value, name), names) for name in fields)
+    return any(is_drawn(getattr(value, name)) for name in fields)

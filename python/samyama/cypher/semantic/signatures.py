@@ -27,10 +27,10 @@ from samyama.cypher.semantic.types import ANY, LIST, NUMBER, Type, accepting, li
 __all__ = [
     "AGGREGATES",
     "BY_NAME",
+    "CSV_POSITION",
     "DEFINED",
     "FUNCTIONS",
     "NEW_FOR_EACH_ROW",
-    "SAME_FOR_ONE_INPUT",
     "READS",
     "Argument",
     "Function",
@@ -224,7 +224,7 @@ uuid | Scalar | input = null :: STRING or INTEGER, leastSignificantBits = null :
 uuid.leastSignificantBits | Scalar | uuid :: UUID | INTEGER | The last 64 bits.
 uuid.mostSignificantBits | Scalar | uuid :: UUID | INTEGER | The first 64 bits.
 file | Load CSV | | STRING | The file that LOAD CSV reads. | INPUT
-linenumber | Load CSV | | INTEGER | The line that LOAD CSV has read last. | INPUT
+linenumber | Load CSV | | INTEGER | The line from which LOAD CSV has read this row. | INPUT
 """
 
 #: Functions with a syntax of their own, which the parser knows.
@@ -439,10 +439,8 @@ AGGREGATES: frozenset[str] = frozenset(name for name, one in BY_NAME.items() if 
 NEW_FOR_EACH_ROW: frozenset[str] = frozenset(
     name for name, one in BY_NAME.items() if one.varies is Varies.ROW
 )
-#: The lower-case names of functions that depend on the position of LOAD CSV.
-SAME_FOR_ONE_INPUT: frozenset[str] = frozenset(
-    name for name, one in BY_NAME.items() if one.varies is Varies.INPUT
-)
+#: The hidden variable that LOAD CSV binds for each function that returns its position.
+CSV_POSITION = {name: f"{name}()\0" for name, one in BY_NAME.items() if one.varies is Varies.INPUT}
 #: What the functions that read the graph look at, by their lower-case names.
 READS: dict[str, frozenset[Reads]] = {name: one.reads for name, one in BY_NAME.items() if one.reads}
 

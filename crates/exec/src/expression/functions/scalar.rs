@@ -112,12 +112,6 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let why = || format!("`{id}` is no element id of a database");
         name.map(Value::String).ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", why()))
     }),
-    lenient("file", 0..=0, |_, c| {
-        Ok(c.statement.csv.as_ref().map_or(Value::Null, |(file, _)| Value::String(file.clone())))
-    }),
-    lenient("linenumber", 0..=0, |_, c| {
-        Ok(c.statement.csv.as_ref().map_or(Value::Null, |(_, line)| Value::Integer(*line as i64)))
-    }),
     lenient("valuetype", 1..=1, |a, c| {
         // Each element of a list gets a string, however often it is shared.
         if matches!(a[0], Value::List(_)) {

@@ -358,6 +358,7 @@ impl<'p> OperatorBuilder<'p> {
                 input: self.build(&o.input)?,
             }),
             Plan::LoadCsv(o) => Box::new(LoadCsv {
+                position_slots: o.position_slots.map(slot),
                 slot: slot(o.slot),
                 url: self.compile(&o.url)?,
                 headers: o.headers,

@@ -5,8 +5,7 @@ The call moves out of its expression into an operator of its own, which reads ro
 The rule does not apply where that could call the function for a row that the query does not ask about:
 
 - in a part of an expression that is evaluated only for some rows, such as a branch of CASE,
-- below a LIMIT, and in subqueries, which may end before their input,
-- to a statement with ``linenumber()`` or ``file()``, whose values depend on how far the file has been read.
+- below a LIMIT, and in subqueries, which may end before their input.
 """
 
 from __future__ import annotations
@@ -16,7 +15,6 @@ from typing import Any
 from msgspec.structs import replace
 
 from samyama.cypher import plan as p
-from samyama.cypher.planner.slots import varies_with_input
 
 __all__ = ["apply"]
 
@@ -42,7 +40,7 @@ _OPERANDS: dict[type, tuple[str, ...]] = {
 
 
 def apply(source: p.Operator) -> p.Operator:
-    result: p.Operator = source if varies_with_input(source) else _rewritten(source, is_cut=False)
+    result: p.Operator = _rewritten(source, is_cut=False)
     return result
 
 

@@ -41,7 +41,6 @@ from samyama.cypher.planner.query_graph import (
     may_be_same,
 )
 from samyama.cypher.planner.rules.start_point import followed, parts
-from samyama.cypher.planner.slots import varies_with_input
 
 __all__ = [
     "CUT_RELATIONSHIPS_MAX",
@@ -156,8 +155,7 @@ def probing_first(
 def _is_of(expression: p.Expression, slots: set[int]) -> bool:
     """Returns whether the expression can be computed from these slots, and needs at least one of them."""
     needed = slots_of(expression)
-    is_plain = not holds_subplan(expression) and not varies_with_input(expression)
-    return bool(needed) and needed <= slots and is_plain
+    return bool(needed) and needed <= slots and not holds_subplan(expression)
 
 
 def wins(rows: float, nested: float, right_cost: float, right_rows: float) -> bool:
@@ -235,6 +233,4 @@ def can_compare(ours: Sequence[Relationship], others: Sequence[Relationship]) ->
 def is_independent(predicate: Predicate, part: Part) -> bool:
     """Returns whether the predicate needs only slots of the part."""
     needed = slots_of(predicate.expression)
-    if varies_with_input(predicate.expression):
-        return False
     return bool(needed) and needed <= part.slots and AT_THE_END not in predicate.needs

@@ -23,7 +23,7 @@ import msgspec
 
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context
-from samyama.cypher.planner.slots import is_drawn, slots_read, varies_with_input
+from samyama.cypher.planner.slots import is_drawn, slots_read
 
 __all__ = ["apply"]
 
@@ -60,10 +60,7 @@ def _divided(sort: p.Sort) -> tuple[p.Operator, p.Projection] | None:
     late = [
         (slot, expression)
         for slot, expression in columns
-        if slot not in needed
-        and not isinstance(expression, _CHEAP)
-        and not is_drawn(expression)
-        and not varies_with_input(expression)
+        if slot not in needed and not isinstance(expression, _CHEAP) and not is_drawn(expression)
     ]
     if not late:
         return None

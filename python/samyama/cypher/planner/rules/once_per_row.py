@@ -23,7 +23,7 @@ import msgspec
 
 from samyama.cypher import plan as p
 from samyama.cypher.planner.context import Context
-from samyama.cypher.planner.slots import is_drawn, slots_read, varies_with_input
+from samyama.cypher.planner.slots import is_drawn, slots_read
 
 __all__ = ["constants", "parts"]
 
@@ -65,7 +65,7 @@ def _kept(context: Context, expression: Any, changing: set[int] | None, slots: l
         return expression
     if isinstance(expression, _COSTLY) and not is_drawn(expression):
         used = slots_read(expression)
-        is_constant = not used and not varies_with_input(expression)
+        is_constant = not used
         if is_constant or (changing is not None and not used & changing):
             slot = context.new_slot()
             if not is_constant:
