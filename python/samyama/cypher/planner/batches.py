@@ -207,7 +207,7 @@ def _separate(context: Context) -> Context:
         context.without,
     )
     other.parameters, other.notifications = context.parameters, context.notifications
-    other.requires = context.requires
+    other.requires, other.nested_loads = context.requires, context.nested_loads
     return other
 
 

@@ -21,30 +21,32 @@ Column = tuple[str, int, ast.Item | None]
 
 
 def plan_projection(
-    context: Context, source: p.Operator, names: Names, clause: ast.Projection
+    context: Context, source: p.Operator, names: Names, clause: ast.Projection, outer: Names
 ) -> tuple[p.Operator, Names, list[Column]]:
-    """Plans a projection.
+    """Plans a projection. ``outer`` has the variables of the row for which a subquery runs.
 
     Returns the operator, the slots of all variables after the clause, and the columns in order.
     """
     is_grouped = any(find_aggregate(item.expression) for item in clause.items)
-    plan_items = _aggregate if is_grouped else _project
-    source, columns = plan_items(context, source, names, clause.items)
+    if is_grouped:
+        # A group is from no single line of a file.
+        kept = outer | {
+            name: slot for name, slot in names.items() if name not in CSV_POSITION.values()
+        }
+        source, columns = _aggregate(context, source, names, kept, clause.items)
+        names = kept
+    else:
+        source, columns = _project(context, source, names, clause.items)
     new = {name: slot for name, slot, _ in columns}
     if clause.distinct:
         source = p.Distinct(input=source, slots=list(new.values()))
     # Names that are no longer visible stay in ``names``, because no later clause uses them.
     # Variables from outside a subquery are still needed.
-    names = (_without_position(names) if is_grouped else names) | new
+    names = names | new
     source = _order(context, source, clause, names)
     lowering = Lowering(context, names, Patterns)
     source = filtered(source, [lowering.lower(condition) for condition in conjuncts(clause.where)])
     return source, names, columns
-
-
-def _without_position(names: Names) -> Names:
-    """A group is from no single line of a file."""
-    return {name: slot for name, slot in names.items() if name not in CSV_POSITION.values()}
 
 
 def _project(
@@ -69,7 +71,7 @@ def _project(
 
 
 def _aggregate(
-    context: Context, source: p.Operator, names: Names, items: list[ast.Item]
+    context: Context, source: p.Operator, names: Names, kept: Names, items: list[ast.Item]
 ) -> tuple[p.Operator, list[Column]]:
     """Plans a projection with aggregates.
 
@@ -78,7 +80,7 @@ def _aggregate(
     keys = Lowering(context, names, Patterns)
     key_slots: dict[int, int] = {}
     expressions: list[p.Expression] = []
-    beside = _without_position(names)
+    beside = dict(kept)
     for place, item in enumerate(items):
         if find_aggregate(item.expression):
             continue

@@ -98,9 +98,8 @@ class Part:
                 self.rows *= list_length(source)
             case ast.Projection():
                 self.source, self.names, columns = plan_projection(
-                    self.context, self.source, self.names, clause
+                    self.context, self.source, self.names, clause, self._outer
                 )
-                self.names = self._outer | self.names
                 self.columns = columns if clause.is_return else []
                 self.rows = _rows_projected(clause, self.rows)
             case ast.Create() | ast.Merge() | ast.Set() | ast.Delete() | ast.Foreach():
@@ -135,6 +134,8 @@ class Part:
     def _load_csv(self, clause: ast.LoadCsv) -> None:
         self.context.require(*COMMANDS["LOAD CSV"])
         self.context.calls_out = True
+        if not self.top:
+            self.context.nested_loads.append(clause)
         lowering = Lowering(self.context, self.names, Patterns)
         url, delimiter = lowering.lower(clause.url), lowering.optional(clause.delimiter)
         self.source = p.LoadCsv(

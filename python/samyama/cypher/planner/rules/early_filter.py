@@ -23,6 +23,7 @@ from samyama.cypher import ast
 from samyama.cypher.planner.query_graph import type_names
 from samyama.cypher.planner.slots import is_drawing_call
 from samyama.cypher.semantic.aggregation import find_aggregate
+from samyama.cypher.semantic.signatures import CSV_POSITION
 from samyama.cypher.tree import conjuncts, joined, transform, walk
 
 __all__ = ["apply"]
@@ -120,7 +121,11 @@ def _is_pure(root: ast.Node) -> bool:
 
 
 def _is_constant(root: ast.Node) -> bool:
-    return _is_pure(root) and not any(isinstance(node, ast.Variable) for node in walk(root))
+    return _is_pure(root) and not any(
+        isinstance(node, ast.Variable)
+        or (isinstance(node, ast.Call) and node.name.lower() in CSV_POSITION)
+        for node in walk(root)
+    )
 
 
 def _keeps_every_row(match: ast.Match) -> bool:
