@@ -255,7 +255,7 @@ class Lowering:
         if variable in self.names:
             return p.Slot(self.names[variable])
         if self.context.nested_loads:
-            message = f"{node.name}() outside the subquery with LOAD CSV is not supported: return it from there as a column"
+            message = f"{node.name}() outside the subquery with LOAD CSV is not supported: return it from there"
             self.context.not_supported(node, message)
         return p.Literal(None)
 

@@ -113,19 +113,17 @@ def _only_compares(root: ast.Node) -> bool:
 
 
 def _is_pure(root: ast.Node) -> bool:
-    """Returns whether an expression has neither a pattern, a subquery nor a random value."""
+    """Returns whether an expression has no pattern, subquery, random value or position of LOAD CSV."""
     return not any(
-        isinstance(node, ast.PathPattern | ast.Subquery) or is_drawing_call(node)
+        isinstance(node, ast.PathPattern | ast.Subquery)
+        or is_drawing_call(node)
+        or (isinstance(node, ast.Call) and node.name.lower() in CSV_POSITION)
         for node in walk(root)
     )
 
 
 def _is_constant(root: ast.Node) -> bool:
-    return _is_pure(root) and not any(
-        isinstance(node, ast.Variable)
-        or (isinstance(node, ast.Call) and node.name.lower() in CSV_POSITION)
-        for node in walk(root)
-    )
+    return _is_pure(root) and not any(isinstance(node, ast.Variable) for node in walk(root))
 
 
 def _keeps_every_row(match: ast.Match) -> bool:
