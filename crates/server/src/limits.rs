@@ -34,3 +34,7 @@ pub const HTTP_TRANSACTION_IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 pub const HTTP_BODY_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// How many statements one request of the transactional API may have.
 pub const HTTP_STATEMENTS_MAX: usize = 10_000;
+
+/// The largest number of HTTP connections on which no query has logged on. A further one takes the place of another, so that a
+/// health probe always gets through. What a request has begun goes on without its connection.
+pub const HTTP_CONNECTIONS_MAX: u64 = 64;

@@ -129,7 +129,7 @@ impl BoltListener {
             }
         };
         tokio::spawn(Arc::clone(&owner).serve(Box::pin(serving.instrument(span))));
-        owner.slot.yield_after_eviction().await;
+        owner.slot.pace_listener().await;
     }
 
     /// Speaks Bolt with a client, inside TLS if the client begins it. Members have done that already if they have to:

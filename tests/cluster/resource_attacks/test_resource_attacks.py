@@ -1,5 +1,6 @@
 """Statements that once stopped a node or took several times its memory limit, and a sample of generated ones."""
 
+import json
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
@@ -301,6 +302,17 @@ def test_a_query_does_not_exempt_later_pages_from_the_connection_limit(cluster: 
         clients[0].request("GET", "/health/live")
         with pytest.raises(ConnectionError):
             clients[0].getresponse()
+
+
+def test_a_large_failed_answer_is_streamed(cluster: Cluster) -> None:
+    columns = ", ".join(f"1 AS {'x' * 9_000}{number}" for number in range(10))
+    body = json.dumps({"statements": [{"statement": f"UNWIND [0] AS i RETURN 1 / i, {columns}"}]})
+    headers = {"Authorization": basic_auth("writer"), "Content-Type": "application/json"}
+    with closing(HTTPConnection(cluster.leader().http, timeout=60)) as client:
+        client.request("POST", "/db/neo4j/tx/commit", body, headers)
+        response = client.getresponse()
+        assert response.chunked
+        assert b"ArithmeticError" in response.read()
 
 
 def test_a_suspended_user_loses_an_http_connection_with_an_unread_answer(cluster: Cluster) -> None:

@@ -58,12 +58,9 @@ pub use self::query::Queries;
 use self::routes::{GetRoute, PostRoute, Route};
 use crate::encryption::{AcceptedStream, Encryption, Unopened, end_with};
 use crate::keepalive::notice_lost_peers;
+use crate::limits::HTTP_CONNECTIONS_MAX;
 use crate::starting::Starting;
 use crate::statements::StatementMetrics;
-
-/// The largest number of HTTP connections on which no query has logged on. A further one takes the place of another, so that a
-/// health probe always gets through. What a request has begun goes on without its connection.
-const CONNECTIONS_MAX: u64 = 64;
 
 /// The largest size of the headers of a request. Tokens and cookies take a few kilobytes.
 const HEAD_BYTES_MAX: usize = 64 * 1024;
@@ -154,7 +151,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
         let peer = stream.peer_addr().ok();
         let client = Arc::new(HttpClient {
             peer,
-            slot: slots.arrive(peer, CONNECTIONS_MAX),
+            slot: slots.arrive(peer, HTTP_CONNECTIONS_MAX),
             logged_on: Default::default(),
         });
         let [watched, served, owner] = [&client; 3].map(Arc::clone);
@@ -173,7 +170,7 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
         };
         let supervised = Arc::clone(isolation).supervise(class, Box::pin(serving));
         tokio::spawn(async move { owner.slot.unless_closed(supervised).await });
-        client.slot.yield_after_eviction().await;
+        client.slot.pace_listener().await;
     }
 }
 
@@ -273,7 +270,7 @@ async fn answer(http_state: &HttpState, request: Request<Incoming>, client: &Htt
     }
     // Pages are charged to no user, so only the slots limit their memory.
     if client.logged_on.lock().take().is_some() {
-        client.slot.reacquire(CONNECTIONS_MAX);
+        client.slot.reacquire(HTTP_CONNECTIONS_MAX);
     }
     let peer = client.peer;
     let origin = RequestOrigin::of(&request, route, peer);

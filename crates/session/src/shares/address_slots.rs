@@ -16,6 +16,8 @@ use super::isolation::ClientClass;
 
 /// How many evicted connections may still be open before the listener slows down.
 const CLOSING_MAX: usize = 64;
+/// While there are free slots, a burst is accepted in steps, so that its connections do not evict each other.
+const ACCEPTS_PER_TURN: u64 = 8;
 
 #[derive(Default)]
 pub struct AddressSlots(Mutex<SlotsByAddress>);
@@ -100,9 +102,15 @@ impl AddressSlot {
         }
     }
 
-    /// Lets evicted connections close before more are accepted. Yielding for each would overflow the listen backlog.
-    pub async fn yield_after_eviction(&self) {
-        if self.has_evicted && self.slots.0.lock().closing.len() > CLOSING_MAX {
+    /// Lets new connections log on, and evicted ones close, before more are accepted.
+    /// Yielding for each would overflow the listen backlog.
+    pub async fn pace_listener(&self) {
+        let must_yield = if self.has_evicted {
+            self.slots.0.lock().closing.len() > CLOSING_MAX
+        } else {
+            self.number.is_multiple_of(ACCEPTS_PER_TURN)
+        };
+        if must_yield {
             tokio::task::yield_now().await;
         }
     }

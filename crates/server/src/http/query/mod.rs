@@ -43,6 +43,7 @@ use self::transactions::{OpenTransactions, Owner};
 use super::access::RequestOrigin;
 use super::routes::{Api, Endpoint, Route, TransactionStep};
 use super::{Answer, Handlers, header};
+use crate::limits::HTTP_CONNECTIONS_MAX;
 use crate::starting::Starting;
 use crate::statements::{ConnectionBackend, MeteredBackend};
 
@@ -99,7 +100,7 @@ impl Queries {
     }
 
     async fn log_on(&self, client: &HttpClient, head: &Parts, auth: Auth) -> Result<QuerySession, Failure> {
-        client.logged_on.lock().take();
+        let was_logged_on = client.logged_on.lock().take().is_some();
         let connection = self.connections.arrive(client.peer);
         let backend =
             ConnectionBackend { shared: Arc::clone(&self.backend), connection: Arc::clone(&connection) };
@@ -112,6 +113,9 @@ impl Queries {
             forwarded_by: None,
         });
         let logged_on = connection.slot.unless_closed(Box::pin(session.authenticate(auth))).await;
+        if was_logged_on && !matches!(logged_on, Some(Ok(_))) {
+            client.slot.reacquire(HTTP_CONNECTIONS_MAX);
+        }
         logged_on.unwrap_or_else(|| {
             let why = "Too many clients are logging on. Send the request again.";
             Err(Failure::new("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why))
@@ -149,7 +153,7 @@ pub async fn answer(
         Ok(answer) => answer,
         Err(Rejection { status, failure }) => {
             let mut answer = refusal(format_of_errors, status, &failure);
-            // The connection may no longer count for its address, and does not count for a user.
+            // A client that has not logged on frees its slot.
             if client.logged_on.lock().is_none() {
                 answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
             }

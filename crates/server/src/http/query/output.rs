@@ -131,7 +131,7 @@ impl AnswerStream {
     }
 
     /// Sends the buffer in small chunks, so that its memory counts until the client has read nearly all of it.
-    async fn flush(&mut self) {
+    async fn flush(&mut self, status: StatusCode) {
         self.is_broken |= self.document.memory.is_exhausted();
         let buffer = std::mem::take(&mut self.document.buffer);
         for chunk in buffer.chunks(2 * FLUSH_BYTES) {
@@ -140,7 +140,7 @@ impl AnswerStream {
             }
             if let Some(sender) = self.head.take() {
                 // If the client has gone, sending the chunk fails, too.
-                drop(sender.send(head(&self.document, self.document.status(), None)));
+                drop(sender.send(head(&self.document, status, None)));
             }
             self.send(Some(Bytes::copy_from_slice(chunk))).await;
         }
@@ -156,13 +156,13 @@ impl AnswerStream {
             _ => self.document.status(),
         };
         self.document.finish(&ending);
-        let is_whole =
-            (matches!(ending, Ending::Failed(_)) || !self.is_full()) && !self.document.memory.is_exhausted();
+        // Nobody is charged for a whole body, so it must be small.
+        let is_whole = !self.is_full();
         if let Some(sender) = self.head.take_if(|_| is_whole) {
-            let body = std::mem::take(&mut self.document.buffer).into();
+            let body = Bytes::copy_from_slice(&self.document.buffer);
             return drop(sender.send(head(&self.document, status, Some(body))));
         }
-        self.flush().await;
+        self.flush(status).await;
         if !self.is_broken {
             self.send(None).await;
         }
@@ -199,7 +199,7 @@ impl RecordSink for AnswerStream {
             return Err(io::ErrorKind::InvalidData.into());
         }
         if self.is_full() {
-            self.flush().await;
+            self.flush(self.document.status()).await;
         }
         if self.is_broken { Err(io::ErrorKind::BrokenPipe.into()) } else { Ok(()) }
     }
