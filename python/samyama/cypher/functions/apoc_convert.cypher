@@ -61,9 +61,9 @@ apoc.date.convert(time :: INTEGER, unit :: STRING, toUnit :: STRING) :: INTEGER
 apoc.date.add(time :: INTEGER, unit :: STRING, addValue :: INTEGER, addUnit :: STRING) :: INTEGER
     time + apoc.date.convert(addValue, addUnit, unit)
 
-// The same as timestamp().
-apoc.date.currentTimestamp() :: INTEGER -- STATEMENT
-    timestamp()
+// The current time in milliseconds since 1970, read at each call.
+apoc.date.currentTimestamp() :: INTEGER -- ROW
+    datetime.realtime().epochMillis
 
 // The milliseconds since 1970 of a time in ISO 8601.
 apoc.date.fromISO8601(time :: STRING) :: INTEGER

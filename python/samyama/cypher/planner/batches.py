@@ -218,6 +218,11 @@ def _inner(context: Context, names: list[str], call: ast.CallSubquery) -> tuple[
     part.batch = True
     part.call_subquery(call)
     every = [*names, *(name for name in part.names if name not in names)]
+    if not part.names.keys() >= set(names):
+        context.not_supported(
+            call,
+            "linenumber() and file() are not supported in batches that return the rows of a second LOAD CSV",
+        )
     columns: list[Column] = [(name, part.names[name], None) for name in every]
     return _plan(own, part.source, columns, "rw"), every
 

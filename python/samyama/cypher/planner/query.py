@@ -19,7 +19,7 @@ from samyama.cypher.planner.graphs import plan_on_graph, writes
 from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.procedures import is_write as is_write_call
 from samyama.cypher.planner.procedures import plan_call
-from samyama.cypher.planner.projection import Column, plan_projection
+from samyama.cypher.planner.projection import Column, plan_projection, without_csv_position
 from samyama.cypher.planner.rules import early_filter
 from samyama.cypher.planner.search import plan_search
 from samyama.cypher.planner.visibility import reads_graph, writes_conflict
@@ -180,7 +180,7 @@ class Part:
         if part.use is not None and len(clause.query.parts) == 1 and not clause.optional:
             self._call_on_graph(part)
             return
-        before = self.context.writes
+        before, loads = self.context.writes, len(self.context.nested_loads)
         self.context.writes = False
         right, columns = plan_inner(self.context, clause.query, self.names)
         wrote, self.context.writes = self.context.writes, before or self.context.writes
@@ -193,6 +193,9 @@ class Part:
             right = p.Aggregation(input=right, key_slots=[], keys=[], aggregates=[counted])
         if clause.optional:
             right, columns = _apart(self.context, right, columns, set(self.names.values()))
+        if columns and len(self.context.nested_loads) > loads:
+            # The rows are now from two files.
+            self.names = without_csv_position(self.names)
         self.names = self.names | {name: slot for name, slot, _ in columns}
         if clause.optional:
             slots = [slot for _, slot, _ in columns]
