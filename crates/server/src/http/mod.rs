@@ -335,7 +335,7 @@ async fn get(
     let found =
         |page: Option<String>, why: &str| page.map_or_else(|| text(StatusCode::NOT_FOUND, why.into()), json);
     match route {
-        GetRoute::Metrics => metrics_text(metrics::page(handlers, http_state.exposition())),
+        GetRoute::Metrics => metrics_text(metrics::page(handlers, http_state.exposition()).await),
         GetRoute::Live => text(StatusCode::OK, "live\n".into()),
         GetRoute::Ready => match status::not_ready(handlers, database_name(request)).await {
             None => text(StatusCode::OK, "ready\n".into()),

@@ -16,8 +16,6 @@ use super::isolation::ClientClass;
 
 /// How many evicted connections may still be open before the listener slows down.
 const CLOSING_MAX: usize = 64;
-/// While there are free slots, a burst is accepted in steps, so that its connections do not evict each other.
-const ACCEPTS_PER_TURN: u64 = 8;
 
 #[derive(Default)]
 pub struct AddressSlots(Mutex<SlotsByAddress>);
@@ -102,15 +100,10 @@ impl AddressSlot {
         }
     }
 
-    /// Lets new connections log on, and evicted ones close, before more are accepted.
+    /// Lets evicted connections close before more are accepted.
     /// Yielding for each would overflow the listen backlog.
     pub async fn pace_listener(&self) {
-        let must_yield = if self.has_evicted {
-            self.slots.0.lock().closing.len() > CLOSING_MAX
-        } else {
-            self.number.is_multiple_of(ACCEPTS_PER_TURN)
-        };
-        if must_yield {
+        if self.has_evicted && self.slots.0.lock().closing.len() > CLOSING_MAX {
             tokio::task::yield_now().await;
         }
     }
