@@ -8,7 +8,6 @@ use std::time::UNIX_EPOCH;
 use samyama_base::histogram::Histogram;
 use samyama_base::{log_queue, os_usage, panics};
 use samyama_raft::{MemberStatus, RaftStatus, Role};
-use samyama_replica::host::{Tokio, in_place};
 use samyama_replica::state::Published;
 use samyama_session::database::Database;
 use samyama_session::memory::MemoryManager;
@@ -87,14 +86,7 @@ fn read(counter: &AtomicU64) -> u64 {
     counter.load(Ordering::Relaxed)
 }
 
-/// Anybody may ask, and with many databases this takes long. So one page is built at a time, and no other task waits for it.
-pub async fn page(handlers: &Handlers, exposition: Exposition) -> String {
-    static BUILDING: tokio::sync::Semaphore = tokio::sync::Semaphore::const_new(1);
-    let _turn = BUILDING.acquire().await;
-    in_place(&Tokio, || build_page(handlers, exposition))
-}
-
-fn build_page(handlers: &Handlers, exposition: Exposition) -> String {
+pub fn page(handlers: &Handlers, exposition: Exposition) -> String {
     let open = handlers.node_context.databases();
     let databases = open.iter().filter(|one| !one.is_composite()).map(|database| Measured {
         database,

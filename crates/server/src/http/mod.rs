@@ -39,6 +39,7 @@ use samyama_config::Config;
 use samyama_raft::MemberStatus;
 use samyama_raft::network::Acceptor;
 use samyama_replica::catalog::DEFAULT_DATABASE;
+use samyama_replica::host::{Tokio, in_place};
 use samyama_session::database::Database;
 use samyama_session::node::NodeContext;
 use samyama_session::node::databases::DatabaseLookup;
@@ -48,6 +49,7 @@ use samyama_session::shares::isolation::Isolation;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 
 use self::access::RequestOrigin;
 pub use self::archive::RepeatedRequests;
@@ -255,7 +257,7 @@ async fn serve_requests(
     }
 }
 
-async fn answer(http_state: &HttpState, request: Request<Incoming>, client: &HttpClient) -> Answer {
+async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client: &HttpClient) -> Answer {
     let (route, variable) = Route::of(request.method(), request.uri().path());
     let Some(handlers) = http_state.handlers.get() else {
         return match route {
@@ -326,7 +328,7 @@ fn while_starting(http_state: &HttpState, route: Route) -> Response<Full<Bytes>>
 }
 
 async fn get(
-    http_state: &HttpState,
+    http_state: &Arc<HttpState>,
     handlers: &Handlers,
     route: GetRoute,
     variable: &str,
@@ -335,7 +337,7 @@ async fn get(
     let found =
         |page: Option<String>, why: &str| page.map_or_else(|| text(StatusCode::NOT_FOUND, why.into()), json);
     match route {
-        GetRoute::Metrics => metrics_text(metrics::page(handlers, http_state.exposition()).await),
+        GetRoute::Metrics => scrape(Arc::clone(http_state)).await,
         GetRoute::Live => text(StatusCode::OK, "live\n".into()),
         GetRoute::Ready => match status::not_ready(handlers, database_name(request)).await {
             None => text(StatusCode::OK, "ready\n".into()),
@@ -403,4 +405,22 @@ fn refused(code: StatusCode, why: &str, leader: Option<&MemberStatus>) -> Respon
     let mut response = json(body.to_string());
     *response.status_mut() = code;
     response
+}
+
+/// Anybody may ask for metrics, and with many databases they take long. So one page is built at a time, in a task that does not
+/// wait for its client's turn.
+async fn scrape(http_state: Arc<HttpState>) -> Response<Full<Bytes>> {
+    static BUILDING: Semaphore = Semaphore::const_new(1);
+    let mut task = JoinSet::new();
+    task.spawn(async move {
+        let (_turn, handlers) = (BUILDING.acquire().await, http_state.handlers.get()?);
+        in_place(&Tokio, || panics::contained(|| metrics::page(handlers, http_state.exposition())).ok())
+    });
+    match task.join_next().await {
+        Some(Ok(Some(page))) => metrics_text(page),
+        _ => text(
+            StatusCode::INTERNAL_SERVER_ERROR,
+            "the metrics could not be built: see the node's log\n".into(),
+        ),
+    }
 }
