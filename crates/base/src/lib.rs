@@ -12,6 +12,7 @@ pub mod log_throttle;
 pub mod os_usage;
 pub mod panics;
 pub mod polling;
+pub mod scoped_task;
 pub mod shards;
 pub mod ticks;
 pub mod watch;

@@ -36,5 +36,5 @@ pub const HTTP_BODY_STALL_TIMEOUT: Duration = Duration::from_secs(30);
 pub const HTTP_STATEMENTS_MAX: usize = 10_000;
 
 /// The largest number of HTTP connections on which no query has logged on. A further one takes the place of another, so that a
-/// health probe always gets through. What a request has begun goes on without its connection.
+/// health probe always gets through. What a request has begun continues without its connection.
 pub const HTTP_CONNECTIONS_MAX: u64 = 64;

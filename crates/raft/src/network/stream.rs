@@ -7,11 +7,10 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use samyama_base::fair_queue::network_of;
-use samyama_base::panics;
+use samyama_base::{panics, scoped_task};
 use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf, ReadHalf, WriteHalf};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
-use tokio::task::JoinSet;
 use tokio_rustls::rustls::ConnectionCommon;
 use tokio_rustls::rustls::pki_types::{IpAddr, Ipv4Addr, ServerName};
 use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
@@ -99,8 +98,6 @@ where
     F: Future<Output = io::Result<TlsStream<TlsSocket>>> + Send,
 {
     let stream = stream.into_std()?;
-    // The handshake ends when this set is dropped.
-    let mut tasks = JoinSet::new();
     let handshake = async move {
         let shaking = pin!(async { shake_hands(TlsSocket(TcpStream::from_std(stream)?)).await });
         // Nothing but the connection is affected by a panic.
@@ -108,9 +105,9 @@ where
             .await
             .map_err(|id| io::Error::other(format!("a bug of Samyama, see {id}")))?
     };
-    tasks.spawn_on(handshake, &tls.runtime);
-    let done = tasks.join_next().await.ok_or(io::ErrorKind::Interrupted)?;
-    PeerStream::Tls(Box::new(done.map_err(io::Error::other)??)).move_here()
+    let encrypted =
+        scoped_task::run_on(&tls.runtime, handshake).await.ok_or(io::ErrorKind::Interrupted)??;
+    PeerStream::Tls(Box::new(encrypted)).move_here()
 }
 
 impl PeerStream {

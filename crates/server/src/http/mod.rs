@@ -34,6 +34,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use samyama_base::failpoints::{self, Place};
 use samyama_base::log_throttle::LogThrottle;
 use samyama_base::panics;
+use samyama_base::scoped_task;
 use samyama_bolt::handshake::TLS_ALERT;
 use samyama_config::Config;
 use samyama_raft::MemberStatus;
@@ -48,8 +49,8 @@ use samyama_session::shares::address_slots::AddressSlots;
 use samyama_session::shares::isolation::Isolation;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
-use tokio::task::JoinSet;
 
 use self::access::RequestOrigin;
 pub use self::archive::RepeatedRequests;
@@ -411,14 +412,13 @@ fn refused(code: StatusCode, why: &str, leader: Option<&MemberStatus>) -> Respon
 /// wait for its client's turn.
 async fn scrape(http_state: Arc<HttpState>) -> Response<Full<Bytes>> {
     static BUILDING: Semaphore = Semaphore::const_new(1);
-    let mut task = JoinSet::new();
-    task.spawn(async move {
+    let building = async move {
         let (_turn, handlers) = (BUILDING.acquire().await, http_state.handlers.get()?);
         in_place(&Tokio, || panics::contained(|| metrics::page(handlers, http_state.exposition())).ok())
-    });
-    match task.join_next().await {
-        Some(Ok(Some(page))) => metrics_text(page),
-        _ => text(
+    };
+    match scoped_task::run_on(&Handle::current(), building).await.flatten() {
+        Some(page) => metrics_text(page),
+        None => text(
             StatusCode::INTERNAL_SERVER_ERROR,
             "the metrics could not be built: see the node's log\n".into(),
         ),

@@ -90,10 +90,16 @@ pub struct ForwardConnection {
     qids: Vec<Option<i64>>,
     /// The number of statements that were given to `run`.
     result: usize,
-    /// Whether both sides agree on the state of the conversation, so that the connection can be used again.
-    is_clean: bool,
-    /// Whether the leader has answered with a failure, and ignores everything until RESET.
-    has_failed: bool,
+    state: ExchangeState,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ExchangeState {
+    /// Both sides agree on the state of the conversation, so the connection can be reused.
+    Ready,
+    AwaitingResponse,
+    /// The leader has answered with a failure, and ignores everything until RESET.
+    Failed,
 }
 
 impl ForwardConnection {
@@ -114,8 +120,7 @@ impl ForwardConnection {
             owed: VecDeque::new(),
             qids: Vec::new(),
             result: 0,
-            is_clean: true,
-            has_failed: false,
+            state: ExchangeState::Ready,
         }
     }
 
@@ -125,7 +130,7 @@ impl ForwardConnection {
 
     /// Returns the connection for the pool, if it can be used again.
     pub(super) fn into_idle(self) -> Option<(PeerClient, PoolKey)> {
-        (self.is_clean && self.owed.is_empty()).then_some((self.client, self.key))
+        (self.state == ExchangeState::Ready && self.owed.is_empty()).then_some((self.client, self.key))
     }
 
     /// Returns the options with the bookmark prefix of the database in place of its name. On the other member, the name may stand
@@ -202,7 +207,7 @@ impl ForwardConnection {
                     if passing.differs || (!discard && seen.count < has.count) {
                         return Err(ForwardError::Differs);
                     }
-                    self.is_clean = true;
+                    self.state = ExchangeState::Ready;
                     if matches!(summary.get("has_more"), Some(Value::Boolean(true))) {
                         return Ok(PullReply::HasMore);
                     }
@@ -227,7 +232,7 @@ impl ForwardConnection {
 
     /// Sends everything that is written, and takes the answers that come before that of the current request.
     async fn send(&mut self) -> Result<(), ForwardError> {
-        self.is_clean = false;
+        self.state = ExchangeState::AwaitingResponse;
         let flushing = async { Ok(self.client.flush().await?) };
         answer(flushing, &mut self.leader, self.key.node)
             .await
@@ -257,7 +262,7 @@ impl ForwardConnection {
         let response = answer(self.client.response(), &mut self.leader, self.key.node).await;
         match response.map_err(|error| ForwardError::Lost(error.to_string()))? {
             Response::Success(map) => {
-                self.is_clean = true;
+                self.state = ExchangeState::Ready;
                 Ok(map)
             }
             Response::Failure(failure) => Err(self.failed(failure)),
@@ -284,33 +289,35 @@ impl ForwardConnection {
     /// Rolls back. Returns true if the connection can be used like a new one.
     pub async fn rollback(&mut self) -> bool {
         // Closing the connection rolls back as well.
-        if self.has_failed {
-            return matches!(timeout(ROLLBACK_TIMEOUT, self.reset()).await, Ok(Ok(true)));
+        match self.state {
+            ExchangeState::Ready => {
+                self.client.send_rollback();
+                matches!(timeout(ROLLBACK_TIMEOUT, self.summary()).await, Ok(Ok(_)))
+            }
+            ExchangeState::AwaitingResponse => false,
+            ExchangeState::Failed => matches!(timeout(ROLLBACK_TIMEOUT, self.reset()).await, Ok(Ok(true))),
         }
-        if !self.is_clean {
-            return false;
-        }
-        self.client.send_rollback();
-        matches!(timeout(ROLLBACK_TIMEOUT, self.summary()).await, Ok(Ok(_)))
     }
 
     fn failed(&mut self, failure: Failure) -> ForwardError {
-        self.has_failed = true;
+        self.state = ExchangeState::Failed;
         ForwardError::Answered(failure)
     }
 
     async fn reset(&mut self) -> Result<bool, ClientError> {
-        self.has_failed = false;
+        self.state = ExchangeState::AwaitingResponse;
         self.owed.clear();
         self.client.send_reset();
         self.client.flush().await?;
-        self.is_clean = loop {
+        loop {
             match self.client.response().await? {
                 Response::Ignored => {}
-                response => break matches!(response, Response::Success(_)),
+                Response::Success(_) => break,
+                _ => return Ok(false),
             }
-        };
-        Ok(self.is_clean)
+        }
+        self.state = ExchangeState::Ready;
+        Ok(true)
     }
 }
 

@@ -18,13 +18,14 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use samyama_api::{Auth, ConnectionInfo, Failure};
 use samyama_base::failpoints::{self, Place};
+use samyama_base::scoped_task;
 use samyama_base::watch;
 use samyama_bolt::Version;
 use samyama_bolt::client::{ClientError, Introduction};
 use samyama_raft::network::PeerStream;
 use samyama_raft::{MemberId, RaftProcess};
+use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
-use tokio::task::JoinSet;
 use tokio::time::timeout;
 
 use crate::limits::{FORWARD_CONNECTS_MAX, FORWARD_POOL_MAX, FORWARD_SILENCE_MAX};
@@ -140,16 +141,16 @@ impl Forwarder {
         let queue = Arc::clone(
             self.connecting.lock().entry((node, memory.limited_user().is_some())).or_insert_with(new_queue),
         );
-        let (connect_timeout, mut task) = (self.connect_timeout, JoinSet::new());
-        task.spawn(async move {
+        let connect_timeout = self.connect_timeout;
+        let connecting = async move {
             let turn = timeout(FORWARD_SILENCE_MAX, queue.acquire()).await?;
             let stream = raft.open_stream(node, connect_timeout).await;
             // A busy leader answers the logon of an ordinary user late.
             drop(turn);
             timeout(FORWARD_SILENCE_MAX, async { PeerClient::connect(stream?, &introduction).await }).await
-        });
-        match task.join_next().await {
-            Some(Ok(Ok(connected))) => connected,
+        };
+        match scoped_task::run_on(&Handle::current(), Box::pin(connecting)).await {
+            Some(Ok(connected)) => connected,
             _ => Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer").into()),
         }
     }

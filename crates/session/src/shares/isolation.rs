@@ -11,11 +11,12 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use samyama_base::fair_queue::{FairQueue, woken};
+use samyama_base::scoped_task;
 use samyama_base::shards::Sharded;
 use samyama_base::ticks::Ticker;
 use samyama_replica::host::Boxed;
 use tokio::runtime::Handle;
-use tokio::task::{JoinHandle, JoinSet};
+use tokio::task::JoinHandle;
 
 /// A poll or a scheduling delay that spans a whole period is a stall. This is longer than a time slice of cooperative work.
 const PERIOD: Duration = Duration::from_millis(50);
@@ -100,10 +101,8 @@ impl Isolation {
     ) {
         let mut task = ClientTask { future, class: Box::new(class) };
         while let Some(moved) = Arc::clone(&self).run(task, false).await {
-            // Unlike a plain handle, a set aborts its task when this one is aborted.
-            let mut remote = JoinSet::new();
-            remote.spawn_on(Arc::clone(&self).run(moved, true), &self.isolated);
-            let Some(Ok(Some(returned))) = remote.join_next().await else { return };
+            let isolated = scoped_task::run_on(&self.isolated, Arc::clone(&self).run(moved, true));
+            let Some(Some(returned)) = isolated.await else { return };
             task = returned;
         }
     }
