@@ -14,11 +14,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from unittest.mock import patch
 
 from tests.cluster.resource_attacks.clients import FORMATS, send_all
 from tests.cluster.resource_attacks.floods import ANONYMOUS_FLOODS, FLOODS
 from tests.cluster.resource_attacks.statements import FIXTURE, Attack, Routine, generate
+from tests.cluster.security.certificates import Files
 from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
 
 from samyama.testing import Cluster, Node
@@ -50,7 +52,13 @@ def target_cluster(directory: Path | None, size: int = 3) -> Iterator[Cluster]:
     """Start the nodes. ``writer`` is a publisher, ``restricted`` one with a denial, and ``nobody`` has no role."""
     with (
         patch.dict(os.environ, SAMYAMA_PASSWORD=PASSWORD),
-        secured(size, directory, limits={"memory_bytes_max": LIMIT_BYTES}) as cluster,
+        TemporaryDirectory() as certificates,
+        secured(
+            size,
+            directory,
+            limits={"memory_bytes_max": LIMIT_BYTES},
+            tls=Files(Path(certificates)).settings("off", "required")["tls"],
+        ) as cluster,
     ):
         node = cluster.leader()
         administer(node, *FIXTURE)
