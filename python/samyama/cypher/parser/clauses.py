@@ -384,9 +384,12 @@ class Clauses(Matching):
         start = self.start()
         self.expect_word("IN")
         if not self.is_word("TRANSACTIONS"):
-            # The number is only a hint: the batches run one after the other.
-            if not self.is_word("CONCURRENT"):
-                self.atom()
+            # The number is an upper limit, and the batches run one after the other.
+            limit = None if self.is_word("CONCURRENT") else self.atom()
+            if isinstance(limit, ast.Literal) and (type(limit.value) is not int or limit.value < 1):
+                self.fail(
+                    "The number of concurrent transactions is a positive integer", e.WRONG_TYPE
+                )
             self.expect_word("CONCURRENT")
         self.expect_word("TRANSACTIONS")
         batches = ast.Batches(start, 0)

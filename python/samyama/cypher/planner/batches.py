@@ -81,6 +81,8 @@ def plan_batches(
     if all(isinstance(clause, ast.Finish) for clause in waiting):
         return stages.root([])
     part = _over_rows(context, stages.names or [])
+    # As behind any write, a LIMIT does not skip rows.
+    context.writes = True
     part.run(waiting)
     return part.source, part.columns, stages.found
 
@@ -207,7 +209,7 @@ def _separate(context: Context) -> Context:
         context.without,
     )
     other.parameters, other.notifications = context.parameters, context.notifications
-    other.requires, other.nested_loads = context.requires, context.nested_loads
+    other.requires = context.requires
     return other
 
 
@@ -218,11 +220,6 @@ def _inner(context: Context, names: list[str], call: ast.CallSubquery) -> tuple[
     part.batch = True
     part.call_subquery(call)
     every = [*names, *(name for name in part.names if name not in names)]
-    if not part.names.keys() >= set(names):
-        context.not_supported(
-            call,
-            "linenumber() and file() are not supported in batches that return the rows of a second LOAD CSV",
-        )
     columns: list[Column] = [(name, part.names[name], None) for name in every]
     return _plan(own, part.source, columns, "rw"), every
 

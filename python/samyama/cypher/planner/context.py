@@ -58,8 +58,6 @@ class Context:
         self.draws = False
         #: The statement reads a file or calls a procedure, so it must not read ahead or run twice.
         self.calls_out = False
-        #: The LOAD CSV clauses of the subqueries so far.
-        self.nested_loads: list[ast.LoadCsv] = []
         self.calls_user_function = False
         self.notifications: list[p.Notification] = []
         #: What a user must be allowed to do; see ``Plan.requires``.

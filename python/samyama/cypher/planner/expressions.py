@@ -246,18 +246,10 @@ class Lowering:
         if name == FIRST_COLUMN:
             return self._first_column(node)
         if variable := CSV_POSITION.get(name):
-            return self._csv_position(node, variable)
+            return p.Slot(self.names[variable]) if variable in self.names else p.Literal(None)
         if name == "exists":
             return p.Unary("is_not_null", self.lower(node.arguments[0]))
         return self._of_list(p.Function(name, self.all(node.arguments)))
-
-    def _csv_position(self, node: ast.Call, variable: str) -> p.Expression:
-        if variable in self.names:
-            return p.Slot(self.names[variable])
-        if self.context.nested_loads:
-            message = f"{node.name}() outside the subquery with LOAD CSV is not supported: return it from there"
-            self.context.not_supported(node, message)
-        return p.Literal(None)
 
     def _expanded(self, node: ast.Call, function: Function) -> p.Expression:
         """Returns a function's body. Each argument is computed and checked once: ``[x IN [argument] | body][0]``."""

@@ -14,7 +14,7 @@ from samyama.cypher.semantic.aggregation import find_aggregate, is_aggregate, is
 from samyama.cypher.semantic.signatures import CSV_POSITION
 from samyama.cypher.tree import conjuncts, signature, walk
 
-__all__ = ["Column", "plan_projection", "without_csv_position"]
+__all__ = ["Column", "plan_projection"]
 
 #: A column: its name, its slot, and the item of the projection that it comes from, or None.
 Column = tuple[str, int, ast.Item | None]
@@ -30,7 +30,9 @@ def plan_projection(
     is_grouped = any(find_aggregate(item.expression) for item in clause.items)
     if is_grouped:
         # A group is from no single line of a file.
-        kept = outer | without_csv_position(names)
+        kept = outer | {
+            name: slot for name, slot in names.items() if name not in CSV_POSITION.values()
+        }
         source, columns = _aggregate(context, source, names, kept, clause.items)
         names = kept
     else:
@@ -45,11 +47,6 @@ def plan_projection(
     lowering = Lowering(context, names, Patterns)
     source = filtered(source, [lowering.lower(condition) for condition in conjuncts(clause.where)])
     return source, names, columns
-
-
-def without_csv_position(names: Names) -> Names:
-    """Returns the variables without those of ``file()`` and ``linenumber()``."""
-    return {name: slot for name, slot in names.items() if name not in CSV_POSITION.values()}
 
 
 def _project(

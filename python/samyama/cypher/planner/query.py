@@ -19,7 +19,7 @@ from samyama.cypher.planner.graphs import plan_on_graph, writes
 from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.procedures import is_write as is_write_call
 from samyama.cypher.planner.procedures import plan_call
-from samyama.cypher.planner.projection import Column, plan_projection, without_csv_position
+from samyama.cypher.planner.projection import Column, plan_projection
 from samyama.cypher.planner.rules import early_filter
 from samyama.cypher.planner.search import plan_search
 from samyama.cypher.planner.visibility import reads_graph, writes_conflict
@@ -134,8 +134,6 @@ class Part:
     def _load_csv(self, clause: ast.LoadCsv) -> None:
         self.context.require(*COMMANDS["LOAD CSV"])
         self.context.calls_out = True
-        if not self.top:
-            self.context.nested_loads.append(clause)
         lowering = Lowering(self.context, self.names, Patterns)
         url, delimiter = lowering.lower(clause.url), lowering.optional(clause.delimiter)
         self.source = p.LoadCsv(
@@ -180,9 +178,13 @@ class Part:
         if part.use is not None and len(clause.query.parts) == 1 and not clause.optional:
             self._call_on_graph(part)
             return
-        before, loads = self.context.writes, len(self.context.nested_loads)
+        before = self.context.writes
         self.context.writes = False
         right, columns = plan_inner(self.context, clause.query, self.names)
+        if clause.imports == [] and not clause.import_all:
+            # As in Neo4j, an uncorrelated subquery does not replace the position of an outer LOAD CSV.
+            outer = self.names.keys() & CSV_POSITION.values()
+            columns = [column for column in columns if column[0] not in outer]
         wrote, self.context.writes = self.context.writes, before or self.context.writes
         if self.reads and wrote:
             self._eager()
@@ -193,9 +195,6 @@ class Part:
             right = p.Aggregation(input=right, key_slots=[], keys=[], aggregates=[counted])
         if clause.optional:
             right, columns = _apart(self.context, right, columns, set(self.names.values()))
-        if columns and len(self.context.nested_loads) > loads:
-            # The rows are now from two files.
-            self.names = without_csv_position(self.names)
         self.names = self.names | {name: slot for name, slot, _ in columns}
         if clause.optional:
             slots = [slot for _, slot, _ in columns]
@@ -278,6 +277,9 @@ def _union(
         if _shows_nothing(single, part, top=top):
             part.columns = []
         parts.append(part)
+    visible = len(parts[0].columns)
+    if visible and not top:
+        _return_csv_position(parts, names)
     first = parts[0].columns
     if len(parts) == 1:
         return parts[0].source, first
@@ -288,8 +290,20 @@ def _union(
         slots=slots,
     )
     if not query.all[0]:
-        source = p.Distinct(input=source, slots=slots)
+        source = p.Distinct(input=source, slots=slots[:visible])
     return source, [(name, slot, item) for (name, _, item), slot in zip(first, slots, strict=True)]
+
+
+def _return_csv_position(parts: list[Part], outer: Names) -> None:
+    """Adds hidden columns for ``file()`` and ``linenumber()`` to a subquery that loads a file."""
+    for name in CSV_POSITION.values():
+        if all(part.names.get(name) == outer.get(name) for part in parts):
+            continue
+        for part in parts:
+            slot = part.context.new_slot()
+            value = p.Slot(part.names[name]) if name in part.names else p.Literal(None)
+            part.source = p.Projection(input=part.source, slots=[slot], expressions=[value])
+            part.columns = [*part.columns, (name, slot, None)]
 
 
 def _shows_nothing(single: ast.SingleQuery, part: Part, *, top: bool) -> bool:
