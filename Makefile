@@ -99,6 +99,9 @@ bench-neo4j: shipped ## long: the same social network and queries in Samyama and
 	@for size in $(SIZES); do PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_neo4j \
 		--size $$size --warm-up-s 3.5 --measure-s 0.9 --only '$(ONLY)' --report target/bench-neo4j/report-$$size || exit; done
 
+bench-live: shipped ## long: application transactions and maintenance jobs under live traffic, on one node, three and Neo4j (needs mvn, Java 21)
+	@PYTHONPATH=$(SHIPPED) $(BIN)/python -m tools.bench_live
+
 chart: ## draw the README's chart from docs/against_neo4j.md; REPORTS='target/bench-neo4j/report-*.json' puts a new run there first
 	@$(PYTHON) -m tools.bench_neo4j.chart $(REPORTS)
 

@@ -1,0 +1,119 @@
+"""Measures application patterns and maintenance jobs under live traffic. Writes report.md and latency.svg."""
+
+from __future__ import annotations
+
+import argparse
+import logging
+import re
+import time
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+from pathlib import Path
+
+import neo4j
+from tests.language.against_neo4j.neo4j import CURRENT, Neo4j
+from tests.paths import ROOT
+from tools.bench_live.chart import draw
+from tools.bench_live.jobs import JOBS, traffic
+from tools.bench_live.load import LiveLoad, Samples, execute, reset
+from tools.bench_live.patterns import PATTERNS
+from tools.bench_neo4j.servers import JAVA_OPTIONS, SETTINGS
+
+from samyama.testing import Cluster
+
+_SIZES = {"1-node": 1, "3-nodes": 3}
+_SYSTEMS = [*_SIZES, "neo4j"]
+_PATTERN_COLUMNS = (
+    "pattern | system | tx/s, 1 worker | tx/s | p99 ms | max ms | retries | failures | serializable"
+)
+_JOB_COLUMNS = "job | system | duration s | p99 ms | max ms | retries | failures"
+#: The name of a workload, its samples in the open loop, and the cells of its row.
+_Measured = Iterator[tuple[str, Samples, list[object]]]
+
+
+@contextmanager
+def _serve(system: str, workers: int) -> Iterator[list[neo4j.Driver]]:
+    with ExitStack() as stack:
+        if system in _SIZES:
+            uri = stack.enter_context(Cluster(_SIZES[system], settings=SETTINGS)).uri
+        else:
+            uri = f"neo4j://{stack.enter_context(Neo4j(None, JAVA_OPTIONS, CURRENT)).address}"
+        yield [stack.enter_context(neo4j.GraphDatabase.driver(uri)) for _ in range(workers)]
+
+
+def _waits(timed: Samples, phases: list[Samples]) -> list[object]:
+    latencies = [f"{timed.latency_ms(quantile):.0f}" for quantile in (0.99, 1)]
+    return [
+        *latencies,
+        sum(one.retries for one in phases),
+        sum(len(one.failures) for one in phases),
+    ]
+
+
+def _patterns(drivers: list[neo4j.Driver], system: str, options: argparse.Namespace) -> _Measured:
+    wait = partial(time.sleep, options.seconds)
+    for pattern in (one for one in PATTERNS if re.search(options.patterns, one.name)):
+        for level in ["serializable"] + ["snapshot"] * (pattern.has_conflict and system in _SIZES):
+            load = LiveLoad(drivers, pattern, level)
+            # The warm-up is not timed, but its retries count.
+            load.during(wait, options.workers)
+            rates = [
+                round(load.during(wait, workers).throughput_per_s())
+                for workers in (1, options.workers)
+            ]
+            timed = load.during(wait, options.workers, pattern.rate_per_s)
+            name = pattern.name + " (snapshot)" * (level == "snapshot")
+            yield (
+                name,
+                timed,
+                [*rates, *_waits(timed, load.phases), "yes" if load.is_serializable() else "no"],
+            )
+            reset(drivers[0])
+
+
+def _jobs(drivers: list[neo4j.Driver], _: str, options: argparse.Namespace) -> _Measured:
+    def run(statement: str) -> None:
+        time.sleep(0.5)
+        execute(drivers[0], statement, "CALL db.awaitIndexes(3600)")
+        time.sleep(0.5)
+
+    if names := [name for name in JOBS if re.search(options.jobs, name)]:
+        load = LiveLoad(drivers, pattern := traffic(options.nodes))
+        load.during(partial(time.sleep, options.seconds), options.workers)
+        for name in names:
+            timed = load.during(partial(run, JOBS[name]), options.workers, pattern.rate_per_s)
+            yield name, timed, [f"{timed.duration_s - 1:.1f}", *_waits(timed, [timed])]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--systems", nargs="+", choices=_SYSTEMS, default=_SYSTEMS)
+    parser.add_argument("--patterns", default="", help="a regular expression for their names")
+    parser.add_argument("--jobs", default="", help="a regular expression for their names")
+    parser.add_argument("--seconds", type=float, default=10, help="of each phase of a pattern")
+    parser.add_argument("--workers", type=int, default=16)
+    parser.add_argument("--nodes", type=int, default=2_000_000, help="in the graph of the jobs")
+    parser.add_argument("--to", type=Path, default=ROOT / "target" / "bench-live")
+    options = parser.parse_args()
+    logging.getLogger("neo4j").setLevel(logging.ERROR)
+    results: dict[str, dict[str, Samples]] = defaultdict(dict)
+    tables: dict[str, list[str]] = defaultdict(list)
+    for system in options.systems:
+        with _serve(system, options.workers) as drivers:
+            for columns, measure in ((_PATTERN_COLUMNS, _patterns), (_JOB_COLUMNS, _jobs)):
+                for name, samples, cells in measure(drivers, system, options):
+                    results[name][system] = samples
+                    tables[columns].append(f"| {' | '.join(map(str, [name, system, *cells]))} |")
+                    print(tables[columns][-1], *set(samples.failures), flush=True)
+    lines = []
+    for columns, rows in tables.items():
+        lines += [f"| {columns} |", "|---" * (columns.count("|") + 1) + "|", *sorted(rows), ""]
+    options.to.mkdir(parents=True, exist_ok=True)
+    (options.to / "report.md").write_text("\n".join(lines))
+    (options.to / "latency.svg").write_text(draw(results, options.systems), encoding="utf-8")
+
+
+if __name__ == "__main__":
+    main()
