@@ -273,7 +273,7 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Transaction.TransactionTimedOut",
         "50N42",
-        "It took longer than `limits.query_timeout_ms`, or ten seconds to compile, or it kept other writes waiting for longer than `limits.exclusive_write_timeout_ms`. Nothing was done.",
+        "It took longer than `limits.query_timeout_ms`, or ten seconds to compile. Nothing was done.",
         "Make it quicker (`PROFILE`), or raise the limit. A client's own timeout cannot lift it.",
     ),
     ErrorCode(
@@ -362,9 +362,15 @@ ERROR_CODES = (
         "Drivers run it again.",
     ),
     ErrorCode(
+        "TransientError.Transaction.LockAcquisitionTimeout",
+        "25N11",
+        "The transaction waited for a lock for longer than `limits.lock_timeout_ms`. Nothing was done.",
+        "Drivers run it again. `SHOW TRANSACTIONS` on the leader shows which transaction blocks others.",
+    ),
+    ErrorCode(
         "TransientError.Transaction.Outdated",
         "25N11",
-        "Something that the transaction has read was changed by another, leadership moved, or its user lost a privilege while it was open. Nothing was done.",
+        "Something that the transaction has read was changed by another, it blocked others while idle, leadership moved, or its user lost a privilege while it was open. Nothing was done.",
         "Drivers run it again.",
     ),
     ErrorCode(

@@ -48,7 +48,10 @@ DRAWN: dict[str, tuple[int, int] | list[Any] | None] = {
     "limits.plan_cache_bytes_max": WHOLE,
     "limits.uncommitted_bytes_max": WHOLE,
     "limits.commit_timeout_ms": WHOLE,
-    "limits.exclusive_write_timeout_ms": WHOLE,
+    "limits.lock_timeout_ms": WHOLE,
+    "limits.idle_in_transaction_timeout_ms": WHOLE,
+    "limits.update_lock_window_ms": WHOLE,
+    "limits.read_set_entries_max": WHOLE,
     # Below these bounds the checks of the campaign could not read the databases.
     "reads.timeout_ms": (200, 3_600_000),
     "limits.connections_max": (32, NUMBER_MAX),
@@ -89,7 +92,7 @@ REFUSALS = {
     "limits.memory_bytes_max": ("MemoryPoolOutOfMemoryError", "OutOfMemoryError"),
     "limits.query_memory_bytes_max": ("TransactionOutOfMemoryError", "MemoryPoolOutOfMemoryError"),
     "limits.query_timeout_ms": ("TransactionTimedOut", "LockClientStopped"),
-    "limits.exclusive_write_timeout_ms": ("TransactionTimedOut",),
+    "limits.lock_timeout_ms": ("LockAcquisitionTimeout",),
     "limits.transactions_max": ("MaximumTransactionLimitReached",),
 }
 

@@ -22,13 +22,14 @@ export function Transactions({ view }: { view: ClusterView }) {
       )}
       {running.length === 0 && <p class="quiet">None.</p>}
       <ul class="running">
-        {running.map(({ member, transactionId, username, currentQuery, startTime }) => (
+        {running.map(({ member, transactionId, username, currentQuery, startTime, status }) => (
           <li key={transactionId + member.id}>
             <div>
               <code>{currentQuery || "(between two statements)"}</code>
               <p class="quiet">
                 {duration(Math.max(0, Date.now() - Date.parse(startTime)))} on node {member.id}
-                {username && ` by ${username}`}
+                {username && ` by ${username}`}, {transactionId}
+                {status !== "Running" && <strong> {status}</strong>}
               </p>
             </div>
             <button aria-label={`End ${transactionId}`} onClick={() => end(member.bolt, transactionId)}>

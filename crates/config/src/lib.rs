@@ -226,7 +226,12 @@ pub struct LimitsSection {
     pub spill_bytes_max: u64,
     /// 0 means no timeout.
     pub query_timeout_ms: u64,
-    pub exclusive_write_timeout_ms: u64,
+    /// 0 means no timeout.
+    pub lock_timeout_ms: u64,
+    /// 0 means no timeout.
+    pub idle_in_transaction_timeout_ms: u64,
+    pub update_lock_window_ms: u64,
+    pub read_set_entries_max: usize,
     pub transactions_max: usize,
     pub plan_cache_bytes_max: usize,
     pub uncommitted_bytes_max: usize,

@@ -31,7 +31,8 @@ mod value_size;
 
 pub use batch::Batch;
 pub use error::{ErrorKind, ExecError};
-pub use execution::{Execution, Finished};
+pub use execution::{Concurrency, Execution, Finished};
+pub use interface::id_allocator::{IdAllocator, IdLease};
 pub use interface::procedure;
 pub use interface::resources::{
     CompiledText, Constituents, DatabaseNames, FileSource, GraphQuery, GraphRows, Growth, InnerOutcome,
@@ -39,11 +40,14 @@ pub use interface::resources::{
     SpillSpace,
 };
 pub use interface::security::{Authorization, ExternalUser, SecurityContext};
-pub use interface::waits::{CompletedWaits, Downloads, PureCall};
+pub use interface::waits::{CompletedWaits, Downloads};
 pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, WaitLimits};
 pub use operators::csv::Reader as CsvReader;
 pub use operators::schema::{analyzer_named, names as schema_names};
 pub use parameters::Parameters;
 pub use plan::{Batched, NameKind, NamePiece, Notification, OnError, Plan, PlanKind, PlanMode};
-pub use reads::{Lookup, Read, ReadSet, Side};
+pub use reads::{
+    Conflict, Entity, GraphChange, GraphChanges, IdBitmap, IsolationLevel, Lookup, Read, ReadKind, ReadSet,
+    Side, Validator,
+};
 pub use row_size::entity_bytes;

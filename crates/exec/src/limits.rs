@@ -51,3 +51,12 @@ pub const NAME_BYTES_MAX: usize = 16_383;
 pub const EDIT_DISTANCE_STEPS_MAX: usize = 100_000_000;
 /// A statement on a thread that others wait for moves to the pool if that product is greater than this.
 pub const QUICK_EDIT_DISTANCE_STEPS_MAX: usize = 10_000;
+
+/// The default of `limits.read_set_entries_max`.
+pub const READ_SET_ENTRIES_DEFAULT: usize = 400_000;
+/// The length of the lists in a read set, which are searched linearly: names, predicate groups and ranges.
+pub(crate) const READ_LIST_MAX: usize = 64;
+/// A read set keeps no larger value as the bound of a range.
+pub(crate) const READ_BOUND_BYTES_MAX: usize = 1_024;
+/// After this many reads, a query in a write transaction continues in the column runtime if its plan allows that.
+pub(crate) const READS_BEFORE_PROMOTION: usize = 1 << 17;

@@ -82,7 +82,12 @@ impl ProcedureContext for CallContext<'_, '_> {
     }
 
     fn graph_for(&self, read: Read) -> &Graph {
-        self.reads.borrow_mut().push(read);
+        self.hits.set(self.hits.get() + 1);
+        if self.declaration.mode.may_write() {
+            self.context.require(&read);
+        } else {
+            self.context.depend_on(|| read);
+        }
         self.context.graph()
     }
 
@@ -94,7 +99,6 @@ impl ProcedureContext for CallContext<'_, '_> {
     }
 
     fn step(&mut self) -> Result<(), ExecError> {
-        self.record_reads();
         self.context.step()
     }
 
@@ -186,7 +190,7 @@ impl ProcedureContext for CallContext<'_, '_> {
         let compiler = resources.compiler.as_ref().ok_or_else(|| self.failed("there is no compiler here"))?;
         let compile = || compiler.compile(&self.declaration.name, text, parameters, &self.wait_limits());
         let query =
-            if self.context.may_run_on_writer() { waits.plan(text, parameters, compile) } else { compile() }?;
+            if self.context.may_run_again() { waits.plan(text, parameters, compile) } else { compile() }?;
         security.check_unless(&query.plan, |requirement| {
             self.declaration.is_built_in_query
                 && matches!(requirement.action, Action::Execute | Action::ExecuteFunction)
@@ -205,7 +209,7 @@ impl ProcedureContext for CallContext<'_, '_> {
             self.writable()?;
         }
         self.context.check_before_build(&query.plan)?;
-        let cursor = Box::new(QueryCursor(Some(NestedQuery::open(query)?)));
+        let cursor = Box::new(QueryCursor(Some(NestedQuery::open(query, self.context)?)));
         Ok(if self.context.statement.writes { Box::new(all_rows(cursor, self)?) } else { cursor })
     }
 

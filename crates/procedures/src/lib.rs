@@ -7,6 +7,7 @@
 mod entities;
 mod exchange;
 mod load_json;
+mod locks;
 mod merge;
 mod merge_nodes;
 pub mod native;
@@ -22,6 +23,7 @@ pub use queries::NamedQuery;
 
 pub const LIBRARY: &[&[native::Native]] = &[
     entities::PROCEDURES,
+    locks::PROCEDURES,
     exchange::export::CSV,
     exchange::export::CYPHER,
     exchange::export::GRAPHML,

@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use samyama_exec::expression::functions::names_in;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{ExecError, Lookup, Read, Side};
+use samyama_exec::{Entity, ExecError, Lookup, Read, Side};
 use samyama_graph::compare::equals;
 use samyama_graph::{
-    Bound, Direction, EntityKind, Graph, IndexRange, KeyId, LabelId, Map, NodeId, RelationshipId, Value,
+    Direction, EntityKind, Graph, IndexRange, KeyId, LabelId, Map, NodeId, RelationshipId, Value,
 };
 
 use crate::native::{Native, Opened, rows};
@@ -89,7 +89,7 @@ fn merge_node(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
         found.push(context.create_node(&labels, &with(&ident, &map(on_create)?))?);
     } else {
         let on_match = map(on_match)?;
-        for id in &found {
+        for id in found.iter().filter(|_| !on_match.is_empty()) {
             context.set_properties(&Value::Node(*id), &on_match)?;
         }
     }
@@ -128,7 +128,7 @@ fn find_nodes(
     for id in candidates {
         context.step()?;
         // A candidate that does not match now could match after a change, even if the graph lacks one of the keys.
-        let graph = context.graph_for(Read::Node(id));
+        let graph = context.graph_for(Read::Content(Entity::Node(id)));
         let Some((ids, keys)) = &wanted else { continue };
         let fits = ids.iter().all(|label| graph.has_label(id, *label))
             && keys.iter().all(|(key, value)| equals(&graph.node_property(id, *key), value) == Some(true));
@@ -150,13 +150,11 @@ fn by_index(graph: &Graph, labels: &[LabelId], keys: &[(KeyId, &Value)]) -> Opti
             |key: &KeyId| keys.iter().find(|(given, _)| given == key).map(|(_, value)| (*value).clone());
         let values: Option<Vec<Value>> = index.keys.iter().map(value).collect();
         let Some(equal) = values else { continue };
-        let (lower, upper) = (Bound::Unbounded, Bound::Unbounded);
-        let range =
-            IndexRange { equal: equal.clone(), lower, upper, prefix: None, fragment: None, area: None };
+        let range = IndexRange { equal, ..IndexRange::default() };
         let mut found = Vec::new();
         graph.index_seek(index.id, &range, &mut found);
         let keys = index.keys.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
-        let read = Read::Index { label: Arc::clone(graph.label_name(label)), lookup: Lookup { keys, equal } };
+        let read = Read::NodesMatching(Some(Arc::clone(graph.label_name(label))), Lookup { keys, range });
         return Some((found.into_iter().map(NodeId).collect(), read));
     }
     None
@@ -179,7 +177,7 @@ fn merge_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -
         found.push(context.create_relationship(start, kind, end, &with(&ident, &map(on_create)?))?);
     } else {
         let on_match = map(on_match)?;
-        for id in &found {
+        for id in found.iter().filter(|_| !on_match.is_empty()) {
             context.set_properties(&Value::Relationship(*id), &on_match)?;
         }
     }
@@ -194,8 +192,8 @@ fn find_relationships(
     context: &mut dyn ProcedureContext,
 ) -> Result<Vec<RelationshipId>, ExecError> {
     let types = Some(Arc::from([Arc::from(kind)]));
-    let graph =
-        context.graph_for(Read::Adjacency(Side { node: start, direction: Direction::Outgoing, types }));
+    let graph = context
+        .graph_for(Read::AdjacencyTowards(Side { node: start, direction: Direction::Outgoing, types }, end));
     let Some(kind) = graph.relationship_type(kind) else { return Ok(Vec::new()) };
     let candidates: Vec<RelationshipId> = graph
         .adjacency(start, Direction::Outgoing, Some(kind))
@@ -206,7 +204,7 @@ fn find_relationships(
     let mut found = Vec::new();
     for relationship in candidates {
         context.step()?;
-        let graph = context.graph_for(Read::Relationship(relationship));
+        let graph = context.graph_for(Read::Content(Entity::Relationship(relationship)));
         let fits = ident.iter().all(|(key, value)| {
             let stored = graph.property_key(key).map(|key| graph.relationship_property(relationship, key));
             stored.is_some_and(|stored| equals(&stored, value) == Some(true))

@@ -41,20 +41,21 @@ fn names<'a>(names: impl Iterator<Item = &'a Arc<str>>) -> Opened {
 
 fn labels(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     context.check_before_count()?;
-    let graph = context.graph();
+    context.graph_for(Read::LabelChanges(None));
+    let graph = context.graph_for(Read::AllNodes);
     let ids = (0..graph.token_counts().0).map(|id| LabelId(id as u16));
     names(ids.filter(|id| graph.label_count(*id) > 0).map(|id| graph.label_name(id)))
 }
 
 fn relationship_types(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     context.check_before_count()?;
-    let graph = context.graph();
+    let graph = context.graph_for(Read::RelationshipType(None));
     let ids = (0..graph.token_counts().1).map(|id| TypeId(id as u16));
     names(ids.filter(|id| graph.type_count(*id) > 0).map(|id| graph.relationship_type_name(id)))
 }
 
 fn property_keys(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let graph = context.graph_for(Read::PropertyKeys);
+    let graph = context.graph_for(Read::Schema);
     let ids = (0..graph.token_counts().2).map(KeyId).filter(|key| graph.shows_property_key(*key));
     names(ids.map(|id| graph.property_key_name(id)))
 }

@@ -210,8 +210,9 @@ impl AlgorithmRequest {
             Self::Batch { operands, id_columns } => {
                 let taken = TableRows::new(&operands)?.take(WRITE_BATCH_VALUES);
                 let count = AlgorithmReply::Value(Value::Integer(taken.len() as i64));
-                let graph = context.graph();
-                let exists = |id: &Value| matches!(id, Value::Integer(id) if graph.node_exists(NodeId(id.cast_unsigned())));
+                let is_node = |id| context.graph_for(samyama_exec::Read::Node(id)).node_exists(id);
+                let exists =
+                    |id: &Value| matches!(id, Value::Integer(id) if is_node(NodeId(id.cast_unsigned())));
                 let rows: Vec<Value> = taken
                     .into_iter()
                     .filter(|row| row.iter().take(id_columns).all(exists))

@@ -14,7 +14,7 @@ use samyama_api::RecordSink;
 use samyama_exec::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
 };
-use samyama_exec::{CompiledText, ExecError, InnerOutcome, PureCall, Read};
+use samyama_exec::{CompiledText, Entity, ExecError, InnerOutcome, Read};
 use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
@@ -99,8 +99,6 @@ struct PythonCall {
     engine_arguments: Vec<(Arc<str>, Value)>,
     /// The size of the rows of streams that are alive in Python.
     held_bytes: Arc<AtomicUsize>,
-    /// The name and the arguments, as long as the rows can depend on nothing else.
-    pure_call: Option<PureCall>,
     _permit: Option<Box<dyn Any + Send + Sync>>,
 }
 
@@ -172,15 +170,6 @@ impl Procedure for PythonProcedure {
             }
         }
         context.ensure_copy(std::slice::from_ref(&arguments))?;
-        // Only commands call such a procedure, with constants. Any other may be passed entities, whose content changes.
-        let pure_call = (self.declaration.is_internal && self.declaration.is_deterministic).then(|| {
-            PureCall { procedure: self.declaration.name.clone(), arguments: arguments.clone().into() }
-        });
-        if let Some((earlier, rows)) = &*context.caller().waits.pure_call.lock()
-            && Some(earlier) == pure_call.as_ref()
-        {
-            return Ok(Box::new(rows.clone()));
-        }
         // Neither the writer nor a serving thread may wait for the interpreter.
         if !context.wait_limits().may_wait {
             return Err(ExecError::budget_spent());
@@ -207,7 +196,6 @@ impl Procedure for PythonProcedure {
             stream: None,
             emitted: None,
             engine_arguments,
-            pure_call,
             held_bytes: Arc::default(),
             _permit,
         }))
@@ -246,10 +234,10 @@ impl HostReply {
         let mut rows = Collected::default();
         values.iter().for_each(|row| rows.record(row, &entities));
         for id in rows.entities.nodes.keys().filter(|id| id.as_label().is_none()) {
-            context.graph_for(Read::Node(*id));
+            context.graph_for(Read::Content(Entity::Node(*id)));
         }
         for id in rows.entities.relationships.keys().filter(|id| id.as_pattern().is_none()) {
-            context.graph_for(Read::Relationship(*id));
+            context.graph_for(Read::Content(Entity::Relationship(*id)));
         }
         footprint.add_table(columns, &rows, context)?;
         Ok(Self::Table { columns: columns.iter().map(ToString::to_string).collect(), rows })
@@ -365,12 +353,8 @@ impl RowCursor for PythonCall {
             }
             self.emitted = None;
             let Some(reply) = self.reply.take() else { break };
-            let pure_call = self.pure_call.take();
             self.reply = Some(match self.exchange(reply, context)? {
                 HostRequest::Rows { rows, is_last } => {
-                    if let Some(call) = pure_call.filter(|_| is_last) {
-                        *context.caller().waits.pure_call.lock() = Some((call, rows.clone()));
-                    }
                     self.reply = (!is_last).then_some(HostReply::Nothing);
                     return Ok(Some(rows));
                 }

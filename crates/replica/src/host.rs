@@ -99,19 +99,18 @@ pub fn in_place<T>(host: &dyn Host, work: impl FnOnce() -> T) -> T {
     result.unwrap_or_else(|| unreachable!("a host runs its work exactly once"))
 }
 
-/// Like [`Iterator::find`], but moves the other tasks of this thread away after a time slice. The simulator has no ticks.
-pub fn find_in_place<T>(
+/// Like [`Iterator::find_map`], but moves the other tasks of this thread away after a time slice. The simulator has no ticks.
+pub fn find_in_place<T, F>(
     mut items: impl Iterator<Item = T>,
-    mut is_wanted: impl FnMut(&T) -> bool,
-) -> Option<T> {
+    mut test: impl FnMut(T) -> Option<F>,
+) -> Option<F> {
     let slice = TimeSlice::start();
     while !slice.is_over() {
-        let item = items.next()?;
-        if is_wanted(&item) {
-            return Some(item);
+        if let Some(found) = test(items.next()?) {
+            return Some(found);
         }
     }
-    in_place(&Tokio, || items.find(is_wanted))
+    in_place(&Tokio, || items.find_map(test))
 }
 
 /// Returns the result of `work`, or None if it takes longer than `limit`.

@@ -19,10 +19,16 @@ pub const THREAD_BYTES: usize = 1024 * 1024;
 /// This many writes of a database run on the pool without a reservation, so that a full node accepts deletions and commands.
 pub const POOL_WRITES_FREE: usize = 4;
 
-/// After this many conflicts, a long statement runs on the writer, for at most `limits.exclusive_write_timeout_ms`.
-pub const POOL_CONFLICTS_MAX: u32 = 3;
-/// A write that cannot run on the writer, because it calls a Python procedure, fails after this many conflicts. Drivers retry it.
-pub const POOL_ONLY_CONFLICTS_MAX: u32 = 32;
+/// A statement fails with a retryable error when it has run again this often. Its pending lock usually makes once enough.
+pub const RERUNS_MAX: u32 = 32;
+
+/// Beyond this many effects, a transaction runs its statements on the pool and rarely moves its snapshot.
+pub const SMALL_EFFECTS_MAX: usize = 256;
+
+/// How many plans take update locks, how many of them one abort adds, and for how many kinds of reads each.
+pub const CONTENDED_PLANS_MAX: usize = 1_024;
+pub const CONTENDED_PLANS_PER_TRANSACTION_MAX: usize = 64;
+pub const CONTENDED_KINDS_MAX: usize = 8;
 
 /// The largest number of entries that are proposed and not yet applied.
 pub const ENTRIES_IN_FLIGHT_MAX: usize = 32;
@@ -94,9 +100,6 @@ pub const WRITER_PANICS_MAX: u32 = 20;
 
 /// The largest number of statements that wait for the writer. Further ones fail at once.
 pub const WRITER_QUEUE_MAX: usize = 16_384;
-
-/// The longest time for which a transaction keeps others from what it has read and written.
-pub const LOCK_MS_MAX: u64 = 2_000;
 
 /// After a refused proposal the writer stays closed this long. A leader that is cut off refuses at once, again
 /// and again.

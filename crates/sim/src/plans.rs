@@ -76,7 +76,8 @@ pub fn keyed_statement(
         // flag instead.
         deadline: None,
         cancel: cancel.clone(),
-        exclusive_timeout: std::time::Duration::from_secs(3_600),
+        isolation: Default::default(),
+        listing: Default::default(),
         transaction_ns: 0,
         statement_ns: None,
         resources: Arc::default(),

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use samyama_raft::{GroupId, MemberId};
-use samyama_replica::writer::Bounds;
+use samyama_replica::writer::{Bounds, LockSettings};
 
 use crate::platform::disk::{DiskDefect, NameOrder};
 use crate::world::World;
@@ -143,6 +143,14 @@ impl Setup {
                 entity_id_min: (1 << 32) - 20,
                 retained_bytes_max: 64 << 20,
                 commit_timeout: Duration::from_millis([200, 1_000, 5_000][world.between(0, 2) as usize]),
+                locks: LockSettings {
+                    lock_timeout: world.chance(0.5).then_some(Duration::from_millis(300)),
+                    idle_in_transaction_timeout: Some(Duration::from_millis(
+                        [50, 2_000][usize::from(world.chance(0.7))],
+                    )),
+                    update_lock_window: Duration::from_secs(world.between(0, 2)),
+                    read_set_entries_max: [1, 2, 1_000][world.between(0, 2) as usize],
+                },
             },
             clients: world.between(2, 8),
             think: Duration::from_millis([2, 10, 40][world.between(0, 2) as usize]),
@@ -192,6 +200,7 @@ impl Setup {
                 entity_id_min: 0,
                 retained_bytes_max: 64 << 20,
                 commit_timeout: Duration::from_secs(5),
+                locks: LockSettings::default(),
             },
             clients: 0,
             think: Duration::from_millis(10),

@@ -37,6 +37,7 @@ fn a_writer_that_is_full_waits_for_what_is_in_flight() {
             entity_id_min: 0,
             retained_bytes_max: 64 << 20,
             commit_timeout: Duration::from_secs(5),
+            locks: Default::default(),
         },
         disk_latency: Duration::from_millis(5),
         faults: vec![Fault::SlowDisk],

@@ -36,6 +36,7 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     read_only: bool = False
     #: ``DIFF`` or ``FULL`` if its change feed is on.
     tx_log_enrichment: str | None = None
+    default_isolation: str | None = None
     #: It is only shown, because one grammar serves both versions of Cypher. None means ``CYPHER 5``.
     default_language: str | None = None
     created_millis: int = msgspec.field(default_factory=now_ms)

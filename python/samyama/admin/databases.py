@@ -83,12 +83,16 @@ def _unused_id(
     return id
 
 
-def _capture_mode(operation: Operation, cluster: Cluster, mode: str) -> str | None:
+def _option(
+    operation: Operation, cluster: Cluster, name: str, value: str, choices: tuple[str, ...]
+) -> str | None:
+    """Returns the value to store, which is None for the first choice, the default."""
     if cluster.is_composite(operation.name):
         raise operation.failed("It is a composite database, which has no data.")
-    if mode not in ("OFF", "DIFF", "FULL"):
-        raise operation.failed("The option txLogEnrichment is 'OFF', 'DIFF' or 'FULL'.")
-    return None if mode == "OFF" else mode
+    if value not in choices:
+        *others, last = map(repr, choices)
+        raise operation.failed(f"The option {name} is {', '.join(others)} or {last}.")
+    return None if value == choices[0] else value
 
 
 def _copy(
@@ -132,6 +136,7 @@ def define_database(
     seed: str | None = None,
     uuid: str | None = None,
     capture_mode: str | None = None,
+    default_isolation: str | None = None,
     copy_of: str | None = None,
     as_of: object = None,
     default_language: str | None = None,
@@ -163,7 +168,17 @@ def define_database(
         _check_topology(operation, cluster, primaries, secondaries)
         database.primaries_count, database.secondaries_count = primaries, secondaries
     if capture_mode is not None:
-        database.tx_log_enrichment = _capture_mode(operation, cluster, capture_mode.upper())
+        database.tx_log_enrichment = _option(
+            operation, cluster, "txLogEnrichment", capture_mode.upper(), ("OFF", "DIFF", "FULL")
+        )
+    if default_isolation is not None:
+        database.default_isolation = _option(
+            operation,
+            cluster,
+            "defaultIsolation",
+            default_isolation.lower(),
+            ("serializable", "snapshot"),
+        )
     database.default_language = default_language or database.default_language
     if uuid is not None:
         database.uuid = _unused_id(operation, cluster, "uuid", uuid)

@@ -35,12 +35,9 @@ class IndexSettings(Row):
     settings: Map
 
 
-@procedure("admin.indexOptions", is_internal=True, is_deterministic=True)
+@procedure("admin.indexOptions", is_internal=True)
 def index_options(context: Context, kind: str, options: Any) -> Iterator[IndexSettings]:
-    """Checks ``{indexProvider: '...', indexConfig: {...}}``, and yields the settings for the operator CreateIndex.
-
-    It must not use its context: only then can its statement keep the row for a run on the writer.
-    """
+    """Checks ``{indexProvider: '...', indexConfig: {...}}``, and yields the settings for CreateIndex."""
     options = {} if options is None else options
     _require(isinstance(options, dict), f"OPTIONS takes a map, got {reprlib.repr(options)}")
     for name in options:

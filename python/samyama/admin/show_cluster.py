@@ -108,7 +108,14 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
                 last_committed_txn=replica.get("lastTransaction"),
                 replication_lag=replica.get("lag"),
                 default_language=one.default_language or "CYPHER 5",
-                options={"txLogEnrichment": one.tx_log_enrichment} if one.tx_log_enrichment else {},
+                options={
+                    name: value
+                    for name, value in (
+                        ("txLogEnrichment", one.tx_log_enrichment),
+                        ("defaultIsolation", one.default_isolation),
+                    )
+                    if value
+                },
             )
 
 

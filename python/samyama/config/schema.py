@@ -339,13 +339,42 @@ class Limits(_Section, frozen=True):
             " 0: no limit. Each transaction of CALL { } IN TRANSACTIONS has this time for itself.",
         ),
     ] = 0
-    exclusive_write_timeout_ms: Annotated[
-        Milliseconds,
+    lock_timeout_ms: Annotated[
+        int,
         Meta(
-            description="A long write that has conflicted with others three times runs while the other writes of its"
-            " database wait. It fails if it then takes longer than this."
+            ge=0,
+            le=86_400_000,
+            description="How long a statement waits for locks before its transaction fails with a retryable error."
+            " 0: no limit.",
         ),
-    ] = 5_000
+    ] = 60_000
+    idle_in_transaction_timeout_ms: Annotated[
+        int,
+        Meta(
+            ge=0,
+            le=86_400_000,
+            description="A transaction that has been idle for this long is rolled back as soon as another one waits"
+            " for its locks. 0: never.",
+        ),
+    ] = 10_000
+    update_lock_window_ms: Annotated[
+        int,
+        Meta(
+            ge=0,
+            le=86_400_000,
+            description="After a conflict has aborted a transaction, the same statements lock what they read for this"
+            " long, so that transactions queue instead of aborting. 0: reads never lock before the first write.",
+        ),
+    ] = 60_000
+    read_set_entries_max: Annotated[
+        int,
+        Meta(
+            ge=1,
+            le=100_000_000,
+            description="Entries in each part of a transaction's read set: one for each index lookup, or for up to 64"
+            " entities. Beyond this, conflicts are detected less precisely.",
+        ),
+    ] = 400_000
     transactions_max: Annotated[
         int, Meta(ge=1, description="Open explicit transactions on one node.")
     ] = 1_000

@@ -797,6 +797,7 @@ class DefineDatabase(Administration):
     uuid: Expr | None = None
     #: The option ``txLogEnrichment``, which switches the change feed.
     capture_mode: Expr | None = None
+    default_isolation: Expr | None = None
     #: The database with whose graph the new one begins, and the moment of that graph.
     copy_of: Expr | None = None
     as_of: Expr | None = None

@@ -1192,6 +1192,13 @@ class Chunks(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     threads: Lit["one", "if_large", "at_once"]
 
 
+class NamesRead(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What a plan may read, for the read set of a transaction. None means any name."""
+
+    keys: list[str] | None = None
+    types: list[str] | None = None
+
+
 class Administration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """What the session has to do around a command. All expressions are literals or parameters."""
 
@@ -1248,6 +1255,8 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: With None, the plan runs row by row. So does one that writes, that has more than 128
     #: slots, or that nests more than 100 levels deep.
     chunks: Chunks | None = None
+    #: Only given with ``chunks``, because the column runtime records no reads.
+    names_read: NamesRead | None = None
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -29,7 +29,7 @@ _INSTEAD = {
     "apoc.help": "SHOW PROCEDURES or SHOW FUNCTIONS",
     "apoc.import.*": "apoc.import.json, csv or graphml, or `samyama import`",
     "apoc.load.csv*": "LOAD CSV",
-    "apoc.lock.*": "a SET on the node: transactions take no locks, and conflict instead",
+    "apoc.lock.read.*": "apoc.lock.nodes or apoc.lock.rels; a serializable transaction needs no read locks",
     "apoc.math.round": "round(value, precision, mode)",
     "apoc.meta.type*": "apoc.meta.cypher.type(value) or valueType(value)",
     "apoc.periodic.*": "apoc.periodic.iterate, apoc.periodic.commit, or a job outside of the database",

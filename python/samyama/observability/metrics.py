@@ -136,6 +136,36 @@ METRICS = (
     _counter("Writes", "writer_epochs_total", "epochs", "Times that the writer has opened."),
     _counter(
         "Writes",
+        "writer_lock_waits_total",
+        "statements",
+        "Statements and commits that waited for a lock.",
+    ),
+    _counter(
+        "Writes",
+        "writer_lock_timeouts_total",
+        "transactions",
+        "Transactions that reached `limits.lock_timeout_ms`.",
+    ),
+    _counter(
+        "Writes",
+        "writer_reruns_total",
+        "statements",
+        "Long statements that ran again after a conflict. Clients do not notice.",
+    ),
+    _counter(
+        "Writes",
+        "writer_conflicts_total",
+        "transactions",
+        "Transactions that were aborted by a conflict. Drivers retry them.",
+    ),
+    _counter(
+        "Writes",
+        "writer_deadlocks_total",
+        "transactions",
+        "Transactions that were aborted to resolve a deadlock.",
+    ),
+    _counter(
+        "Writes",
         "writer_pool_runs_total",
         "statements",
         "Writes that were too long for the writer.",

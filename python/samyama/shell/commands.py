@@ -105,6 +105,16 @@ def _rollback(shell: Shell, _: str) -> None:
     shell.say("Rolled back.")
 
 
+def _isolation(shell: Shell, text: str) -> None:
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    if text not in ("serializable", "snapshot", "default"):
+        raise CommandError(
+            "write :isolation serializable, :isolation snapshot or :isolation default"
+        )
+    shell.isolation = None if text == "default" else text
+
+
 def _param(shell: Shell, text: str) -> None:
     """Set parameters from ``name => expression`` or ``{name: expression, ...}``, or remove all with ``clear``."""
     if text == "clear":
@@ -240,6 +250,7 @@ COMMANDS = {
     ":begin": Command(_begin, "", "open a transaction; what follows belongs to it"),
     ":commit": Command(_commit, "", "commit it"),
     ":rollback": Command(_rollback, "", "undo it"),
+    ":isolation": Command(_isolation, "LEVEL", "serializable, snapshot or default, from now on"),
     ":param": Command(_param, "name => expression", "set a parameter, used as $name"),
     ":params": Command(_params, "[clear]", "list the parameters, or forget them"),
     ":use": Command(_use, "DATABASE", "go to a database"),

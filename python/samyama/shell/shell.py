@@ -88,6 +88,8 @@ class Shell:
         self.parameters: dict[str, Any] = {}
         #: The transaction or the time whose graph statements read. None is the present.
         self.moment: str | None = None
+        #: The isolation level of new transactions. None is the default of the database.
+        self.isolation: str | None = None
         #: The last statement that only read.
         self.last_read = ""
         self.transaction: Transaction | None = None
@@ -163,7 +165,8 @@ class Shell:
         return self.session().run(Query(text, self._metadata()), parameters)
 
     def _metadata(self) -> dict[str, str]:
-        return {} if self.moment is None else {"samyama.as_of": self.moment}
+        metadata = {"samyama.as_of": self.moment, "samyama.isolation": self.isolation}
+        return {key: value for key, value in metadata.items() if value is not None}
 
     def go_to(self, moment: str | None) -> None:
         """Read the graph of a moment from now on, if the database keeps it."""
@@ -208,7 +211,7 @@ class Shell:
     def begin(self) -> None:
         """Open a transaction."""
         self.database_name()  # It cannot be asked for while a transaction is open.
-        self.transaction = self.session().begin_transaction()
+        self.transaction = self.session().begin_transaction(self._metadata())
 
     def commit(self) -> str:
         """Commit the open transaction and return its bookmark."""

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import threading
-from concurrent.futures import ThreadPoolExecutor
-
 import pytest
 
 import samyama
@@ -33,30 +30,3 @@ def test_a_client_can_only_lower_the_limit(text: str, timeout_s: float | None, c
         with pytest.raises(SamyamaError) as failed:
             db.execute(samyama.Query(text, timeout=timeout_s)).consume()
         assert failed.value.code == code
-
-
-def test_a_write_that_always_conflicts_keeps_the_others_waiting_only_so_long() -> None:
-    long_write = """
-        MATCH (c:Counter) UNWIND range(1, 1000000) AS i WITH c, sum(i + c.n) AS total
-        SET c.total = total
-    """
-    with samyama.open(settings=Settings(limits=Limits(exclusive_write_timeout_ms=1))) as db:
-        db.execute("CREATE (:Counter {n: 0})").consume()
-        has_begun, is_over = threading.Event(), threading.Event()
-
-        def count() -> None:
-            while not is_over.is_set():
-                db.execute("MATCH (c:Counter) SET c.n = c.n + 1").consume()
-                has_begun.set()
-
-        with ThreadPoolExecutor(1) as threads:
-            counting = threads.submit(count)
-            try:
-                assert has_begun.wait(60)
-                with pytest.raises(SamyamaError, match="exclusive_write_timeout_ms") as failed:
-                    db.execute(long_write).consume()
-            finally:
-                is_over.set()
-            counting.result()
-        assert failed.value.code == TIMED_OUT
-        assert db.execute("MATCH (c:Counter) RETURN c.total").value() == [None]

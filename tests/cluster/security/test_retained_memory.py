@@ -66,8 +66,8 @@ def test_keys_take_a_small_part_of_the_memory_and_readers_get_none(node: Node) -
     ("database", "query"),
     [
         ("whole", "USE whole.part RETURN size($text)"),
-        ("neo4j", "MATCH (n:Item {key: $text}) RETURN n"),
-        ("neo4j", "MATCH (n:Item) RETURN sum(n.key)"),
+        ("neo4j", "MATCH (n:Item {key: 1}) RETURN n[$text]"),
+        ("neo4j", "UNWIND range(1, 30000) AS i MATCH (n:Item {key: -i}) RETURN n"),
     ],
 )
 def test_an_idle_transaction_is_charged_for_what_it_has_read(
@@ -222,7 +222,7 @@ def test_a_small_node_has_no_huge_pages(node: Node) -> None:
     assert "THP_enabled:\t1" not in Path(f"/proc/{node.pid}/status").read_text()
 
 
-def test_an_idle_transaction_does_not_keep_all_later_values(node: Node) -> None:
+def test_large_values_do_not_overflow_the_history_of_an_open_transaction(node: Node) -> None:
     with connect(node) as idle, connect(node) as busy:
         idle.begin()
         idle.run("CREATE (:Idle)")
@@ -230,8 +230,7 @@ def test_an_idle_transaction_does_not_keep_all_later_values(node: Node) -> None:
             busy.run(
                 "MATCH (n:Item {key: 1}) SET n.text = $text + $number", LARGE | {"number": number}
             )
-        with pytest.raises(BoltFailure, match="Outdated"):
-            idle.commit()
+        idle.commit()
 
 
 def test_the_plan_cache_takes_a_small_part_of_the_memory(node: Node) -> None:
@@ -326,8 +325,6 @@ def test_labels_and_types_of_two_transactions_do_not_multiply_unchecked(
     ][::order]
     administer(node, "CREATE DATABASE trial IF NOT EXISTS WAIT")
     with connect(node) as one, connect(node) as other:
-        for query in (first, second):  # New names would be a conflict by themselves.
-            one.run(query, {"id": one.run("CREATE (n) RETURN id(n)", db="trial").value}, db="trial")
         parameters = {"id": one.run("CREATE (n) RETURN id(n)", db="trial").value}
         one.begin(db="trial")
         one.run(first, parameters)

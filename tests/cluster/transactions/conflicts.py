@@ -1,8 +1,8 @@
 """What an open transaction has read against what others write meanwhile: every pair of a list of each.
 
-A transaction reads; another statement writes and is committed; the transaction reads the same again. It must be given
-the answer it was given before, or be refused: serializable means that what it has seen still holds when it commits. A
-refusal costs a driver's user a second, so one without need is to be seen as well.
+A transaction reads; another statement writes and is committed; the transaction reads the same again. It must get
+the same answer, and its first write must abort it if that answer no longer holds. An abort costs a second of
+driver backoff, so the table shows the needless ones too.
 """
 
 from __future__ import annotations
@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import samyama
+from samyama.config.schema import Limits, Settings
 from samyama.errors import SamyamaError
 
 __all__ = ["READS", "WRITES", "outcomes", "table"]
@@ -73,7 +74,12 @@ READS = {
     "RETURN node.id, node.p ORDER BY node.id",
     "relationships of a label, counted": "MATCH (:A)-[r:S]->() RETURN count(r)",
     "labels in use": "CALL db.labels() YIELD label RETURN label ORDER BY label",
-    "property keys": "CALL db.propertyKeys() YIELD propertyKey RETURN propertyKey ORDER BY propertyKey",
+    "scan, range": "MATCH (n:A) WHERE 1 < n.id <= 2 RETURN n.p",
+    "scan, prefix": "MATCH (n) WHERE n.t STARTS WITH 'red' RETURN count(*)",
+    "by id": "MATCH (n) WHERE id(n) = 5 RETURN labels(n)",
+    "relationship by id": "MATCH ()-[r]->() WHERE id(r) = 4 RETURN count(r)",
+    "computed key": "MATCH (n:A {k: 2}) RETURN [key IN ['p'] | n[key]]",
+    "returned node": "MATCH (n:A {k: 2}) RETURN {nested: [n]}",
     "schema": "SHOW INDEXES YIELD name RETURN count(name)",
     "optional": "MATCH (n:A {k: 2}) OPTIONAL MATCH (n)-[r:S]->() RETURN count(r)",
 }
@@ -117,17 +123,17 @@ WRITES = {
 }
 
 
-def _rows(result: samyama.Result) -> list[tuple[Any, ...]]:
-    return [tuple(record) for record in result.fetch_all()]
+def _rows(result: samyama.Result) -> list[dict[str, Any]]:
+    return [record.data() for record in result.fetch_all()]
 
 
-def outcomes(write: str, reads: Sequence[str]) -> list[str]:
+def outcomes(write: str, reads: Sequence[str], limits: Limits) -> list[str]:
     """One of each read: ``x``: the answer is another one now, and the transaction was refused. ``.``: neither. ``~``:
     refused for nothing.
 
     Raises: AssertionError: it saw two answers, or goes on although what it saw no longer holds.
     """
-    with samyama.open() as database:
+    with samyama.open(settings=Settings(limits=limits)) as database:
         for statement in SETUP:
             database.execute(statement).consume()
         transactions = [database.begin() for _ in reads]
@@ -138,19 +144,20 @@ def outcomes(write: str, reads: Sequence[str]) -> list[str]:
         for transaction, read, was, now in zip(transactions, reads, before, after, strict=True):
             try:
                 again = _rows(transaction.run(read))
+                assert again == was, f"{read!r} saw {was}, then {again} after {write!r}"
+                transaction.run("CREATE (:Own)").consume()
                 transaction.rollback()
             except SamyamaError as error:
                 if error.code != "Neo.TransientError.Transaction.Outdated":
                     raise
                 found.append("x" if was != now else "~")
                 continue
-            assert again == was, f"{read!r} saw {was}, then {again} behind {write!r}"
             assert now == was, f"{read!r} saw {was}, which {write!r} made {now}, and it goes on"
             found.append(".")
         return found
 
 
-def table() -> str:
+def table(limits: Limits, prefix: str = "") -> str:
     """Lines of reads, columns of writes."""
     width = max(map(len, READS))
     lines = [
@@ -167,7 +174,9 @@ def table() -> str:
         # One that may create what it does not find is no read of others' graphs.
         together = [name for name, read in READS.items() if "merge" not in read]
         for names in (together, *([name] for name in READS if name not in together)):
-            for name, cell in zip(names, outcomes(write, [READS[n] for n in names]), strict=True):
+            for name, cell in zip(
+                names, outcomes(write, [prefix + READS[n] for n in names], limits), strict=True
+            ):
                 cells[name] += cell
     rows = [f"{name:{width}}  {row}" for name, row in cells.items()]
     return "\n".join([*lines, "", *heads, *rows]) + "\n"

@@ -130,7 +130,12 @@ MATCH (n:Fresh) RETURN n.k
 MATCH ()-[r:FRESH]->() RETURN count(r)
 CALL db.labels() YIELD label RETURN label
 CALL db.relationshipTypes() YIELD relationshipType RETURN relationshipType
-CALL db.propertyKeys() YIELD propertyKey RETURN propertyKey
+MATCH (n:<L>) WHERE <V> <= n.<K> <= <V> RETURN n.s
+MATCH (n) WHERE n.i = <i> AND n.s STARTS WITH <s> RETURN n {.k, .b}
+MATCH (n {k: <n>}) RETURN apoc.convert.toJson(n), apoc.any.property(n, 'i'), apoc.node.degree(n)
+MATCH (n {k: <n>}) RETURN gds.util.asNode(id(n) + 1).i
+MATCH (n {k: <n>}) CALL apoc.path.expand(n, '<T>', '-<L>', 1, 2) YIELD path RETURN length(path)
+MATCH (a {k: <n>}), (b {k: <n>}) CALL apoc.algo.dijkstra(a, b, '<T>', 'k', 1.0) YIELD weight RETURN weight
 SHOW INDEXES YIELD name RETURN count(name)
 SHOW CONSTRAINTS YIELD name RETURN count(name)
 """
@@ -220,7 +225,13 @@ def _filled(template: str, choices: Choices) -> str:
 
 
 def read(choices: Choices) -> Query:
-    return Query([_filled(choices.one(_TEMPLATES["r"]), choices)])
+    # Only the reads of a plan for the column runtime are promoted.
+    return Query(
+        [
+            "CYPHER runtime=pipelined " * choices.chance(50)
+            + _filled(choices.one(_TEMPLATES["r"]), choices)
+        ]
+    )
 
 
 def write(choices: Choices) -> str:

@@ -19,7 +19,7 @@ from tests.language.generators.graphs import GraphSpec
 from tests.language.generators.queries import Query
 
 import samyama
-from samyama.config.schema import Log, Settings
+from samyama.config.schema import Limits, Log, Settings
 from samyama.errors import SamyamaError
 
 __all__ = ["BrokenIsolation", "IsolationBench", "Race", "Skew", "StaleReadCase"]
@@ -56,8 +56,8 @@ class BrokenIsolation:
 class StaleReadCase:
     """``writes``: one statement that commits by itself, or several of one transaction.
 
-    ``ending``: how the reader goes on: "again" reads, "again and commit" does both, "commit" writes and commits without
-    another look.
+    ``ending``: how the reader goes on: "again" reads and writes, "again and commit" also commits, and "commit" does
+    not read again.
     """
 
     read: Query
@@ -93,9 +93,12 @@ class IsolationBench:
 
     schema: Sequence[str]
     counts: Counter[str] = field(default_factory=Counter)
+    read_set_entries_max: int = Limits().read_set_entries_max
 
     def __post_init__(self) -> None:
-        self.database = samyama.open(settings=Settings(log=Log(level="error")))
+        # One thread plays the readers and the writer, so a read must not take an update lock.
+        limits = Limits(update_lock_window_ms=0, read_set_entries_max=self.read_set_entries_max)
+        self.database = samyama.open(settings=Settings(limits=limits, log=Log(level="error")))
         for statement in self.schema:
             self._set_up(statement)
 
@@ -198,14 +201,14 @@ class IsolationBench:
             again = self._answer(transaction, case.read)
             if again.error is not None:
                 return again.message, None
-        if case.ending != "again":
-            try:
-                transaction.run("CREATE (:Own)").consume()
+        try:
+            transaction.run("CREATE (:Own)").consume()
+            if case.ending != "again":
                 transaction.commit()
-            except SamyamaError as error:
-                if error.code in ENDED:
-                    raise NoVerdict from None
-                return error.code, again
+        except SamyamaError as error:
+            if error.code in ENDED:
+                raise NoVerdict from None
+            return error.code, again
         return None, again
 
     def _answer(self, source: Any, query: Query) -> Answer:

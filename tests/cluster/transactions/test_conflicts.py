@@ -6,13 +6,22 @@ from pathlib import Path
 
 from tests.cluster.transactions.conflicts import table
 
+from samyama.config.schema import Limits
+
 PICTURE = Path(__file__).with_name("conflicts.txt")
 
 
 def test_no_read_is_changed_unseen_and_few_transactions_are_refused_for_nothing(
     update: bool,
 ) -> None:
-    found = table()
+    found = table(Limits())
     if update:
         PICTURE.write_text(found, encoding="utf-8")
     assert found == PICTURE.read_text(encoding="utf-8")
+
+
+def test_promoted_read_sets_miss_no_conflict_and_do_not_cover_everything() -> None:
+    coarse = table(Limits(read_set_entries_max=2), "CYPHER runtime=pipelined ")
+    precise = PICTURE.read_text(encoding="utf-8")
+    assert coarse.replace("~", ".") == precise.replace("~", ".")
+    assert precise.count("~") < coarse.count("~") < precise.count(".") / 2

@@ -51,6 +51,7 @@ class Plans:
 
     without: frozenset[str] = frozenset()
     lies: int = 0
+    read_set_entries_max: int = 1_000
 
     def in_force(self) -> AbstractContextManager[None]:
         return other_plans(self.without, self.lies) if self.lies else nullcontext()
@@ -69,11 +70,18 @@ class IsolationFinding:
 
     @property
     def script(self) -> str:
-        lines = ["import samyama", "", "with samyama.open() as database:"]
+        limits = f"Limits(read_set_entries_max={self.plans.read_set_entries_max})"
+        opened = f"samyama.open(settings=Settings(limits={limits})) as database"
+        lines = [
+            "import samyama",
+            "from samyama.config.schema import Limits, Settings",
+            "",
+            f"with {opened}:",
+        ]
         if self.plans.lies:
             rules, lies = sorted(self.plans.without), self.plans.lies
             lines[1:1] = ["from tests.language.metamorphic.other_plans import other_plans"]
-            lines[-1] = f"with other_plans(frozenset({rules}), {lies}), samyama.open() as database:"
+            lines[-1] = f"with other_plans(frozenset({rules}), {lies}), {opened}:"
         for statement in [*self.schema, self.graph.create()]:
             lines.append(f"    database.execute({statement!r}).consume()")
         match self.case:
@@ -135,12 +143,13 @@ class Campaign:
 
     def round(self, number: int) -> None:
         choices = Choices(Seeded(self.seed * 1_000_003 + number))
-        self._plans = _plans(choices)
+        entries_max = choices.weighted((60, 1_000), (10, 1), (15, 2), (15, 5))
+        self._plans = dataclasses.replace(_plans(choices), read_set_entries_max=entries_max)
         with self._plans.in_force():
             self._round(number, choices)
 
     def _round(self, number: int, choices: Choices) -> None:
-        bench = IsolationBench(looks.schema(choices), self.counts)
+        bench = IsolationBench(looks.schema(choices), self.counts, self._plans.read_set_entries_max)
         reads = [self._read(choices) for _ in range(READS)]
         writes = [self._writes(choices) for _ in range(WRITES)]
         if choices.chance(15):
@@ -205,11 +214,6 @@ class Campaign:
         changes: dict[int, set[int]],
     ) -> Skew | None:
         """Two reads and two writes, each of which changes the other's answer."""
-        # A name that was given once stays: the second time it changes nothing.
-        changes = {
-            place: {at for at in found if "propertyKeys" not in reads[at].text}
-            for place, found in changes.items()
-        }
         changing = [place for place in range(len(writes)) if changes[place]]
         if not changing:
             return None
@@ -241,7 +245,7 @@ def _plans(choices: Choices) -> Plans:
 def again(finding: IsolationFinding) -> IsolationFinding | None:
     """The same case on a database of its own; None if all is well."""
     try:
-        bench = IsolationBench(finding.schema)
+        bench = IsolationBench(finding.schema, Counter(), finding.plans.read_set_entries_max)
     except Exception:
         return None
     try:
@@ -268,7 +272,7 @@ def again(finding: IsolationFinding) -> IsolationFinding | None:
 
 def _changes(finding: IsolationFinding, at: int) -> bool:
     assert isinstance(finding.case, Skew)
-    bench = IsolationBench(finding.schema)
+    bench = IsolationBench(finding.schema, Counter(), finding.plans.read_set_entries_max)
     changed: set[int] = set()
     try:
         bench.load(finding.graph)

@@ -134,7 +134,7 @@ def test_every_procedure_answers() -> None:
             db.execute("MATCH (n) DETACH DELETE n").consume()
             db.execute("CREATE (:A {x: 1})-[:T {y: [1.5]}]->(:B:C)").consume()
             given = ", ".join(
-                {"rels": "r", "value": "1"}.get(argument.name, arguments[argument.type])
+                {"rels": "[r]", "value": "1"}.get(argument.name, arguments[argument.type])
                 for argument in procedure.arguments
                 if argument.default is None
             )

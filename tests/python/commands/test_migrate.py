@@ -232,7 +232,7 @@ def test_files_of_queries_are_checked(tmp_path: Path) -> None:
 
 def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
     wrong = [
-        "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'CALL apoc.lock.nodes([n])', {})",
+        "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'CALL apoc.lock.read.nodes([n])', {})",
         "CALL apoc.do.case([true, 'RETURN apoc.coll.reverse(l)'], '', {l: []})",
         "CALL apoc.cypher.run('RETURN (', {})",
         "CALL apoc.export.json.query('RETURN 1', 'out.json')",

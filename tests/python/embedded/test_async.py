@@ -89,7 +89,7 @@ def test_an_error_of_a_transformer_does_not_repeat_a_committed_write() -> None:
 def test_calls_that_wait_for_a_transaction_do_not_keep_it_from_its_commit() -> None:
     """Many statements that wait for one lock, and the commit that ends it: all have a thread.
 
-    A commit without a thread would wait until the lock expires after two seconds, and fail in every attempt. On a slow
+    A commit without a thread would wait until the idle timeout, and fail in every attempt. On a slow
     machine the first attempts may fail too, because starting the threads takes that long. Later ones use them again.
     """
 

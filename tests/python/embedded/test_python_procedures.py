@@ -131,18 +131,16 @@ def test_what_a_procedure_has_read_is_checked_for_conflicts(
     db: samyama.Database, hooks: Hooks
 ) -> None:
     db.execute("CREATE (:Counter {n: 0})").consume()
-    hooks["has read"] = lambda: db.execute(
-        "MATCH (c:Counter) WHERE c.n < 5 SET c.n = c.n + 1"
-    ).consume()
+    hooks["has read"] = lambda: db.execute("MATCH (c:Counter {n: 0}) SET c.n = 5").consume()
     assert db.execute(f"{READ} CREATE (copy:Copy {{n: value}}) RETURN copy.n").value() == [5]
 
 
-def test_endless_conflicts_fail_a_write_but_not_a_read(db: samyama.Database, hooks: Hooks) -> None:
+def test_a_conflict_fails_a_later_write_but_not_the_read(
+    db: samyama.Database, hooks: Hooks
+) -> None:
     db.execute("CREATE (:Counter {n: 0})").consume()
     hooks["has read"] = lambda: db.execute("MATCH (c:Counter) SET c.n = c.n + 1").consume()
     with db.session() as session:
-        with pytest.raises(TransientError):
-            session.run(f"{READ} CREATE (:Copy)").consume()
         with session.begin_transaction() as transaction:
             (seen,) = transaction.run(f"{READ} RETURN value").value()
         assert db.execute("MATCH (c:Counter) RETURN c.n").value() == [seen + 1]

@@ -8,10 +8,13 @@ use samyama_graph::{Effect, Map, Value};
 
 use self::runner::Runner;
 use crate::expression::{Context, transfer};
+use crate::limits::READ_SET_ENTRIES_DEFAULT;
+use crate::reads::ReadRecorder;
 use crate::{
-    Access, Batch, Caller, CancelFlag, ClockAndSeed, Counters, ExecError, Limits, Parameters, Plan, PlanKind,
-    PlanMode, Read, ReadSet, profile,
+    Access, Batch, Caller, CancelFlag, ClockAndSeed, Counters, ExecError, IdLease, IsolationLevel, Limits,
+    Parameters, Plan, PlanKind, PlanMode, Read, ReadSet, profile,
 };
+use std::cell::RefCell;
 
 /// Rows of the first batch. Later batches grow up to `BATCH_ROWS_MAX`; a small first batch keeps the
 /// memory of a point query small.
@@ -34,12 +37,22 @@ pub struct Finished {
     pub draft_bytes: isize,
     /// What the statement read. Empty if it ran on a view.
     pub reads: ReadSet,
+    /// The reads that snapshot isolation does not validate.
+    pub snapshot_reads: ReadSet,
     pub counters: Counters,
     /// The value of `Plan::describe` with `rows`, `dbHits` and other measurements per operator.
     /// Only for a PROFILE plan.
     pub profile: Option<Value>,
     /// See [`ProcedureContext::add_metadata`](crate::procedure::ProcedureContext::add_metadata).
     pub metadata: Map,
+}
+
+/// What a statement needs to run beside other transactions that write.
+pub struct Concurrency<'a> {
+    pub isolation: IsolationLevel,
+    /// The size of each part of the read set before it loses precision.
+    pub read_set_entries_max: usize,
+    pub ids: &'a mut IdLease,
 }
 
 /// One run of one plan.
@@ -86,12 +99,11 @@ impl<'a> Execution<'a> {
         let mut context = Context::new(access, parameters, clock_and_seed, limits, cancel, caller);
         context.statement.plan = Some(plan);
         context.statement.writes = plan.kind() != PlanKind::Read;
-        context.statement.reads = is_write.then(ReadSet::default);
+        context.statement.reads = is_write.then(|| {
+            Box::new(RefCell::new(ReadRecorder::new(IsolationLevel::default(), READ_SET_ENTRIES_DEFAULT)))
+        });
         context.check_before_build(plan)?;
         let runner = plan.with_stack(|| Runner::open(plan, &mut context))?;
-        if is_write && context.graph().is_restricted() {
-            context.depend_on(|| Read::AllLabels);
-        }
         Ok(Execution {
             plan,
             used_bytes: context.memory.used_bytes(),
@@ -104,6 +116,14 @@ impl<'a> Execution<'a> {
             is_finished: false,
             failure: None,
         })
+    }
+
+    /// Must come before the first row of a statement on a draft, unless no other transaction can run.
+    pub fn with(mut self, concurrency: Concurrency<'a>) -> Self {
+        let Concurrency { isolation, read_set_entries_max, ids } = concurrency;
+        self.context.statement.ids = Some(ids);
+        self.context.with_recorder(|recorder| *recorder = ReadRecorder::new(isolation, read_set_entries_max));
+        self
     }
 
     /// Returns the next rows, or None at the end.
@@ -144,6 +164,7 @@ impl<'a> Execution<'a> {
             }
             let row = self.slots.iter().map(|slot| &self.row[*slot]);
             batch.bytes += crate::row_size::row_bytes(row.clone(), &self.context)?;
+            row.clone().try_for_each(|value| self.context.depend_on_entities(value, Read::Content))?;
             if self.context.memory.used_bytes() < self.context.limits.memory_bytes_max / SHARED_ROWS_DIVISOR {
                 untracked(|| batch.values.extend(row.cloned()));
             } else {
@@ -191,14 +212,18 @@ impl<'a> Execution<'a> {
     pub fn finish(self) -> Finished {
         let profile = (self.plan.mode() == PlanMode::Profile)
             .then(|| profile::describe(self.plan, self.rows, self.runner.has_columns(), &self.context));
+        let rights = self.context.caller.security.rights.as_ref();
         let mut statement = self.context.statement;
         if self.plan.administration().is_some() {
             statement.counters = Counters { system_updates: self.rows, ..Counters::default() };
         }
+        let (reads, snapshot_reads) =
+            statement.reads.map(|recorder| recorder.into_inner().finish(rights)).unwrap_or_default();
         Finished {
             effects: statement.effects,
             draft_bytes: statement.draft_bytes,
-            reads: statement.reads.unwrap_or_default(),
+            reads,
+            snapshot_reads,
             counters: statement.counters,
             metadata: statement.metadata,
             profile,

@@ -6,7 +6,7 @@
 //! - The column runtime fails. It reads ahead and keeps everything in memory, so only the row runtime knows
 //!   whether the query really fails, and behind which row. The row runtime can also write to disk.
 //! - A statement in a transaction that may write begins with rows, because only the row runtime records what is
-//!   read. If it reads so much that its read set becomes "everything", there is nothing left to record.
+//!   read. Once a large read set is promoted to the names in the plan, there is nothing left to record.
 
 use samyama_graph::Value;
 
@@ -14,6 +14,7 @@ use crate::columns::Columns;
 use crate::expression::Context;
 use crate::operators::{OperatorBuilder, Source};
 use crate::plan::Parallelism;
+use crate::reads::promotion::promote;
 use crate::{Access, ErrorKind, ExecError, Plan, PlanMode};
 
 pub(crate) struct Runner<'a> {
@@ -65,7 +66,13 @@ impl<'a> Runner<'a> {
     /// Writes the next row. Returns false at the end.
     #[inline]
     pub(crate) fn next(&mut self, row: &mut [Value], context: &mut Context<'a>) -> Result<bool, ExecError> {
-        let found = self.pull(row, context).or_else(|error| self.change_runtime(error, row, context))?;
+        // The error is the signal to change the runtime.
+        let pulled = if context.statement.can_have_columns() {
+            Err(ExecError::budget_spent())
+        } else {
+            self.pull(row, context)
+        };
+        let found = pulled.or_else(|error| self.change_runtime(error, row, context))?;
         self.returned += 1;
         Ok(found)
     }
@@ -89,6 +96,7 @@ impl<'a> Runner<'a> {
         let open = if self.has_columns() && may_differ_by_rows(&error) {
             rows
         } else if error.kind == ErrorKind::BudgetSpent && context.statement.can_have_columns() {
+            context.with_recorder(|recorder| promote(recorder, self.plan, context.parameters));
             preferred
         } else {
             return Err(error);

@@ -134,14 +134,14 @@ impl<'a> Context<'a> {
 
     pub(crate) fn wait_limits(&self) -> WaitLimits {
         WaitLimits {
-            may_wait: self.limits.may_wait,
+            may_wait: self.limits.budget.is_none(),
             until: self.limits.deadline,
             cancel: self.cancel.clone(),
         }
     }
 
-    /// Returns whether the statement belongs to a transaction that may write, so that a later run may be unable to wait.
-    pub(crate) fn may_run_on_writer(&self) -> bool {
+    /// Returns whether the statement belongs to a transaction that may write, and so may run again.
+    pub(crate) fn may_run_again(&self) -> bool {
         self.statement.reads.is_some()
     }
 
@@ -151,11 +151,7 @@ impl<'a> Context<'a> {
         };
         // Downloads outlive the execution, and have a limit of their own.
         untracked(|| {
-            files.open(
-                url,
-                &self.wait_limits(),
-                self.may_run_on_writer().then_some(&self.caller.waits.downloads),
-            )
+            files.open(url, &self.wait_limits(), self.may_run_again().then_some(&self.caller.waits.downloads))
         })
     }
 
@@ -204,7 +200,9 @@ impl<'a> Context<'a> {
             return Err(ExecError::cancelled());
         }
         self.memory.check()?;
-        if let Some(scheduler) = self.caller.resources.scheduler.as_ref().filter(|_| self.limits.may_wait) {
+        if let Some(scheduler) =
+            self.caller.resources.scheduler.as_ref().filter(|_| self.limits.budget.is_none())
+        {
             let pause = scheduler.checkpoint();
             if !pause.is_zero() {
                 self.wait_limits().wait(pause)?;

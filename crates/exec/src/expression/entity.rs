@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{Graph, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Map, NodeId, RelationshipId, Value};
 
 use super::functions::temporal;
 use super::{Context, KeyRef, Labels};
-use crate::ExecError;
+use crate::{Entity, ExecError, Read};
 
 pub(crate) fn deleted_node(id: NodeId) -> ExecError {
     if id.as_label().is_some() {
@@ -46,8 +46,10 @@ pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
 /// Returns `value.key`.
 pub(super) fn property(value: &Value, key: KeyRef, context: &mut Context<'_>) -> Result<Value, ExecError> {
     let graph = context.access.graph();
-    // Counted for PROFILE. Adding always is cheaper than checking whether the plan is profiled.
-    context.statement.hits += u64::from(matches!(value, Value::Node(_) | Value::Relationship(_)));
+    if let Some(entity) = Entity::of(value) {
+        context.statement.hits += 1;
+        context.depend_on(|| Read::Property(entity, Arc::clone(context.tokens.key_name(key))));
+    }
     match value {
         Value::Node(id) => {
             let found =
@@ -70,7 +72,11 @@ pub(super) fn property(value: &Value, key: KeyRef, context: &mut Context<'_>) ->
 }
 
 /// Returns `value[name]`, or `value.name` if the name is only known at run time.
-pub(crate) fn property_by_name(value: &Value, name: &str, graph: &Graph) -> Result<Value, ExecError> {
+pub(crate) fn property_by_name(value: &Value, name: &str, context: &Context<'_>) -> Result<Value, ExecError> {
+    if let Some(entity) = Entity::of(value) {
+        context.depend_on(|| Read::Property(entity, name.into()));
+    }
+    let graph = context.graph();
     match value {
         Value::Node(id) if !graph.node_exists(*id) => Err(deleted_node(*id)),
         Value::Node(id) => {
@@ -106,6 +112,9 @@ fn property_of_value(value: &Value, name: &str) -> Result<Value, ExecError> {
 /// Returns all properties of a node, relationship or map as a map. Returns None for any other value.
 pub(crate) fn entity_properties(value: &Value, context: &Context<'_>) -> Result<Option<Arc<Map>>, ExecError> {
     let graph = context.graph();
+    if let Some(entity) = Entity::of(value) {
+        context.depend_on(|| Read::Content(entity));
+    }
     // A packed list takes several times its stored size once it is read.
     let named = |(key, value)| context.memory.check().map(|()| (graph.property_key_name(key).clone(), value));
     let pairs: Result<Vec<(Arc<str>, Value)>, _> = match value {
@@ -181,7 +190,7 @@ fn test_labels(value: &Value, labels: &Labels, context: &mut Context<'_>) -> boo
 }
 
 /// Returns `container[index]`.
-pub(super) fn index(container: &Value, index: &Value, graph: &Graph) -> Result<Value, ExecError> {
+pub(super) fn index(container: &Value, index: &Value, context: &Context<'_>) -> Result<Value, ExecError> {
     match (container, index) {
         (Value::Null, _) | (_, Value::Null) => Ok(Value::Null),
         (Value::List(items), Value::Integer(i)) => {
@@ -191,7 +200,7 @@ pub(super) fn index(container: &Value, index: &Value, graph: &Graph) -> Result<V
             "InvalidArgumentType",
             format!("Expected an integer as the index of a list, but got {}", other.type_name()),
         )),
-        (_, Value::String(name)) => property_by_name(container, name, graph),
+        (_, Value::String(name)) => property_by_name(container, name, context),
         (Value::Map(_) | Value::Node(_) | Value::Relationship(_) | Value::VirtualRelationship(_), other) => {
             Err(ExecError::type_error(
                 "MapElementAccessByNonString",

@@ -172,7 +172,7 @@ fn indexed(
     context: &mut Context<'_>,
 ) -> Evaluated {
     let (container, index) = (container.evaluate(row, context)?, index.operand(row, context)?);
-    entity::index(&container, &index, context.graph())
+    entity::index(&container, &index, context)
 }
 
 fn slice(

@@ -1,5 +1,6 @@
 //! What a statement has done and read so far: effects, counters and the read set.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -8,14 +9,17 @@ use samyama_base::allocator::untracked;
 use samyama_graph::{Effect, KeyId, Map, NodeId, RelationshipEnds, RelationshipId, Value};
 
 use super::Context;
-use crate::{Counters, ExecError, Plan, Read, ReadSet};
+use crate::reads::ReadRecorder;
+use crate::{Counters, Entity, ExecError, IdLease, Plan, Read};
 
 /// The part of the [`Context`] that only operators use.
 #[derive(Default)]
 pub struct Statement<'a> {
     /// The read set. None if the statement runs on a view, because it then changes
     /// nothing and cannot conflict.
-    pub reads: Option<ReadSet>,
+    pub(crate) reads: Option<Box<RefCell<ReadRecorder>>>,
+    /// Without it, new entities get the next free ids of the draft.
+    pub(crate) ids: Option<&'a mut IdLease>,
     /// The changes that the statement made, in order.
     pub effects: Vec<Effect>,
     /// The position in `effects` of the last large value that was written to each property.
@@ -59,14 +63,8 @@ pub struct Statement<'a> {
 
 impl Statement<'_> {
     pub(crate) fn can_have_columns(&self) -> bool {
-        self.waits_for_columns && self.reads.as_ref().is_some_and(ReadSet::is_everything)
+        self.waits_for_columns && self.reads.as_ref().is_some_and(|recorder| recorder.borrow().is_large())
     }
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Entity {
-    Node(NodeId),
-    Relationship(RelationshipId),
 }
 
 /// A relationship whose end node was deleted first. It was removed from the graph together with that
@@ -114,6 +112,9 @@ impl Context<'_> {
 
     fn pause(&mut self) -> Result<(), ExecError> {
         self.statement.steps = 0;
+        if let Some(bytes @ 1..) = self.with_recorder(ReadRecorder::take_growth_bytes) {
+            self.memory.keep(bytes)?;
+        }
         // `crate::execution::runner` takes this error as the signal to change the runtime.
         if self.statement.can_have_columns() { Err(ExecError::budget_spent()) } else { self.check() }
     }
@@ -125,11 +126,61 @@ impl Context<'_> {
     }
 
     /// Records in the read set what the result depends on, without counting an access to the store.
-    pub(crate) fn depend_on(&mut self, read: impl FnOnce() -> Read) {
-        if let Some(reads) = &mut self.statement.reads {
-            // The read set has a bound of its own.
-            untracked(|| reads.add(read()));
+    #[inline]
+    pub(crate) fn depend_on(&self, read: impl FnOnce() -> Read) {
+        if self.statement.reads.is_some() {
+            let read = read();
+            self.with_recorder(|recorder| recorder.add(&read));
         }
+    }
+
+    /// Records what a write depends on. Snapshot isolation validates it too.
+    pub(crate) fn require(&self, read: &Read) {
+        self.with_recorder(|recorder| recorder.require(read));
+    }
+
+    /// Runs `work`, and records all of its reads as [`Context::require`] does.
+    pub(crate) fn requiring<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
+        let outer = self.with_recorder(|recorder| std::mem::replace(&mut recorder.is_for_write, true));
+        let result = work(self);
+        self.with_recorder(|recorder| recorder.is_for_write = outer == Some(true));
+        result
+    }
+
+    /// Records a read for each node and relationship in a value.
+    pub(crate) fn depend_on_entities(
+        &self,
+        value: &Value,
+        read: fn(Entity) -> Read,
+    ) -> Result<(), ExecError> {
+        if self.statement.reads.is_none() || is_simple(value) {
+            return Ok(());
+        }
+        self.check_if_ticked()?;
+        let record = |entity| self.depend_on(|| read(entity));
+        match value {
+            Value::List(items) => items.iter().try_for_each(|item| self.depend_on_entities(item, read))?,
+            Value::Map(map) => map.iter().try_for_each(|(_, item)| self.depend_on_entities(item, read))?,
+            Value::Path(path) => {
+                let steps = path
+                    .steps
+                    .iter()
+                    .flat_map(|step| [Entity::Relationship(step.relationship), Entity::Node(step.node)]);
+                steps.chain([Entity::Node(path.start)]).for_each(record);
+            }
+            Value::VirtualRelationship(one) => {
+                [one.start, one.end].map(Entity::Node).into_iter().for_each(record);
+                one.properties.iter().try_for_each(|(_, item)| self.depend_on_entities(item, read))?;
+            }
+            other => Entity::of(other).into_iter().for_each(record),
+        }
+        Ok(())
+    }
+
+    /// The read set belongs to the transaction, so it does not count towards the memory limit of the query.
+    #[inline]
+    pub(crate) fn with_recorder<T>(&self, work: impl FnOnce(&mut ReadRecorder) -> T) -> Option<T> {
+        self.statement.reads.as_ref().map(|recorder| untracked(|| work(&mut recorder.borrow_mut())))
     }
 }
 

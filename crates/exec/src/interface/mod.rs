@@ -1,6 +1,7 @@
 //! What the caller gives to an execution: access to the graph, limits, a cancel flag, clock and random seed, the user,
 //! and the resources of the node. Nothing here depends on how plans run.
 
+pub(crate) mod id_allocator;
 pub mod procedure;
 pub(crate) mod resources;
 pub mod security;
@@ -66,11 +67,8 @@ pub struct Limits {
     pub memory_bytes_max: usize,
     pub deadline: Option<Instant>,
     /// When set, `Execution::next` returns an error of kind `BudgetSpent` at the first
-    /// check after this moment.
+    /// check after this moment, and wherever the statement would have to wait.
     pub budget: Option<Instant>,
-    /// Whether the thread may wait, for example for the network. If false, `Execution::next` returns an error
-    /// of kind `BudgetSpent` where the statement would have to wait.
-    pub may_wait: bool,
 }
 
 /// How long a statement may wait for something outside the executor, for example while

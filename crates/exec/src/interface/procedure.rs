@@ -211,7 +211,7 @@ pub trait ProcedureContext {
 /// Returns a copy of a node as the statement sees it. A node that does not exist there has only its id.
 pub fn copy_of_node(id: i64, context: &dyn ProcedureContext) -> Copied {
     let (node, uuid) = (NodeId(id.cast_unsigned()), Arc::clone(&context.caller().resources.database_uuid));
-    let graph = context.graph_for(Read::Node(node));
+    let graph = context.graph_for(Read::Content(crate::Entity::Node(node)));
     let mut copy = CopiedNode { graph: uuid, id, labels: Vec::new(), properties: Arc::default() };
     if graph.node_exists(node) {
         copy.labels.extend(graph.labels(node).map(|label| Arc::clone(graph.label_name(label))));

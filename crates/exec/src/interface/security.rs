@@ -67,6 +67,16 @@ impl SecurityContext {
         }
     }
 
+    /// Returns whether the user has any privilege to change this graph with a query.
+    pub fn may_change_graph(&self) -> bool {
+        !self.is_on_system && self.rights.as_ref().is_none_or(|rights| rights.may_change())
+    }
+
+    /// Returns whether the user could change all data anyway, and so gains nothing by blocking its writers.
+    pub fn may_block_indefinitely(&self) -> bool {
+        !self.is_on_system && self.rights.as_ref().is_none_or(|rights| rights.may_change_all())
+    }
+
     /// Returns whether the user may see all of a graph.
     pub fn sees_all_of(&self, graph: &Graph) -> bool {
         self.rights.as_ref().is_none_or(|rights| rights.show_all_of(graph))

@@ -1,8 +1,8 @@
 //! Keeps what a statement has waited for, so that its next run does not wait for it again.
 //!
 //! A statement must not wait on the writer or on a thread that serves connections. There the attempt to wait ends the run
-//! with the error `BudgetSpent`, and the statement runs again on the pool. A write that conflicts there too often runs on
-//! the writer after all, and then needs its downloads and plans at once.
+//! with the error `BudgetSpent`, and the statement runs again on the pool. After a conflict it runs again, with
+//! the same downloads and plans.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -11,16 +11,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use samyama_graph::compare::identical;
-use samyama_graph::{Map, Value};
+use samyama_graph::Map;
 
 use super::WaitLimits;
 use super::resources::CompiledText;
 use crate::ExecError;
 
-/// The number of plans that one statement keeps. A statement that needs more can only run on the pool.
+/// The number of plans that one statement keeps.
 const PLANS_MAX: usize = 1_024;
-/// The same holds once their texts have this size together. A plan takes many times the size of its text.
+/// The size of their texts together. A plan takes many times the size of its text.
 const PLAN_TEXTS_BYTES_MAX: usize = 64 << 10;
 
 /// The bodies of web addresses by URL, in files without names.
@@ -28,19 +27,6 @@ pub type Downloads = Mutex<BTreeMap<String, Arc<File>>>;
 
 /// A query with the names and the types of its parameters, on which its plan depends too.
 type PlanKey = (Arc<str>, Vec<(Arc<str>, &'static str)>);
-
-/// A call of a procedure whose rows depend on nothing but its arguments, which contain no entities.
-pub struct PureCall {
-    pub procedure: String,
-    /// A list.
-    pub arguments: Value,
-}
-
-impl PartialEq for PureCall {
-    fn eq(&self, other: &Self) -> bool {
-        self.procedure == other.procedure && identical(&self.arguments, &other.arguments)
-    }
-}
 
 /// What all runs of one statement have waited for.
 #[derive(Default)]
@@ -51,8 +37,6 @@ pub struct CompletedWaits {
     slept_ms: AtomicU64,
     pub(crate) downloads: Downloads,
     plans: Mutex<BTreeMap<PlanKey, CompiledText>>,
-    /// The last pure call of a Python procedure, with its rows.
-    pub pure_call: Mutex<Option<(PureCall, Vec<Vec<Value>>)>>,
 }
 
 impl CompletedWaits {

@@ -66,14 +66,7 @@ impl Expand {
                     .map(|entry| TraversalStep { relationship: entry.relationship(), neighbour: to }),
             );
         });
-        // A change between the two nodes changes both. The one with fewer relationships causes fewer conflicts.
-        if context.statement.reads.is_some()
-            && sides.reversed().entries(graph, to) < sides.entries(graph, from)
-        {
-            self.walk.note(to, sides.direction.reversed().sides(), context);
-        } else {
-            self.walk.note(from, sides.direction.sides(), context);
-        }
+        self.walk.note_towards(from, to, context);
     }
 }
 

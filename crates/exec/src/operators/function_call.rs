@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use samyama_graph::Value;
 
-use super::procedure::{CallContext, all_rows, record_entities};
+use super::procedure::{CallContext, all_rows};
 use super::{RowOperator, Source};
-use crate::ExecError;
 use crate::expression::{Context, Expression};
 use crate::row_size::row_bytes;
+use crate::{ExecError, Read};
 
 /// A batch ends at this number of rows, or when these take this much memory with their arguments.
 const BATCH_ROWS: usize = 512;
@@ -51,7 +51,7 @@ impl FunctionCall {
             }
             for (row, mut result) in rows.iter_mut().zip(results) {
                 row[self.slot] = result.pop().unwrap_or_default();
-                record_entities(&row[self.slot], context)?;
+                context.depend_on_entities(&row[self.slot], Read::existence)?;
             }
         }
         self.rows = rows.into_iter();

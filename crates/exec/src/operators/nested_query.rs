@@ -32,11 +32,11 @@ pub(crate) struct NestedQuery {
 }
 
 impl NestedQuery {
-    pub(crate) fn open(query: &CompiledText) -> Result<Self, ExecError> {
+    pub(crate) fn open(query: &CompiledText, context: &Context<'_>) -> Result<Self, ExecError> {
         let CompiledText { plan, parameters, .. } = query;
         plan.check_parameters(parameters)?;
         let (source, bindings) =
-            plan.with_stack(|| OperatorBuilder::nested(&plan.root().input, parameters))?;
+            plan.with_stack(|| OperatorBuilder::nested(&plan.root().input, parameters, context))?;
         Ok(Self {
             plan: Arc::clone(plan),
             source: Some(source),

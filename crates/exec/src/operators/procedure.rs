@@ -1,6 +1,6 @@
 //! CALL of a procedure.
 
-use std::cell::RefCell;
+use std::cell::Cell;
 use std::sync::Arc;
 
 use samyama_graph::Value;
@@ -38,28 +38,24 @@ pub(crate) struct CallContext<'c, 'a> {
     pub(crate) declaration: &'c Declaration,
     /// The columns that the statement uses. None stands for all.
     pub(crate) yielded: Option<&'c [Arc<str>]>,
-    /// Reads that are not in the statement's read set yet, because the procedure still borrows the graph.
-    pub(crate) reads: RefCell<Vec<Read>>,
+    /// Accesses to the store that the statement has not counted yet.
+    pub(crate) hits: Cell<u64>,
 }
 
 impl<'c, 'a> CallContext<'c, 'a> {
     pub(crate) fn new(context: &'c mut Context<'a>, declaration: &'c Declaration) -> Self {
-        Self { context, declaration, yielded: None, reads: RefCell::default() }
+        Self { context, declaration, yielded: None, hits: Cell::default() }
     }
 
     fn yielding(mut self, columns: &'c [Arc<str>]) -> Self {
         self.yielded = Some(columns);
         self
     }
-
-    pub(crate) fn record_reads(&mut self) {
-        self.reads.get_mut().drain(..).for_each(|read| self.context.note(|| read));
-    }
 }
 
 impl Drop for CallContext<'_, '_> {
     fn drop(&mut self) {
-        self.record_reads();
+        self.context.statement.hits += self.hits.get();
     }
 }
 
@@ -89,26 +85,6 @@ pub(crate) fn all_rows(
     Ok(rows)
 }
 
-/// Records the nodes and relationships in a value as read, because the query can go on to use their properties.
-pub(super) fn record_entities(value: &Value, context: &mut Context<'_>) -> Result<(), ExecError> {
-    context.step()?;
-    match value {
-        Value::Node(id) if id.as_label().is_none() => context.depend_on(|| Read::Node(*id)),
-        Value::Relationship(id) if id.as_pattern().is_none() => context.depend_on(|| Read::Relationship(*id)),
-        Value::Path(path) => {
-            context.depend_on(|| Read::Node(path.start));
-            for step in &path.steps {
-                context.depend_on(|| Read::Relationship(step.relationship));
-                context.depend_on(|| Read::Node(step.node));
-            }
-        }
-        Value::List(items) => items.iter().try_for_each(|item| record_entities(item, context))?,
-        Value::Map(map) => map.iter().try_for_each(|(_, item)| record_entities(item, context))?,
-        _ => {}
-    }
-    Ok(())
-}
-
 impl RowOperator for ProcedureCall {
     fn restart(&mut self, context: &mut Context<'_>) {
         self.input.restart(context);
@@ -130,9 +106,7 @@ impl RowOperator for ProcedureCall {
                 for (slot, position) in self.slots.iter().zip(&*positions) {
                     check_new(&values[*position])?;
                     row[*slot] = values[*position].clone();
-                    if context.statement.reads.is_some() {
-                        record_entities(&row[*slot], context)?;
-                    }
+                    context.depend_on_entities(&row[*slot], Read::existence)?;
                 }
                 return Ok(true);
             }

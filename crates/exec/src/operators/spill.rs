@@ -43,7 +43,7 @@ pub(super) fn may_spill(context: &Context<'_>) -> Result<bool, ExecError> {
     if context.caller.resources.spill.is_none() {
         return Ok(false);
     }
-    if context.limits.budget.is_some() { Err(ExecError::budget_spent()) } else { Ok(context.limits.may_wait) }
+    if context.limits.budget.is_some() { Err(ExecError::budget_spent()) } else { Ok(true) }
 }
 
 pub(super) fn create_file(context: &Context<'_>) -> Result<Box<dyn SpillFile>, ExecError> {

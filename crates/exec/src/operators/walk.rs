@@ -76,6 +76,15 @@ impl Walk {
         }
     }
 
+    /// Records that the relationships between two nodes are read.
+    pub(super) fn note_towards(&self, node: NodeId, neighbour: NodeId, context: &mut Context<'_>) {
+        for &direction in self.direction.sides() {
+            context.note(|| {
+                Read::AdjacencyTowards(Side { node, direction, types: self.types.names.clone() }, neighbour)
+            });
+        }
+    }
+
     /// Appends the relationships of a node to `steps`. With direction `Both`, a
     /// self-loop is appended only once.
     pub(super) fn steps_from(&self, from: NodeId, context: &mut Context<'_>, steps: &mut Vec<TraversalStep>) {

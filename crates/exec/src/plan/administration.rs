@@ -72,6 +72,8 @@ impl Plan {
             database: None,
             graphs: Vec::new(),
             chunks: None,
+            names_read: Default::default(),
+            document_hash: 0,
         }
     }
 }

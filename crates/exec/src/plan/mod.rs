@@ -23,10 +23,12 @@ mod slots;
 mod validate;
 mod write;
 
+use std::hash::BuildHasher;
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustc_hash::FxBuildHasher;
 use samyama_graph::{Action, Requirement};
 use serde::Deserialize;
 
@@ -187,6 +189,15 @@ struct Document {
     #[serde(default)]
     graphs: Vec<UsedGraph>,
     chunks: Option<ChunkOptions>,
+    names_read: Option<NamesRead>,
+}
+
+/// The property keys and relationship types that a plan may read. None means any name.
+#[derive(Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct NamesRead {
+    pub(crate) keys: Option<Arc<[Arc<str>]>>,
+    pub(crate) types: Option<Vec<Arc<str>>>,
 }
 
 /// A graph that a USE names, as the query writes it.
@@ -313,6 +324,9 @@ pub struct Plan {
     database: Option<Arc<str>>,
     graphs: Vec<UsedGraph>,
     chunks: Option<ChunkOptions>,
+    pub(crate) names_read: NamesRead,
+    /// Recognizes the plan when it is compiled again. Only for heuristics, because hashes can collide.
+    pub document_hash: u64,
 }
 
 impl Plan {
@@ -329,7 +343,9 @@ impl Plan {
             return Err(refused(format!("version {version}; this executor reads version {IR_VERSION}")));
         }
         with_room(PLAN_DEPTH_MAX.min(bytes.len() / LEVEL_BYTES_MIN), || {
-            Self::from_document(read::<Document>(bytes)?, bytes.len())
+            let mut plan = Self::from_document(read::<Document>(bytes)?, bytes.len())?;
+            plan.document_hash = FxBuildHasher.hash_one(bytes);
+            Ok(plan)
         })
     }
 
@@ -352,6 +368,8 @@ impl Plan {
             levels,
             document_bytes,
             chunks: document.chunks.filter(|_| fits_columns),
+            names_read: document.names_read.unwrap_or_default(),
+            document_hash: 0,
             kind: document.kind,
             mode: document.mode,
             slots: document.slots as usize,

@@ -1,54 +1,103 @@
-//! The nodes, or the relationships, that a statement has read.
+//! A sparse bitmap of bounded size, for ids and hashes.
 
-use std::collections::HashSet;
-use std::hash::Hash;
-use std::sync::OnceLock;
+use std::hash::{BuildHasher, Hash};
 
-/// A set of ids that is only a list until somebody looks into it. Most statements run without a concurrent
-/// transaction, so nobody ever does. Clients can choose the ids, so the hash must resist collisions.
-#[derive(Clone, Debug)]
-pub(super) struct Ids<T> {
-    /// The ids with repetitions. It is out of date once `hashed` is set.
-    listed: Vec<T>,
-    hashed: OnceLock<HashSet<T>>,
+use foldhash::HashMap;
+use foldhash::quality::FixedState;
+
+/// A collision only causes a false conflict, so the seed can be fixed, as the simulator needs it.
+pub(super) const HASHER: FixedState = FixedState::with_seed(0);
+/// With this shift, one word covers all numbers.
+const SHIFT_MAX: u32 = u64::BITS - u64::BITS.ilog2();
+
+pub(super) fn hash_of(value: impl Hash) -> u64 {
+    HASHER.hash_one(value)
 }
 
-impl<T> Default for Ids<T> {
-    fn default() -> Self {
-        Ids { listed: Vec::new(), hashed: OnceLock::new() }
-    }
+/// A superset of the numbers that were inserted. It is exact up to `words_max` words; then each bit covers a range of numbers.
+#[derive(Clone, Debug, Default)]
+pub struct IdBitmap {
+    /// Clients choose the ids, so the table has a random seed. No result depends on its order.
+    words: HashMap<u64, u64>,
+    /// Each bit covers `1 << shift` numbers.
+    shift: u32,
 }
 
-impl<T: Copy + Eq + Hash> Ids<T> {
+impl IdBitmap {
     #[inline]
-    pub(super) fn insert(&mut self, id: T) {
-        match self.hashed.get_mut() {
-            Some(hashed) => drop(hashed.insert(id)),
-            None => self.listed.push(id),
+    pub(super) fn insert(&mut self, id: u64, words_max: usize) {
+        self.set(id);
+        self.limit(words_max);
+    }
+
+    #[inline]
+    fn set(&mut self, id: u64) {
+        let bit = id >> self.shift;
+        *self.words.entry(bit / 64).or_default() |= 1 << (bit % 64);
+    }
+
+    #[inline]
+    pub fn contains(&self, id: u64) -> bool {
+        let bit = id >> self.shift;
+        self.words.get(&(bit / 64)).is_some_and(|word| word >> (bit % 64) & 1 == 1)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.words.is_empty()
+    }
+
+    pub fn memory_bytes(&self) -> usize {
+        // An entry, a control byte and the spare eighth of the table.
+        self.words.capacity() * 20
+    }
+
+    pub fn extend(&mut self, other: &Self, words_max: usize) {
+        self.coarsen(other.shift);
+        if self.shift == other.shift {
+            other.words.iter().for_each(|(at, word)| *self.words.entry(*at).or_default() |= word);
+        } else {
+            other.ids().for_each(|id| self.set(id));
+        }
+        self.limit(words_max);
+    }
+
+    /// Returns the lowest number that both contain.
+    pub fn first_common(&self, other: &Self) -> Option<u64> {
+        if self.is_empty() || other.is_empty() {
+            return None;
+        }
+        let is_simpler = (self.shift, self.words.len()) <= (other.shift, other.words.len());
+        let (listed, probed) = if is_simpler { (self, other) } else { (other, self) };
+        listed.ids().filter(|id| probed.contains(*id)).min()
+    }
+
+    /// Yields the first number of each range, in any order.
+    fn ids(&self) -> impl Iterator<Item = u64> {
+        self.words.iter().flat_map(move |(at, word)| {
+            std::iter::successors(Some(*word), |rest| Some(rest & (rest - 1)).filter(|rest| *rest != 0))
+                .map(move |rest| (at * 64 + u64::from(rest.trailing_zeros())) << self.shift)
+        })
+    }
+
+    #[inline]
+    fn limit(&mut self, words_max: usize) {
+        if self.words.len() > words_max {
+            self.coarsen(self.shift_for(words_max / 2));
         }
     }
 
-    /// Adds the ids of another set. Only open transactions do this, and their reads are looked into often.
-    pub(super) fn extend(&mut self, other: &Self) {
-        self.set();
-        other.set().iter().for_each(|id| self.insert(*id));
+    #[cold]
+    fn shift_for(&self, words_max: usize) -> u32 {
+        let mut positions: Vec<u64> = self.words.keys().copied().collect();
+        positions.sort_unstable();
+        let words = |more: u32| positions.chunk_by(|a, b| a >> more == b >> more).count();
+        (self.shift..SHIFT_MAX).find(|shift| words(shift - self.shift) <= words_max).unwrap_or(SHIFT_MAX)
     }
 
-    pub(super) fn contains(&self, id: &T) -> bool {
-        self.set().contains(id)
-    }
-
-    pub(super) fn len(&self) -> usize {
-        self.set().len()
-    }
-
-    /// Returns a number that is at least `len`, and costs nothing to compute.
-    #[inline]
-    pub(super) fn len_max(&self) -> usize {
-        self.hashed.get().map_or(self.listed.len(), HashSet::len)
-    }
-
-    fn set(&self) -> &HashSet<T> {
-        self.hashed.get_or_init(|| self.listed.iter().copied().collect())
+    fn coarsen(&mut self, shift: u32) {
+        if shift > self.shift {
+            let finer = std::mem::replace(self, Self { shift, ..Self::default() });
+            finer.ids().for_each(|id| self.set(id));
+        }
     }
 }

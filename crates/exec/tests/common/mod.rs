@@ -78,7 +78,7 @@ pub fn graph() -> View {
 }
 
 pub fn limits() -> Limits {
-    Limits { memory_bytes_max: 64 << 20, deadline: None, budget: None, may_wait: true }
+    Limits { memory_bytes_max: 64 << 20, deadline: None, budget: None }
 }
 
 pub fn clock_and_seed() -> ClockAndSeed {

@@ -72,6 +72,13 @@ impl View {
     }
 }
 
+impl Rights {
+    /// Does the same as [`View::seen_by`] for a borrowed graph.
+    pub fn restrict(&self, graph: &Graph) -> Graph {
+        Graph { filter: AccessFilter::of_view(self.resolved(&graph.tokens)), ..graph.clone() }
+    }
+}
+
 /// A graph that is being changed. Cloning a draft is cheap. A transaction keeps a clone from before each
 /// statement, so that it can roll the statement back.
 #[derive(Clone, Default)]

@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
+use super::actions::Action;
 use super::privilege::{Privilege, Requirement, Segment};
 use super::read_scope::ReadScope;
 use super::resolved::ResolvedPrivileges;
@@ -76,6 +77,25 @@ impl Rights {
         self.privileges
             .iter()
             .any(|one| !one.is_denied && changes.iter().any(|change| one.action.contains(*change)))
+    }
+
+    /// Returns whether the user may read and write all data: WRITE is granted, and nothing is hidden or denied.
+    pub fn may_change_all(&self) -> bool {
+        let mut writes = self
+            .privileges
+            .iter()
+            .filter(|one| Action::Write.contains(one.action) || one.action.contains(Action::Write));
+        self.read_scope() == ReadScope::Everything
+            && writes.clone().any(|one| one.action.contains(Action::Write))
+            && writes.all(|one| !one.is_denied)
+    }
+
+    /// Yields the labels that decide what the user sees of a node.
+    pub fn labels_of_reads(&self) -> impl Iterator<Item = &Arc<str>> {
+        self.privileges.iter().filter_map(|one| match &one.segment {
+            Segment::Nodes(label) if !Action::Write.contains(one.action) => label.as_ref(),
+            _ => None,
+        })
     }
 
     /// Returns whether these rights have every grant of `earlier`, and no denial that it has not.

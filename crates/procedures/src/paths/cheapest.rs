@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{ExecError, Read};
+use samyama_exec::{Entity, ExecError, Read};
 use samyama_graph::{NodeId, Path, PathStep, RelationshipId, Value};
 
 use super::options::RelationshipFilter;
@@ -53,7 +53,7 @@ fn weight_of(
     default: &Value,
     context: &dyn ProcedureContext,
 ) -> Result<f64, ExecError> {
-    let graph = context.graph_for(Read::Relationship(id));
+    let graph = context.graph_for(Read::Content(Entity::Relationship(id)));
     let own = graph.property_key(key).map_or(Value::Null, |key| graph.relationship_property(id, key));
     match if own.is_null() { default } else { &own } {
         Value::Integer(weight) if *weight >= 0 => Ok(*weight as f64),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{ExecError, Read};
+use samyama_exec::{Entity, ExecError, Read};
 use samyama_graph::{NodeId, Value};
 
 use super::options::RelationshipFilter;
@@ -73,7 +73,7 @@ fn weighted_edges(
             edges.push((step.node, 1.0));
             continue;
         };
-        let graph = context.graph_for(Read::Relationship(step.relationship));
+        let graph = context.graph_for(Read::Content(Entity::Relationship(step.relationship)));
         let weight = graph
             .property_key(name)
             .and_then(|key| number_of(&graph.relationship_property(step.relationship, key)));

@@ -63,10 +63,12 @@ fn graph_for_index<'c>(
         for key in index.keys.iter().map(|key| graph.property_key_name(*key)).chain(more_keys) {
             let lookup = Lookup::of_key(Arc::clone(key));
             context.graph_for(match entity {
-                EntityKind::Node(label) => Read::Index { label: Arc::clone(graph.label_name(label)), lookup },
+                EntityKind::Node(label) => {
+                    Read::NodesMatching(Some(Arc::clone(graph.label_name(label))), lookup)
+                }
                 EntityKind::Relationship(type_id) => {
                     let type_name = Arc::clone(graph.relationship_type_name(type_id));
-                    Read::RelationshipIndex { type_name, lookup }
+                    Read::RelationshipsMatching(type_name, lookup)
                 }
             });
         }

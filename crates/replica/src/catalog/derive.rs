@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use samyama_exec::IsolationLevel;
 use samyama_graph::{Action, Direction, Graph, Map, NodeId, Privilege, Resource, Segment, Value};
 use samyama_raft::replicas::WantedGroup;
 use samyama_raft::{GroupId, NodeAddress};
@@ -109,6 +110,7 @@ impl SystemNode {
                 .into_iter()
                 .find(|mode| mode.name() == &*self.text("txLogEnrichment"))
                 .unwrap_or_default(),
+            default_isolation: IsolationLevel::named(&self.text("defaultIsolation")).unwrap_or_default(),
             created_ms: self.get("createdMillis", number).unwrap_or(0),
             has_topology: self.properties.contains_key("primariesCount"),
             wanted: WantedGroup {

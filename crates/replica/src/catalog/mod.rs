@@ -11,6 +11,7 @@ use std::sync::Arc;
 use arc_swap::{ArcSwap, Guard};
 use samyama_base::watch;
 use samyama_exec::ExternalUser;
+use samyama_exec::IsolationLevel;
 use samyama_graph::{Action, Graph, Map, Privilege, Rights, Segment};
 use samyama_raft::replicas::WantedGroup;
 use samyama_raft::{GroupId, MemberId, MemberStatus};
@@ -79,6 +80,7 @@ pub struct DatabaseRecord {
     pub seed: Arc<str>,
     pub is_read_only: bool,
     pub capture_mode: CaptureMode,
+    pub default_isolation: IsolationLevel,
     /// When it was created, in milliseconds since 1970.
     pub created_ms: u64,
     /// Whether its members were counted with TOPOLOGY. Otherwise it has those of the cluster.

@@ -6,14 +6,15 @@ pub mod cores;
 
 use std::borrow::Cow;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Instant;
 
 use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
 use samyama_exec::{
-    Access, Batch, Caller, CancelFlag, ClockAndSeed, CompletedWaits, Counters, ErrorKind, ExecError,
-    Execution, Limits, Parameters, Plan, PlanMode, ReadSet, Reservation, Resources, SecurityContext,
+    Access, Batch, Caller, CancelFlag, ClockAndSeed, CompletedWaits, Concurrency, Counters, ErrorKind,
+    ExecError, Execution, IdAllocator, IdLease, IsolationLevel, Limits, Parameters, Plan, PlanMode, ReadSet,
+    Reservation, Resources, SecurityContext,
 };
 use samyama_graph::{Draft, Effect, Graph, Map, ReadScope, Value, View};
 
@@ -63,8 +64,8 @@ pub struct Statement {
     pub parameters: Parameters,
     pub memory_bytes_max: usize,
     pub deadline: Option<Instant>,
-    /// How long the statement may run on the writer after it has conflicted too often on the pool.
-    pub exclusive_timeout: Duration,
+    pub isolation: IsolationLevel,
+    pub listing: TransactionListing,
     pub cancel: CancelFlag,
     /// The time at which the transaction began.
     pub transaction_ns: i128,
@@ -85,19 +86,49 @@ pub struct Statement {
     pub origin: Option<Box<Origin>>,
 }
 
+/// How SHOW TRANSACTIONS lists a transaction. The default is for one that is not listed.
+#[derive(Clone, Default)]
+pub struct TransactionListing {
+    pub number: u64,
+    /// The number of the transaction for whose lock it waits, or 0.
+    pub blocked_by: Option<Arc<AtomicU64>>,
+}
+
+impl TransactionListing {
+    pub(crate) fn show_blocker(&self, number: u64) {
+        self.blocked_by.iter().for_each(|shown| shown.store(number, Ordering::Relaxed));
+    }
+}
+
+/// What all writes of one epoch of the writer share.
+#[derive(Clone)]
+pub struct WriteContext {
+    pub ids: IdAllocator,
+    pub read_set_entries_max: usize,
+}
+
 impl Statement {
+    pub(crate) fn plan(&self) -> Option<&Plan> {
+        self.program.plan()
+    }
+
+    /// Identifies the plan for update locks. What conflicts at one isolation level need not conflict at the other.
+    pub(crate) fn plan_hash(&self) -> u64 {
+        self.plan().map_or(0, |plan| plan.document_hash) ^ self.isolation as u64
+    }
+
     /// Returns whether a read runs to its end even if its rows are discarded: for its profile, or because it is the end of a
     /// statement that writes.
     pub fn must_finish(&self) -> bool {
         self.program.plan().is_some_and(|plan| plan.mode() == PlanMode::Profile || plan.is_batched())
     }
 
-    /// Returns whether its open transaction may keep others waiting. A command that needs no privilege must not, because any
-    /// user could then block all commands. Its transaction is checked at COMMIT instead.
+    /// Returns whether it may keep others waiting, which takes a privilege to write. Other statements are only validated.
     pub(crate) fn may_lock(&self) -> bool {
-        self.program
-            .plan()
-            .is_none_or(|plan| plan.administration().is_none() || !plan.requirements().is_empty())
+        match self.plan().filter(|plan| plan.administration().is_some()) {
+            Some(command) => !command.requirements().is_empty(),
+            None => self.security.may_change_graph(),
+        }
     }
 
     /// Returns the scope that a user needs to get the rows again under the same key.
@@ -140,12 +171,8 @@ impl Statement {
     }
 
     fn limits(&self, run_on: RunOn) -> Limits {
-        let (deadline, budget, may_wait) = match run_on {
-            RunOn::SharedThreadUntil(budget) => (self.deadline, Some(budget), false),
-            RunOn::ExclusiveUntil(end) => (Some(self.deadline.map_or(end, |own| own.min(end))), None, false),
-            RunOn::Pool => (self.deadline, None, true),
-        };
-        Limits { memory_bytes_max: self.memory_bytes_max, deadline, budget, may_wait }
+        let budget = if let RunOn::SharedThreadUntil(budget) = run_on { Some(budget) } else { None };
+        Limits { memory_bytes_max: self.memory_bytes_max, deadline: self.deadline, budget }
     }
 
     fn begin_run(&self, host: &dyn Host) -> ClockAndSeed {
@@ -163,9 +190,6 @@ impl Statement {
 pub enum RunOn {
     /// On the writer or on a serving thread, until this moment: other work waits for the thread.
     SharedThreadUntil(Instant),
-    /// On the writer, while all other writes of the database wait. At this moment it fails with a timeout. It must
-    /// not wait for the network or sleep.
-    ExclusiveUntil(Instant),
     /// On a thread of the pool, where it may wait.
     Pool,
 }
@@ -185,10 +209,20 @@ pub struct WriteResult {
     /// What the effects have allocated in the draft, minus what they have freed.
     pub draft_bytes: isize,
     pub reads: ReadSet,
+    /// See [`samyama_exec::Finished::snapshot_reads`].
+    pub snapshot_reads: ReadSet,
+    pub ids: Option<IdLease>,
     pub counters: Counters,
     pub profile: Option<Value>,
     /// What it has added to the metadata of its transaction.
     pub metadata: Map,
+}
+
+impl WriteResult {
+    /// Frees the ids of a result that is discarded.
+    pub(crate) fn release_ids(&mut self) {
+        self.ids.take().into_iter().for_each(IdLease::release);
+    }
 }
 
 /// A write that failed.
@@ -209,19 +243,32 @@ pub fn run_write(
     statement: &Statement,
     draft: &mut Draft,
     run_on: RunOn,
+    context: &WriteContext,
 ) -> Result<WriteResult, Failed> {
     let check = |dirty| statement.security.check_current().map_err(|error| Failed { error, dirty });
     check(false)?;
+    let mut ids = context.ids.lease();
+    let concurrency = Concurrency {
+        isolation: statement.isolation,
+        read_set_entries_max: context.read_set_entries_max,
+        ids: &mut ids,
+    };
     draft.act_for(statement.security.rights.as_ref());
     let result = panics::contained(|| {
         failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::WriteOnPool } else { Place::Write });
         failpoints::pass(Place::StackOverflow);
-        let result = statement.metered(|| execute_write(host, statement, draft, run_on))?;
+        let result = statement.metered(|| execute_write(host, statement, draft, run_on, concurrency))?;
         check(true).map(|()| result)
     });
     // Whatever has happened, the next statement on this draft may be that of another user.
     draft.act_for(None);
-    result.unwrap_or_else(|id| Err(Failed { error: error_unchanged(id), dirty: true }))
+    match result.unwrap_or_else(|id| Err(Failed { error: error_unchanged(id), dirty: true })) {
+        Ok(result) => Ok(WriteResult { ids: Some(ids), ..result }),
+        Err(failed) => {
+            ids.release();
+            Err(failed)
+        }
+    }
 }
 
 fn execute_write(
@@ -229,6 +276,7 @@ fn execute_write(
     statement: &Statement,
     draft: &mut Draft,
     run_on: RunOn,
+    concurrency: Concurrency<'_>,
 ) -> Result<WriteResult, Failed> {
     let mut result = WriteResult::default();
     let clock_and_seed = statement.begin_run(host);
@@ -248,7 +296,8 @@ fn execute_write(
             statement.cancel.clone(),
             statement.caller(),
         )
-        .map_err(|error| Failed { error, dirty: false })?;
+        .map_err(|error| Failed { error, dirty: false })?
+        .with(concurrency);
         let mut bytes = 0;
         loop {
             match execution.next() {
@@ -277,7 +326,7 @@ fn execute_write(
         result.entry_memory = reserve(encoding_bytes(&finished.effects), ENTRY_BYTES_TARGET)?;
         result.effects = finished.effects;
         result.draft_bytes = finished.draft_bytes;
-        result.reads = finished.reads;
+        (result.reads, result.snapshot_reads) = (finished.reads, finished.snapshot_reads);
         result.metadata = finished.metadata;
         result.counters = finished.counters;
         result.profile = finished.profile;

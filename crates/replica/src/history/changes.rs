@@ -125,7 +125,7 @@ pub fn encode(graph: &Graph, undo_log: &[u8], mode: CaptureMode, bytes_max: usiz
         (bytes <= bytes_max).then_some(())
     };
     let ids = touches.chunk_by(|a, b| a.0 == b.0).map(|touches| touches[0].0);
-    find_in_place(ids, |id| add(*id).is_none()).is_none().then(|| by_rank.concat())
+    find_in_place(ids, |id| add(id).is_none().then_some(())).is_none().then(|| by_rank.concat())
 }
 
 fn packed_bytes_min(graph: &Graph, id: Id) -> usize {

@@ -5,25 +5,26 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::sync::atomic::Ordering;
+use std::time::Instant;
 
 use samyama_base::ticks::TimeSlice;
-use samyama_exec::{ErrorKind, ExecError};
-use samyama_graph::{Draft, Effect, NodeId, RelationshipId, Value};
+use samyama_exec::{GraphChange, GraphChanges};
+use samyama_graph::{Effect, NodeId, RelationshipId, Value};
 
 use super::Bounds;
 use super::epoch::{OpenEpoch, PendingActions, Waiter, keyed};
-use super::head::Head;
+use super::head::{Head, Mark};
 use super::history::added_bytes;
-use super::job::{Job, JobKind, Refusal, Transaction, refuse};
-use crate::engine::{self, Failed, RunOn, Statement, WriteResult};
+use super::job::{Job, JobKind, Refusal, refuse};
+use super::locks::{HeldChanges, LockRequest, LockWait};
+use super::metrics::WriterMetrics;
+use crate::engine::{self, RunOn, Statement, WriteResult};
 use crate::entry::WriterEpoch;
 use crate::history::record::Origin;
 use crate::host::{Host, in_place};
 use crate::keys::{ForwardKey, Keyed, TransactionKeys};
-use crate::limits::{
-    ENTRY_BYTES_TARGET, POOL_CONFLICTS_MAX, WRITER_QUEUE_MAX, WRITER_ROWS_MAX, WRITER_WAIT_MAX,
-};
+use crate::limits::{ENTRY_BYTES_TARGET, WRITER_QUEUE_MAX, WRITER_ROWS_MAX, WRITER_WAIT_MAX};
 use crate::state::{Published, ReplicaState};
 
 /// The writer's state.
@@ -34,29 +35,30 @@ pub struct Core {
     pub open: Option<OpenEpoch>,
     /// Jobs that have not run yet, or have to run again.
     pub queue: VecDeque<Job>,
-    /// Statements that waited behind a lock which has ended, in one group for each lock. They run before
-    /// the queue.
-    woken: VecDeque<VecDeque<Job>>,
-    /// The transaction whose lock the last statement has extended, or behind which it was parked.
-    pub(super) blocker: Option<u64>,
+    /// Jobs that have waited for a lock or have to run again. They run before the queue.
+    pub(super) woken: VecDeque<Job>,
+    pub(super) metrics: Arc<WriterMetrics>,
+    /// Whether the task has left its worker thread, and so would not notice a shutdown of the runtime until it yields.
+    pub(super) must_yield: bool,
     /// The number of the next epoch.
     next_generation: u64,
     /// The id of the next open transaction.
-    pub(super) next_transaction: u64,
+    next_transaction: u64,
     /// The ids below these were given out in earlier epochs. They are not given again even if their transaction was lost,
     /// because a projection may still have them.
     given_ids: (NodeId, RelationshipId),
 }
 
 impl Core {
-    pub fn new(replica: Arc<ReplicaState>) -> Self {
+    pub fn new(replica: Arc<ReplicaState>, metrics: Arc<WriterMetrics>) -> Self {
         Self {
             host: Arc::clone(replica.host()),
             replica,
             open: None,
             queue: VecDeque::new(),
             woken: VecDeque::new(),
-            blocker: None,
+            metrics,
+            must_yield: false,
             next_generation: 1,
             next_transaction: 1,
             given_ids: (NodeId(0), RelationshipId(0)),
@@ -69,7 +71,7 @@ impl Core {
         let mut head = Head::new(epoch, &published.view, Arc::clone(&self.replica));
         head.reserve(NodeId(bounds.entity_id_min), RelationshipId(bounds.entity_id_min));
         head.reserve(self.given_ids.0, self.given_ids.1);
-        self.open = Some(OpenEpoch::new(head, self.next_generation, bounds.retained_bytes_max));
+        self.open = Some(OpenEpoch::new(head, self.next_generation, bounds.retained_bytes_max, bounds.locks));
         self.next_generation += 1;
     }
 
@@ -79,11 +81,8 @@ impl Core {
         let Some(mut open) = self.open.take() else { return };
         self.replica.clear_prepared();
         self.given_ids = open.head.reserved();
-        let parked: Vec<Job> = std::mem::take(&mut self.woken)
-            .into_iter()
-            .flatten()
-            .chain(open.locks.drain_parked(|_| true))
-            .collect();
+        let parked: Vec<Job> =
+            std::mem::take(&mut self.woken).into_iter().chain(open.locks.unpark(|_, _| true)).collect();
         let waiting = open.waiters.into_iter().chain(open.dependents);
         let again: Vec<Job> = waiting.filter_map(Waiter::into_job).chain(parked).collect();
         for job in again.into_iter().rev() {
@@ -116,9 +115,12 @@ impl Core {
     }
 
     /// Adds a job to the queue, or refuses it if the queue is full.
-    pub fn push(&mut self, job: Job) {
+    pub fn push(&mut self, mut job: Job) {
         if self.queue.len() >= WRITER_QUEUE_MAX {
-            return refuse(job, Refusal::Overloaded);
+            return self.give_up(job, Refusal::Overloaded);
+        }
+        if let Some(open) = &mut self.open {
+            open.locks.mark_active(&mut job);
         }
         self.queue.push_back(job);
     }
@@ -130,43 +132,13 @@ impl Core {
 
     /// Runs the next job. Returns false if there is none, or if the writer is closed.
     pub fn run_next(&mut self, todo: &mut PendingActions) -> bool {
-        if self.open.is_none() {
-            return false;
+        let Some(open) = &self.open else { return false };
+        let Some(job) = self.woken.pop_front().or_else(|| self.queue.pop_front()) else { return false };
+        match open.locks.expected_wait(&job) {
+            Some(wait) => self.park(job, wait),
+            None => self.run(job, todo),
         }
-        let Some(mut group) = self.woken.pop_front() else {
-            let Some(job) = self.queue.pop_front() else { return false };
-            self.run(job, todo);
-            return true;
-        };
-        let Some(job) = group.pop_front() else { return true };
-        self.blocker = None;
-        self.run(job, todo);
-        self.wake_rest(group);
         true
-    }
-
-    /// Handles the other statements that have waited for a lock, after the first one has run.
-    ///
-    /// If the first one holds a lock now or waits for one, the others would most likely meet the same lock.
-    /// They go on waiting without being run. Those whose transactions hold locks themselves do run, so that
-    /// the record of who waits for whom stays exact.
-    fn wake_rest(&mut self, mut group: VecDeque<Job>) {
-        if let (Some(open), Some(holder)) = (&mut self.open, self.blocker.take())
-            && open.locks.holds(holder)
-        {
-            let mut rest = VecDeque::new();
-            for job in group {
-                if job.transaction().is_some_and(|t| open.locks.holds(t.id)) {
-                    rest.push_back(job);
-                } else {
-                    open.locks.park(holder, None, job);
-                }
-            }
-            group = rest;
-        }
-        if !group.is_empty() {
-            self.woken.push_front(group);
-        }
     }
 
     /// Runs a job and the jobs behind it, each only if the one before it has run to its end here.
@@ -193,20 +165,24 @@ impl Core {
     }
 
     /// Runs one job. Returns true if it has run to its end on the head, so that it waits only for the log.
-    fn run_one(&mut self, job: Job, todo: &mut PendingActions) -> bool {
-        let refusal = if job.reply.is_closed() {
-            Some(Refusal::Cancelled)
-        } else {
-            job.statement().and_then(|s| over(s, &*self.host))
-        };
-        if let Some(refusal) = refusal {
+    fn run_one(&mut self, mut job: Job, todo: &mut PendingActions) -> bool {
+        if let Some(refusal) = over(&job, &*self.host) {
             self.give_up(job, refusal);
             return false;
         }
-        // A statement on the current head needs no rebase, and moving tasks would cost more than running it.
+        if job.id == 0 {
+            job.id = self.next_transaction;
+            self.next_transaction += 1;
+        }
+        job.attempts.wanted = None;
+        if let Some((transaction, result)) = job.attempts.suspended.take() {
+            self.handle(true, |core| core.finish(job, transaction, Ok(*result)));
+            return false;
+        }
+        // A statement on the current head needs no rebuild, and moving tasks would cost more than running it.
         let head = self.open.as_ref().map(|open| open.head.number());
         let is_heavy = job.transaction().is_some_and(|transaction| {
-            let is_current = head.is_some_and(|head| transaction.is_based_on(head));
+            let is_current = !transaction.needs_rebuild && head == Some(transaction.base());
             (!is_current || matches!(job.kind, JobKind::Commit { .. })) && transaction.is_heavy()
         });
         match job.kind {
@@ -224,6 +200,7 @@ impl Core {
             return work(self);
         }
         in_place(&*Arc::clone(&self.host), || work(self));
+        self.must_yield = true;
         if let Some(open) = &mut self.open {
             open.head.avoid_rebuild();
         }
@@ -238,47 +215,53 @@ impl Core {
         let Some(statement) = job.statement().cloned() else { return false };
         // The session may still fail a write that is repeated, for example because its key was used for another statement. So
         // the jobs behind it do not run yet.
-        let Some(job) = open.admit(job, &statement.keys, &self.replica) else { return false };
+        let Some(mut job) = open.admit(job, &statement.keys, &self.replica) else { return false };
         if self.replica.is_read_only() {
-            refuse(job, Refusal::ReadOnly);
+            self.give_up(job, Refusal::ReadOnly);
             return false;
         }
-        let last_resort = job.conflicts >= POOL_CONFLICTS_MAX;
-        let mark = open.head.mark(!open.locks.is_empty());
-        let result = run_here(&*self.host, &statement, open.head.draft_mut(), last_resort);
-        match result {
-            Ok(result) if result.effects.is_empty() && !statement.takes_key => {
-                open.answer(Waiter::new(job, Ok(result)));
-                true
-            }
-            Ok(mut result) => {
-                if let Some(holder) = open.locks.met_by(None, &result.effects, None, open.head.draft()) {
+        if job.attempts.is_long || has_many_rows(&statement) {
+            open.keys.note_running(&statement);
+            let transaction = open.begin(job.id, None);
+            self.move_to_pool(job, statement, transaction, todo);
+            return false;
+        }
+        let (id, mark) = (job.id, open.head.mark(!open.locks.is_empty()));
+        let run_on = RunOn::SharedThreadUntil(self.host.budget());
+        let is_done =
+            match engine::run_write(&*self.host, &statement, open.head.draft_mut(), run_on, &open.context) {
+                Ok(mut result) if let Some((wait, changes)) = open.blocker_on_head(id, &result, &mark) => {
                     open.head.rollback(mark);
-                    self.blocker = Some(holder);
                     open.keys.note_running(&statement);
-                    open.locks.park(holder, None, job);
+                    self.keep_place(&mut job, &mut result, changes);
+                    self.wait(job, wait);
                     return false;
                 }
-                self.replica.note_allocated(added_bytes(result.draft_bytes, &result.effects));
-                let effects: Arc<[Effect]> = std::mem::take(&mut result.effects).into();
-                let keyed = keyed(&open.keys, &statement, &result, &*self.host);
-                let origin = statement.origin_with(&result.metadata);
-                open.commit_on_head(job, mark, result, effects, keyed, &origin)
-            }
-            Err(failed) => {
-                if failed.dirty {
-                    open.head.rollback(mark);
+                Ok(result) if result.effects.is_empty() && !statement.takes_key => {
+                    open.answer(Waiter::new(job, Ok(result)));
+                    true
                 }
-                if engine::is_budget_spent(&failed.error) {
-                    open.keys.note_running(&statement);
-                    let transaction = self.new_transaction(None);
-                    self.move_to_pool(job, statement, transaction, todo);
-                } else {
+                Ok(mut result) => {
+                    self.replica.note_allocated(added_bytes(result.draft_bytes, &result.effects));
+                    let effects: Arc<[Effect]> = std::mem::take(&mut result.effects).into();
+                    let keyed = keyed(&open.keys, &statement, &result, &*self.host);
+                    let origin = statement.origin_with(&result.metadata);
+                    open.commit_on_head(job, mark, result, effects, keyed, &origin)
+                }
+                Err(failed) => {
+                    if failed.dirty {
+                        open.head.rollback(mark);
+                    }
+                    if engine::is_budget_spent(&failed.error) {
+                        job.attempts.is_long = true;
+                        return self.write(job, todo);
+                    }
                     open.answer(Waiter::new(job, Err(failed.error)));
+                    false
                 }
-                false
-            }
-        }
+            };
+        self.end(id);
+        is_done
     }
 
     /// Puts a key into the log alone, so that a transaction that arrives with it later finds it taken. If
@@ -300,10 +283,7 @@ impl Core {
     pub fn end(&mut self, transaction: u64) {
         let Some(open) = &mut self.open else { return };
         open.history.forget(transaction);
-        let woken = open.locks.release(transaction);
-        if !woken.is_empty() {
-            self.woken.push_back(woken);
-        }
+        self.woken.extend(open.locks.release(transaction));
     }
 
     /// Refuses queued jobs whose time is up, for which nobody waits, or that have waited too long for their
@@ -312,11 +292,7 @@ impl Core {
         let mut refused = Vec::new();
         for mut job in std::mem::take(&mut self.queue) {
             let since = *job.queued_since.get_or_insert(now);
-            let refusal = if job.reply.is_closed() {
-                Some(Refusal::Cancelled)
-            } else {
-                job.statement().and_then(|statement| over(statement, &*self.host))
-            };
+            let refusal = over(&job, &*self.host);
             let has_turn_left = now.saturating_duration_since(since) < WRITER_WAIT_MAX;
             match refusal.or((!has_turn_left).then_some(Refusal::NoTurn)) {
                 None => self.queue.push_back(job),
@@ -329,75 +305,52 @@ impl Core {
     }
 
     /// Refuses a job and ends its transaction, if it has one.
-    fn give_up(&mut self, job: Job, refusal: Refusal) {
-        let transaction = job.transaction().map(Transaction::id);
+    pub(super) fn give_up(&mut self, job: Job, refusal: Refusal) {
+        self.end(job.id);
         refuse(job, refusal);
-        if let Some(transaction) = transaction {
-            self.end(transaction);
-        }
     }
 
     /// Ends overdue locks, and drops jobs that have waited too long or for which nobody waits.
     pub fn tick(&mut self, now: Instant) {
         self.drop_overdue(now);
+        self.expire_locks(now);
         let Some(open) = &mut self.open else { return };
-        let woken = open.locks.expire(now);
-        if !woken.is_empty() {
-            self.woken.push_back(woken);
-        }
-        let gone = open.locks.drain_parked(|job| {
-            job.reply.is_closed() || job.statement().is_some_and(|s| over(s, &*self.host).is_some())
-        });
-        for job in gone {
-            self.queue.push_back(job);
+        for job in open.locks.unpark(|_, job| over(job, &*self.host).is_some()) {
+            let refusal = over(&job, &*self.host).unwrap_or(Refusal::Cancelled);
+            self.give_up(job, refusal);
         }
     }
 }
 
-/// Runs a statement on this thread. With `long` it has its `exclusive_timeout` instead of the writer's budget, and
-/// the other tasks of this thread are moved away first.
-pub(super) fn run_here(
-    host: &dyn Host,
-    statement: &Statement,
-    draft: &mut Draft,
-    long: bool,
-) -> Result<WriteResult, Failed> {
-    if !long {
-        if statement.parameters.named.iter().any(|(_, value)| has_many_rows(value)) {
-            return Err(Failed { error: ExecError::budget_spent(), dirty: false });
-        }
-        return engine::run_write(host, statement, draft, RunOn::SharedThreadUntil(host.budget()));
+impl OpenEpoch {
+    /// Returns the lock that a write meets which has just run on the head, and its changes.
+    fn blocker_on_head(&self, id: u64, result: &WriteResult, mark: &Mark) -> Option<(LockWait, HeldChanges)> {
+        let (before, after) = (mark.0.as_ref()?, self.head.draft());
+        let list: Vec<_> = GraphChange::of(&result.effects).collect();
+        let changes = Some(GraphChanges { list: &list, before, after });
+        let request =
+            LockRequest { for_update: result.reads.for_update(), changes, ..LockRequest::default() };
+        Some((self.locks.blocker(id, &request)?, HeldChanges::new(&result.effects, before, after)))
     }
-    // The executor compares this with the real clock, whatever the host is.
-    let end = Instant::now() + statement.exclusive_timeout;
-    let is_limit = statement.deadline.is_none_or(|own| end < own);
-    match in_place(host, || engine::run_write(host, statement, draft, RunOn::ExclusiveUntil(end))) {
-        Err(failed) if is_limit && failed.error.kind == ErrorKind::TimedOut => {
-            Err(Failed { error: kept_others_waiting(statement.exclusive_timeout), ..failed })
-        }
-        result => result,
-    }
-}
-
-/// Returns the error of a statement that has used up its `exclusive_timeout`. Drivers do not retry it, because the
-/// next attempt would most likely keep all writes waiting again.
-fn kept_others_waiting(timeout: Duration) -> ExecError {
-    let message = format!(
-        "Other transactions changed what the statement had read {POOL_CONFLICTS_MAX} times. Then it ran while all other writes \
-         waited, and did not end within limits.exclusive_write_timeout_ms ({}). Nothing of it was done. Split it with CALL {{ }} IN \
-         TRANSACTIONS, run it when fewer others write, or raise that limit.",
-        timeout.as_millis()
-    );
-    ExecError { kind: ErrorKind::Query, message, ..ExecError::timed_out() }
 }
 
 /// Returns whether a parameter is a list of more rows than a statement can write within the writer's budget.
-fn has_many_rows(parameter: &Value) -> bool {
-    matches!(parameter, Value::List(rows) if matches!(rows.get(WRITER_ROWS_MAX), Some(Value::Map(_) | Value::List(_))))
+pub(super) fn has_many_rows(statement: &Statement) -> bool {
+    let is_row = |item: &Value| matches!(item, Value::Map(_) | Value::List(_));
+    let mut parameters = statement.parameters.named.iter();
+    parameters
+        .any(|(_, value)| matches!(value, Value::List(rows) if rows.get(WRITER_ROWS_MAX).is_some_and(is_row)))
 }
 
-/// Returns why a statement must not run any more, or None if it may run.
-fn over(statement: &Statement, host: &dyn Host) -> Option<Refusal> {
+/// Returns why a job must not run any more, or None if it may run.
+fn over(job: &Job, host: &dyn Host) -> Option<Refusal> {
+    if job.reply.is_closed() {
+        return Some(Refusal::Cancelled);
+    }
+    if job.attempts.is_expired.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed)) {
+        return Some(Refusal::IdleTimeout);
+    }
+    let statement = job.statement()?;
     if statement.cancel.is_raised() {
         return Some(Refusal::Cancelled);
     }

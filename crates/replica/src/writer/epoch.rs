@@ -2,20 +2,21 @@
 
 use std::sync::Arc;
 
-use samyama_base::allocator::measured;
 use samyama_base::panics::PanicId;
-use samyama_exec::{ExecError, ReadSet};
-use samyama_graph::{Effect, Graph, NodeId, RelationshipId};
+use samyama_exec::{ExecError, IdAllocator};
+use samyama_graph::Effect;
 
+use super::contention::Contention;
 use super::head::{Head, HeadError, Mark};
 use super::history::History;
-use super::job::{Job, JobKind, Refusal, Reply, Transaction, refuse, send};
+use super::job::{Job, JobKind, Refusal, Reply, refuse, send};
 use super::keys::{KeyStatus, KeysOnHead};
-use super::locks::Locks;
+use super::locks::{LockSettings, Locks};
+use super::transaction::Transaction;
 use crate::answer;
-use crate::engine::{Statement, WriteResult};
+use crate::engine::{Statement, WriteContext, WriteResult};
 use crate::history::record::Origin;
-use crate::host::{Host, find_in_place};
+use crate::host::Host;
 use crate::keys::{Keyed, TransactionKeys};
 use crate::state::ReplicaState;
 
@@ -102,40 +103,12 @@ pub(super) fn after_panic(waiters: Vec<Waiter>, id: PanicId) -> Vec<Waiter> {
     again
 }
 
-/// The next free ids and the numbers of tokens when a statement began, and the end of the ids that are
-/// reserved for it. Tokens are the names of labels, relationship types and property keys.
-#[derive(Clone, Copy)]
-pub(super) struct Start {
-    pub node: NodeId,
-    pub relationship: RelationshipId,
-    pub node_end: NodeId,
-    pub relationship_end: RelationshipId,
-    tokens: (u32, u32, u32),
-}
-
-impl Start {
-    /// `used`: the numbers of node and relationship ids to reserve for the statement. Somewhat more are
-    /// reserved.
-    pub fn now(head: &Head, used: (u64, u64)) -> Self {
-        let slack = |used: u64| if used == 0 { 0 } else { used + used / 8 + 16 };
-        let (node, relationship) = (head.draft().next_node_id(), head.draft().next_relationship_id());
-        Self {
-            node,
-            relationship,
-            node_end: NodeId(node.0 + slack(used.0)),
-            relationship_end: RelationshipId(relationship.0 + slack(used.1)),
-            tokens: head.draft().token_counts(),
-        }
-    }
-}
-
-/// A statement that has to run on the pool. `run.rs` calls `engine::run_write` on the transaction's draft,
-/// and then `pool_done`.
+/// A statement that has to run on the pool.
 pub struct PoolRun {
     pub job: Job,
     pub statement: Arc<Statement>,
     pub transaction: Box<Transaction>,
-    pub(super) start: Start,
+    pub context: WriteContext,
 }
 
 /// Work that the core leaves to `run.rs`.
@@ -151,7 +124,9 @@ pub struct OpenEpoch {
     /// The number of the epoch on this node. Open transactions carry it, to notice that theirs has ended.
     pub generation: u64,
     pub(super) history: History,
-    pub(super) locks: Locks<Job>,
+    pub(super) locks: Locks,
+    pub(super) contention: Contention,
+    pub(super) context: WriteContext,
     pub(super) keys: KeysOnHead,
     /// Jobs that wait for the entry that is being filled.
     pub waiters: Vec<Waiter>,
@@ -160,12 +135,22 @@ pub struct OpenEpoch {
 }
 
 impl OpenEpoch {
-    pub(super) fn new(head: Head, generation: u64, retained_bytes_max: usize) -> Self {
+    pub(super) fn new(
+        head: Head,
+        generation: u64,
+        retained_bytes_max: usize,
+        settings: LockSettings,
+    ) -> Self {
         Self {
             history: History::new(head.number(), 2 * retained_bytes_max),
+            context: WriteContext {
+                ids: IdAllocator::after(head.draft()),
+                read_set_entries_max: settings.read_set_entries_max,
+            },
+            contention: Contention::new(settings.update_lock_window),
             head,
             generation,
-            locks: Locks::default(),
+            locks: Locks::new(settings),
             keys: KeysOnHead::new(retained_bytes_max),
             waiters: Vec::new(),
             dependents: Vec::new(),
@@ -236,6 +221,7 @@ impl OpenEpoch {
         effects: &Arc<[Effect]>,
         keyed: Option<Keyed>,
     ) {
+        self.history.forget(job.id);
         self.history.push(number, effects);
         let mut keys = TransactionKeys::default();
         if let Some(keyed) = keyed {
@@ -248,72 +234,13 @@ impl OpenEpoch {
 
     /// Puts new tokens on the head, as a transaction of their own.
     pub(super) fn commit_tokens(&mut self, tokens: Vec<Effect>, origin: &Origin) -> Result<(), HeadError> {
+        if tokens.is_empty() {
+            return Ok(());
+        }
         let effects: Arc<[Effect]> = tokens.into();
         let number = self.head.apply(Arc::clone(&effects), None, origin)?;
         self.history.push(number, &effects);
         Ok(())
-    }
-
-    /// Puts the transaction's draft on top of the current head, if nothing that the transaction has read has
-    /// changed.
-    pub(super) fn rebase(&mut self, transaction: &mut Transaction) -> Result<(), Refusal> {
-        if transaction.generation != self.generation {
-            return Err(Refusal::LostBase);
-        }
-        if transaction.is_based_on(self.head.number()) {
-            return Ok(());
-        }
-        if transaction.answered > 0 && self.is_outdated(transaction) {
-            return Err(outdated());
-        }
-        let before = self.head.draft().clone();
-        let mut draft = before.clone();
-        let (applied, bytes) =
-            measured(|| transaction.effects.iter().try_for_each(|effect| draft.apply_uncommitted(effect)));
-        applied.map_err(|error| Refusal::Outdated(format!("what it did no longer fits: {error}")))?;
-        (transaction.draft_bytes, transaction.last_view) = (bytes, None);
-        transaction.before = before;
-        transaction.draft = draft;
-        transaction.needs_rebuild = false;
-        self.history.set_base(transaction.id, transaction.base());
-        Ok(())
-    }
-
-    /// Returns true if something that a statement on the pool has read or used has changed meanwhile: data,
-    /// ids or tokens.
-    pub(super) fn stale(&self, transaction: &Transaction, start: &Start, result: &WriteResult) -> bool {
-        let draft = &transaction.draft;
-        let now = self.head.draft();
-        let ids_taken =
-            |used: u64, start: u64, end: u64, next: u64| used > start && used > end && next > end.max(start);
-        if ids_taken(draft.next_node_id().0, start.node.0, start.node_end.0, now.next_node_id().0)
-            || ids_taken(
-                draft.next_relationship_id().0,
-                start.relationship.0,
-                start.relationship_end.0,
-                now.next_relationship_id().0,
-            )
-        {
-            return true;
-        }
-        if draft.token_counts() != start.tokens && now.token_counts() != start.tokens {
-            return true;
-        }
-        self.is_outdated(transaction) || self.conflicts(&transaction.before, &result.reads, &result.effects)
-    }
-
-    /// Returns true if the statements that a transaction has run so far conflict with a later transaction.
-    pub(super) fn is_outdated(&self, transaction: &Transaction) -> bool {
-        self.conflicts(&transaction.before, &transaction.reads, &transaction.effects)
-    }
-
-    /// Returns true if a transaction after `before` has changed what these reads have found, or what these effects cost.
-    /// The writer applies effects without limits on time and memory, so such statements have to run again.
-    fn conflicts(&self, before: &Graph, reads: &ReadSet, effects: &[Effect]) -> bool {
-        let now = self.head.draft();
-        self.history.changed_since(before, reads, now)
-            || before.transaction_number() != now.transaction_number()
-                && find_in_place(effects.iter(), |effect| now.costs_more_than_on(before, effect)).is_some()
     }
 }
 
@@ -331,9 +258,4 @@ pub(super) fn keyed(
     let mut answers = Vec::new();
     answer::record(statement.digest, statement.answer_scope(), result, &mut answers);
     Some(on_head.keyed(keys, answers.into(), host))
-}
-
-/// The refusal of a transaction whose reads have changed.
-pub(super) fn outdated() -> Refusal {
-    Refusal::Outdated("another transaction has changed what it had read; nothing of it was committed".into())
 }

@@ -5,6 +5,7 @@ use samyama_api::Failure;
 use samyama_base::panics::PanicId;
 
 use super::Refusal;
+use super::transaction::OUTDATED;
 use crate::engine::contained::{UNKNOWN_ERROR, UNKNOWN_STATUS, unchanged_message};
 use crate::limits::CLIENT_KEY_AGE_MS_MIN;
 
@@ -17,15 +18,25 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
             "25N11",
             "Run the transaction again: leadership changed while it was open; nothing of it was committed.",
         ),
-        Refusal::Outdated(why) => Failure::new(
-            "Neo.TransientError.Transaction.Outdated",
-            "25N11",
-            format!("Run the transaction again: {why}."),
-        ),
+        Refusal::Outdated(why) => {
+            Failure::new(OUTDATED, "25N11", format!("Run the transaction again: {why}."))
+        }
         Refusal::Deadlock => Failure::new(
             "Neo.TransientError.Transaction.DeadlockDetected",
             "50N05",
             "Transactions waited for each other; this one was ended so that the others go on. Run it again.",
+        ),
+        Refusal::LockTimeout => Failure::new(
+            "Neo.TransientError.Transaction.LockAcquisitionTimeout",
+            "25N11",
+            "The transaction waited longer than limits.lock_timeout_ms for a lock and was rolled back. SHOW TRANSACTIONS on the \
+             leader shows which transaction blocks others.",
+        ),
+        Refusal::IdleTimeout => Failure::new(
+            OUTDATED,
+            "25N11",
+            "The transaction was rolled back, because it reached limits.idle_in_transaction_timeout_ms while \
+             another one waited for its locks. Run it again, and do slow work outside of transactions.",
         ),
         Refusal::Unauthorized(error) => Failure::new(error.code, error.gql_status, error.message.clone()),
         Refusal::TimedOut => timed_out_waiting(),

@@ -52,7 +52,7 @@ pub enum HeadError {
 }
 
 /// A copy of the head from before a statement. If there is none, the head is built again after a failure.
-pub struct Mark(Option<Draft>);
+pub struct Mark(pub(super) Option<Draft>);
 
 impl Head {
     pub fn new(epoch: WriterEpoch, view: &View, replica: Arc<ReplicaState>) -> Self {

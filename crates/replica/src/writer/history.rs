@@ -1,14 +1,13 @@
-//! The effects of the latest transactions on the head. They are kept as long as an open transaction may have
+//! The changes of the latest transactions on the head. They are kept as long as an open transaction may have
 //! to be compared with them.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
 
-use samyama_exec::ReadSet;
+use samyama_exec::GraphChange;
 use samyama_exec::expression::growth_of;
-use samyama_graph::{Effect, Graph};
+use samyama_graph::Effect;
 
-use crate::host::find_in_place;
+const CAPACITY_KEPT: usize = 256;
 
 /// Estimates the memory of effects with their values.
 pub(super) fn effects_bytes(effects: &[Effect]) -> usize {
@@ -23,10 +22,9 @@ pub(super) fn added_bytes(draft_bytes: isize, effects: &[Effect]) -> isize {
 /// The latest transactions on the head, and the open transactions that need them.
 #[derive(Default)]
 pub struct History {
-    /// Transaction numbers with their effects, oldest first.
-    transactions: VecDeque<(u64, Arc<[Effect]>)>,
-    bytes: usize,
-    bytes_max: usize,
+    /// Each change with the number of its transaction, oldest first.
+    changes: VecDeque<(u64, GraphChange)>,
+    changes_max: usize,
     /// All transactions with a number above this one are kept.
     from: u64,
     /// For each open transaction, the number of the last transaction on which it rests.
@@ -35,7 +33,7 @@ pub struct History {
 
 impl History {
     pub fn new(number: u64, bytes_max: usize) -> Self {
-        Self { from: number, bytes_max, ..Self::default() }
+        Self { from: number, changes_max: bytes_max / size_of::<(u64, GraphChange)>(), ..Self::default() }
     }
 
     /// Notes that an open transaction rests on transaction number `base` from now on.
@@ -46,49 +44,49 @@ impl History {
 
     /// Notes that an open transaction has ended.
     pub fn forget(&mut self, transaction: u64) {
-        self.bases.remove(&transaction);
-        self.trim();
+        if self.bases.remove(&transaction).is_some() {
+            self.trim();
+        }
     }
 
     /// Adds a transaction that was put on the head. Nothing is kept while no transaction is open.
-    pub fn push(&mut self, number: u64, effects: &Arc<[Effect]>) {
-        if self.bases.is_empty() {
-            self.transactions.clear();
-            self.bytes = 0;
-            self.from = number;
-            return;
+    pub fn push(&mut self, number: u64, effects: &[Effect]) {
+        if self.bases.is_empty() || effects.len() > self.changes_max {
+            return self.drop_until(number);
         }
-        self.bytes += effects_bytes(effects);
-        self.transactions.push_back((number, Arc::clone(effects)));
-        while self.bytes > self.bytes_max {
-            self.pop();
+        let excess = (self.changes.len() + effects.len()).checked_sub(self.changes_max + 1);
+        if let Some(&(oldest, _)) = excess.and_then(|last| self.changes.get(last)) {
+            self.drop_until(oldest);
         }
+        self.changes.extend(GraphChange::of(effects).map(|change| (number, change)));
     }
 
-    /// Returns true if any transaction that `now` contains and `before` does not would have changed these
-    /// reads. Also returns true if that is no longer known.
-    pub fn changed_since(&self, before: &Graph, reads: &ReadSet, now: &Graph) -> bool {
-        let base = before.transaction_number();
-        if base < self.from {
-            return true;
-        }
-        let first = self.transactions.partition_point(|(number, _)| *number <= base);
-        let effects = self.transactions.iter().skip(first).flat_map(|(_, effects)| effects.chunks(1));
-        find_in_place(effects, |effect| reads.changed_by(effect, before, now)).is_some()
+    /// Yields the changes after transaction number `base`. Returns None if they are no longer kept.
+    pub fn since(&self, base: u64) -> Option<impl ExactSizeIterator<Item = GraphChange>> {
+        (base >= self.from).then(|| self.changes.range(self.count_until(base)..).map(|(_, change)| *change))
     }
 
-    /// Drops the transactions on which all open ones rest already.
+    /// Returns the number of changes after `base`, or None if they may soon be dropped.
+    pub fn safe_lag(&self, base: u64) -> Option<usize> {
+        self.since(base).map(|changes| changes.len()).filter(|lag| *lag <= self.changes_max / 4)
+    }
+
+    fn count_until(&self, last: u64) -> usize {
+        self.changes.partition_point(|(number, _)| *number <= last)
+    }
+
+    /// Drops the changes that all open transactions have in their snapshots.
     fn trim(&mut self) {
-        let oldest = self.bases.values().min().copied().unwrap_or(u64::MAX);
-        while self.transactions.front().is_some_and(|(number, _)| *number <= oldest) {
-            self.pop();
+        if let Some(&(newest, _)) = self.changes.back() {
+            self.drop_until(self.bases.values().copied().fold(newest, u64::min));
         }
     }
 
-    fn pop(&mut self) {
-        if let Some((number, effects)) = self.transactions.pop_front() {
-            self.bytes -= effects_bytes(&effects);
-            self.from = number;
+    fn drop_until(&mut self, last: u64) {
+        self.from = self.from.max(last);
+        self.changes.drain(..self.count_until(last));
+        if self.changes.capacity() > 8 * self.changes.len().max(CAPACITY_KEPT) {
+            self.changes.shrink_to_fit();
         }
     }
 }

@@ -2,86 +2,44 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::sync::atomic::AtomicBool;
+use std::time::Instant;
 
 use samyama_base::panics::{self, PanicId};
-use samyama_exec::{Authorization, ExecError, ReadSet};
-use samyama_graph::{Draft, Effect, View};
+use samyama_exec::{ExecError, Reservation};
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
 
 use super::head::HeadError;
-use crate::engine::{Statement, WriteResult};
-use crate::history::record::Origin;
+use super::transaction::{Transaction, why_inapplicable};
+use crate::engine::{Statement, TransactionListing, WriteResult};
 use crate::keys::{AppliedTransaction, ForwardKey};
-use crate::limits::{LIGHT_EFFECTS_MAX, LIGHT_READS_BYTES_MAX, LIGHT_RUN_TIME_MAX};
 
-/// An open explicit transaction. Between statements its session keeps it; during a statement the writer has it.
-pub struct Transaction {
-    pub(super) id: u64,
-    /// The number of the epoch to which it belongs. When that epoch ends, the transaction cannot go on.
-    pub(super) generation: u64,
-    /// The head on which its draft rests, without any change of this transaction.
-    pub(super) before: Draft,
-    /// The graph with the changes of this transaction.
-    pub(super) draft: Draft,
-    /// The changes of its statements so far.
-    pub(super) effects: Vec<Effect>,
-    /// Everything that its statements have read so far.
-    pub(super) reads: ReadSet,
-    /// The number of its statements that have been answered. Their results are known outside the writer.
-    pub(super) answered: u32,
-    /// The draft contains changes of a statement that was taken back, so it has to be built again.
-    pub(super) needs_rebuild: bool,
-    /// How long its statements have run.
-    pub(super) run_time: Duration,
-    /// The client's idempotency key.
-    pub(super) client_key: Option<Arc<str>>,
-    /// What its statements were answered so far (`crate::answer`). It is kept only with an idempotency key.
-    pub(super) answers: Vec<u8>,
-    /// The decisions that have admitted its statements. All of them must still hold at COMMIT.
-    pub(super) authorizations: Vec<Arc<dyn Authorization>>,
-    /// An estimate of the memory that its changes take.
-    pub(super) changes_bytes: usize,
-    /// The measured memory of the pages that `draft` does not share with `before`. A change of one value copies a whole page.
-    pub(super) draft_bytes: isize,
-    /// The view for the rows of the last statement. The next one copies pages from it, and dropping it then shows what that has freed.
-    pub(super) last_view: Option<View>,
-    /// Whether its idempotency key is recorded even if it changes nothing.
-    pub(super) takes_key: bool,
-    /// Who runs it, as its first write has said, with the metadata that its statements have added.
-    pub(super) origin: Origin,
+/// What only one transaction can hold at a time.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum LockKey {
+    Entity(u64),
+    UpdateLock(u64),
 }
 
-impl Transaction {
-    /// Returns whether its draft needs no rebase on the graph after transaction `number`.
-    pub(super) fn is_based_on(&self, number: u64) -> bool {
-        !self.needs_rebuild && self.base() == number
-    }
-
-    /// Returns whether validating it and applying its effects again may take too long for a serving thread.
-    pub(super) fn is_heavy(&self) -> bool {
-        self.run_time > LIGHT_RUN_TIME_MAX
-            || self.effects.len() > LIGHT_EFFECTS_MAX
-            || self.reads.memory_bytes() > LIGHT_READS_BYTES_MAX
-    }
-
-    /// Estimates the memory that it keeps between two statements. A lock has a second copy of the reads.
-    pub fn memory_bytes(&self) -> usize {
-        let growth = self.draft.size_bytes().saturating_sub(self.before.size_bytes()) as usize;
-        self.changes_bytes.max(growth).max(self.draft_bytes.try_into().unwrap_or(0))
-            + 2 * self.reads.memory_bytes()
-            + self.answers.capacity()
-    }
-
-    pub fn id(&self) -> u64 {
-        self.id
-    }
-
-    /// Returns the number of the last transaction on which its draft rests.
-    pub(super) fn base(&self) -> u64 {
-        self.before.transaction_number()
-    }
+/// What a job remembers from one attempt to the next.
+#[derive(Default)]
+pub(super) struct AttemptState {
+    /// Whether it runs on the pool.
+    pub is_long: bool,
+    /// How often its result has met a lock.
+    pub waits: u32,
+    /// How often its result has failed validation.
+    pub reruns: u32,
+    pub blocked_since: Option<Instant>,
+    /// The key for which it has waited last.
+    pub wanted: Option<LockKey>,
+    /// A result from the pool that waits for a lock.
+    pub suspended: Option<(Box<Transaction>, Box<WriteResult>)>,
+    /// The memory of that result and of its pending lock.
+    pub memory: Option<Reservation>,
+    /// Set when it has lost its locks. The lock table also sees from its weak reference whether the job still exists.
+    pub is_expired: Option<Arc<AtomicBool>>,
 }
 
 /// What a job asks the writer to do.
@@ -149,16 +107,14 @@ pub struct Job {
     pub reply: Requester,
     /// Whether it was part of the entry being filled when the writer panicked. It may have caused the panic.
     pub(super) is_suspect: bool,
-    /// How often it has run on the pool and met a conflict.
-    pub(super) conflicts: u32,
+    /// The id of its transaction. An auto-commit write or a first statement gets one when it first runs; until then it is 0.
+    pub(super) id: u64,
+    pub(super) attempts: AttemptState,
     /// Since when it has been waiting for this node to lead.
     pub(super) waits_since: Option<Instant>,
     /// Since when it has been waiting for its turn. It is set by the first tick that finds the job in the
     /// queue.
     pub(super) queued_since: Option<Instant>,
-    /// The numbers of node and relationship ids that its last run on the pool has used. The next run reserves
-    /// as many.
-    pub(super) used: (u64, u64),
     /// Jobs that run right after it, in the same entry, if it runs to its end. Otherwise they are refused.
     pub(super) behind: VecDeque<Job>,
     /// Whether it stood behind another job. The writer never runs such a job again by itself, because the job
@@ -169,22 +125,20 @@ pub struct Job {
 impl Job {
     pub fn new(kind: JobKind) -> (Self, oneshot::Receiver<Reply>) {
         let (reply, receiver) = oneshot::channel();
-        (Self::with_reply(kind, Requester::new(reply)), receiver)
-    }
-
-    fn with_reply(kind: JobKind, reply: Requester) -> Self {
-        let behind = VecDeque::new();
-        Self {
+        let (id, reply, behind) =
+            (kind.transaction().map_or(0, Transaction::id), Requester::new(reply), VecDeque::new());
+        let job = Self {
             kind,
             reply,
             is_suspect: false,
-            conflicts: 0,
+            id,
+            attempts: AttemptState::default(),
             waits_since: None,
             queued_since: None,
-            used: (0, 0),
             behind,
             is_behind: false,
-        }
+        };
+        (job, receiver)
     }
 
     /// Makes one job of the auto-commit writes of a session, of which each takes effect only if those before
@@ -201,15 +155,6 @@ impl Job {
         Some((first, receivers))
     }
 
-    /// Puts the job of a COMMIT together again from its parts.
-    pub(super) fn committing(
-        transaction: Box<Transaction>,
-        forward: Option<ForwardKey>,
-        reply: Requester,
-    ) -> Self {
-        Self::with_reply(JobKind::Commit { transaction, forward }, reply)
-    }
-
     pub(super) fn statement(&self) -> Option<&Arc<Statement>> {
         match &self.kind {
             JobKind::Write { statement } | JobKind::Step { statement, .. } => Some(statement),
@@ -218,7 +163,26 @@ impl Job {
     }
 
     pub(super) fn transaction(&self) -> Option<&Transaction> {
-        match &self.kind {
+        self.kind.transaction().or(self.attempts.suspended.as_ref().map(|(transaction, _)| &**transaction))
+    }
+
+    /// Keeps an explicit transaction until its statement runs again. An auto-commit write gets a new one.
+    pub(super) fn put_back(&mut self, mut transaction: Box<Transaction>) {
+        if let JobKind::Step { transaction: slot, .. } = &mut self.kind {
+            transaction.discard_draft();
+            *slot = Some(transaction);
+        }
+    }
+
+    /// Returns how its session lists it.
+    pub(super) fn listing(&self) -> Option<&TransactionListing> {
+        self.statement().map(|statement| &statement.listing).or(self.transaction().map(|open| &open.listing))
+    }
+}
+
+impl JobKind {
+    fn transaction(&self) -> Option<&Transaction> {
+        match self {
             JobKind::Step { transaction, .. } => transaction.as_deref(),
             JobKind::Commit { transaction, .. } => Some(transaction),
             JobKind::Write { .. } | JobKind::Resolve { .. } => None,
@@ -253,6 +217,10 @@ pub enum Refusal {
     Outdated(String),
     /// The transaction would wait for itself, by way of other transactions.
     Deadlock,
+    /// The statement has waited too long for a lock.
+    LockTimeout,
+    /// The transaction was idle for too long while another one waited for its locks.
+    IdleTimeout,
     /// The deadline of the statement has passed.
     TimedOut,
     /// The client has cancelled the statement or has gone away.
@@ -287,7 +255,7 @@ impl Refusal {
     pub(super) fn from_head(error: &HeadError) -> Self {
         match error {
             HeadError::TooLarge(_) => Refusal::TooLarge { what: error.to_string() },
-            HeadError::Apply(_) => Refusal::Outdated(format!("what it did no longer fits: {error}")),
+            HeadError::Apply(error) => Refusal::Outdated(why_inapplicable(error)),
         }
     }
 }

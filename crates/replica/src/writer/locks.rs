@@ -1,164 +1,314 @@
-//! Locks: what open transactions have read and written, and who waits for whom because of it.
+//! The lock table and the wait-for graph (decision 0914).
 //!
-//! A transaction that has written holds a lock. Another statement meets the lock if it would change what
-//! the holder has read, or if it has read what the holder has changed. Such a statement is taken back and
-//! parked behind the holder, and it runs again when the lock ends. So statements that need the same data
-//! take turns. Otherwise they would fail at COMMIT, and drivers would wait about a second before they try
-//! again.
-//!
-//! A lock ends with its transaction, or after `LOCK_MS_MAX`. A transaction that is still open then is no
-//! longer protected, and is checked at COMMIT like any optimistic transaction.
+//! A lock is a read set that is held. A *granted* lock lasts until its transaction ends, and a statement that would invalidate it
+//! must wait. All other waits are optional: they avoid a likely abort or keep the queue fair, and are skipped if they would deadlock.
+//! A *pending* lock belongs to a statement that has not succeeded yet, and delays only younger transactions.
 
-use std::collections::{BTreeMap, VecDeque};
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use samyama_exec::ReadSet;
-use samyama_graph::{Draft, Effect, Graph};
+use samyama_exec::limits::READ_SET_ENTRIES_DEFAULT;
+use samyama_exec::{GraphChange, GraphChanges, IdBitmap, ReadKind, ReadSet, Validator};
+use samyama_graph::{Draft, Effect, View};
 
+use super::job::{Job, LockKey};
+use super::transaction::Transaction;
 use crate::host::find_in_place;
-use crate::limits::LOCK_MS_MAX;
 
-/// What one transaction has read and written.
-struct Lock {
-    reads: ReadSet,
-    /// The graph on which the holder rests.
-    before: Draft,
-    /// What the holder has written, one item for each statement.
-    effects: Vec<Arc<[Effect]>>,
-    /// When the lock ends at the latest.
-    until: Instant,
+/// The settings of the same names in `limits`. A timeout of None means no limit.
+#[derive(Clone, Copy, Debug)]
+pub struct LockSettings {
+    pub lock_timeout: Option<Duration>,
+    pub idle_in_transaction_timeout: Option<Duration>,
+    pub update_lock_window: Duration,
+    pub read_set_entries_max: usize,
 }
 
-/// The locks of all open transactions. `J` is the type of a parked statement.
-pub struct Locks<J> {
-    /// The locks by transaction id. If a statement meets several locks, the one with the lowest id counts.
-    /// With a hash map it could be any of them.
-    held: BTreeMap<u64, Lock>,
-    /// The statements that wait behind each transaction, in the order in which they came.
-    parked: BTreeMap<u64, VecDeque<J>>,
-    /// For each open transaction that waits, the transaction behind which it waits.
-    waits: BTreeMap<u64, u64>,
-}
-
-impl<J> Default for Locks<J> {
+impl Default for LockSettings {
     fn default() -> Self {
-        Self { held: BTreeMap::new(), parked: BTreeMap::new(), waits: BTreeMap::new() }
+        Self {
+            lock_timeout: None,
+            idle_in_transaction_timeout: None,
+            update_lock_window: Duration::ZERO,
+            read_set_entries_max: READ_SET_ENTRIES_DEFAULT,
+        }
     }
 }
 
-impl<J> Locks<J> {
-    pub fn is_empty(&self) -> bool {
-        self.held.is_empty()
+/// Uncommitted changes that a lock keeps, so that their readers can wait.
+pub(super) struct HeldChanges {
+    list: Vec<GraphChange>,
+    before: View,
+    pub after: View,
+}
+
+impl HeldChanges {
+    pub(super) fn new(effects: &[Effect], before: &Draft, after: &Draft) -> Self {
+        Self { list: GraphChange::of(effects).collect(), before: before.view(), after: after.view() }
     }
 
-    /// Returns true if the transaction holds a lock.
-    pub fn holds(&self, transaction: u64) -> bool {
-        self.held.contains_key(&transaction)
+    pub(super) fn borrowed(&self) -> GraphChanges<'_> {
+        GraphChanges { list: &self.list, before: &self.before, after: &self.after }
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Lock {
+    pub reads: ReadSet,
+    pub update_locks: IdBitmap,
+    pub changes: Option<HeldChanges>,
+}
+
+/// What a statement or a COMMIT wants to do.
+#[derive(Default)]
+pub(super) struct LockRequest<'a> {
+    pub for_update: Option<&'a IdBitmap>,
+    pub changes: Option<GraphChanges<'a>>,
+    pub update_locks: Option<&'a IdBitmap>,
+    /// Reads that should not be invalidated when another transaction commits.
+    pub reads: Option<&'a ReadSet>,
+    /// Reads of earlier statements that are not locked yet. They may precede a holder, but must not overtake a waiter.
+    pub earlier_reads: Option<&'a ReadSet>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum WaitCause {
+    Key(LockKey),
+    Read(ReadKind),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct LockWait {
+    pub holder: u64,
+    pub cause: WaitCause,
+    pub is_optional: bool,
+}
+
+fn first_conflict(reads: &ReadSet, changes: Option<GraphChanges<'_>>) -> Option<WaitCause> {
+    let GraphChanges { list, before, after } = changes.filter(|changes| !changes.list.is_empty())?;
+    let validator = Validator::new(reads, before, after)?;
+    find_in_place(list.iter(), |change| validator.test(*change))
+        .map(|conflict| WaitCause::Read(conflict.read))
+}
+
+impl Lock {
+    fn forbids(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
+        let entity = self
+            .reads
+            .for_update()
+            .zip(request.for_update)
+            .and_then(|(own, wanted)| own.first_common(wanted));
+        entity
+            .map(|id| WaitCause::Key(LockKey::Entity(id)))
+            .or_else(|| first_conflict(&self.reads, request.changes))
     }
 
-    /// Returns the first transaction whose lock is met by a statement with these effects. `own` is the
-    /// transaction of the statement, whose lock does not count. For a statement of an open transaction,
-    /// `reads` are its reads and the graph on which it rests.
-    pub fn met_by(
-        &self,
-        own: Option<u64>,
-        effects: &[Effect],
-        reads: Option<(&[&ReadSet], &Graph)>,
-        now: &Graph,
-    ) -> Option<u64> {
-        let (reads, before) = reads.unwrap_or((&[], now));
-        let others = self.held.iter().filter(|(holder, _)| Some(**holder) != own);
-        let pairs = others.flat_map(|(holder, lock)| {
-            let own_writes = effects.chunks(1).map(|effect| (&lock.reads, effect, &*lock.before));
-            let own_reads = reads.iter().flat_map(move |reads| {
-                lock.effects
-                    .iter()
-                    .flat_map(|written| written.chunks(1))
-                    .map(move |effect| (*reads, effect, before))
-            });
-            own_writes.chain(own_reads).map(|pair| (*holder, pair))
+    fn endangers(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
+        let key = request.update_locks.and_then(|wanted| self.update_locks.first_common(wanted));
+        key.map(|key| WaitCause::Key(LockKey::UpdateLock(key))).or_else(|| self.invalidates(request.reads))
+    }
+
+    fn invalidates(&self, reads: Option<&ReadSet>) -> Option<WaitCause> {
+        first_conflict(reads?, self.changes.as_ref().map(HeldChanges::borrowed))
+    }
+
+    fn is_overtaken_by(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
+        self.forbids(request)
+            .or_else(|| self.endangers(request))
+            .or_else(|| self.invalidates(request.earlier_reads))
+    }
+
+    fn has(&self, key: LockKey) -> bool {
+        match key {
+            LockKey::Entity(id) => self.reads.for_update().is_some_and(|ids| ids.contains(id)),
+            LockKey::UpdateLock(key) => self.update_locks.contains(key),
+        }
+    }
+}
+
+/// A transaction that has a lock of either kind.
+#[derive(Default)]
+struct LockOwner {
+    /// Its number in SHOW TRANSACTIONS.
+    listed_as: u64,
+    job: Weak<AtomicBool>,
+    is_expired: Weak<AtomicBool>,
+    idle_since: Option<Instant>,
+    /// Whether the idle timeout also limits how long it blocks others while it is active.
+    is_limited: bool,
+}
+
+/// All maps are ordered by transaction id, which is the order of arrival.
+#[derive(Default)]
+pub(super) struct Locks {
+    pub settings: LockSettings,
+    owners: BTreeMap<u64, LockOwner>,
+    granted: BTreeMap<u64, Lock>,
+    pending: BTreeMap<u64, Lock>,
+    waiting: BTreeMap<u64, (LockWait, Box<Job>)>,
+}
+
+impl Locks {
+    pub(super) fn new(settings: LockSettings) -> Self {
+        Self { settings, ..Self::default() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.owners.is_empty()
+    }
+
+    /// Returns whether any transaction but this one has a lock.
+    pub(super) fn has_others(&self, id: u64) -> bool {
+        self.owners.keys().any(|owner| *owner != id)
+    }
+
+    pub(super) fn is_granted(&self, id: u64) -> bool {
+        self.granted.contains_key(&id)
+    }
+
+    /// Returns the transaction for which transaction `id` has to wait, if any.
+    pub(super) fn blocker(&self, id: u64, request: &LockRequest<'_>) -> Option<LockWait> {
+        self.required_wait(id, request).or_else(|| self.optional_wait(id, request))
+    }
+
+    pub(super) fn required_wait(&self, id: u64, request: &LockRequest<'_>) -> Option<LockWait> {
+        find_in_place(self.granted.iter().filter(|(holder, _)| **holder != id), |(&holder, lock)| {
+            Some(LockWait { holder, cause: lock.forbids(request)?, is_optional: false })
+        })
+    }
+
+    fn optional_wait(&self, id: u64, request: &LockRequest<'_>) -> Option<LockWait> {
+        let granted = self.granted.iter().filter(|(holder, _)| **holder != id);
+        let granted = granted.map(|(holder, lock)| (*holder, lock.endangers(request)));
+        // Youngest first, so that the waiters form a chain and a release wakes only one.
+        let pending = self.pending.range(..id).rev();
+        let pending = pending.map(|(holder, lock)| (*holder, lock.is_overtaken_by(request)));
+        find_in_place(granted.chain(pending), |(holder, cause)| self.unless_cyclic(id, holder, cause?))
+    }
+
+    /// Returns a wait that is foreseeable from the job's last attempt, and saves running it in vain.
+    pub(super) fn expected_wait(&self, job: &Job) -> Option<LockWait> {
+        let for_key = job.attempts.wanted.and_then(|key| {
+            let (holder, _) = self.granted.iter().find(|(_, lock)| lock.has(key))?;
+            self.unless_cyclic(job.id, *holder, WaitCause::Key(key))
         });
-        find_in_place(pairs, |(_, (reads, effect, before))| reads.changed_by(effect, before, now))
-            .map(|(holder, _)| holder)
+        for_key.or_else(|| {
+            let will_rerun = job.attempts.reruns > 0 && job.attempts.suspended.is_none();
+            let Lock { reads, update_locks, .. } = self.pending.get(&job.id).filter(|_| will_rerun)?;
+            let request = LockRequest {
+                for_update: reads.for_update(),
+                update_locks: Some(update_locks),
+                reads: Some(reads),
+                ..LockRequest::default()
+            };
+            self.optional_wait(job.id, &request)
+        })
     }
 
-    /// Adds the effects of one more statement to the lock of a transaction. `reads` are all of its reads.
-    /// The time of the lock runs from the first call.
-    pub fn add(
-        &mut self,
-        transaction: u64,
-        (reads, before): (&ReadSet, &Draft),
-        effects: Arc<[Effect]>,
-        now: Instant,
-    ) {
-        let lock = self.held.entry(transaction).or_insert_with(|| Lock {
-            reads: ReadSet::default(),
-            before: Draft::default(),
-            effects: Vec::new(),
-            until: now + Duration::from_millis(LOCK_MS_MAX),
-        });
-        lock.reads = reads.clone();
-        lock.before = before.clone();
-        lock.effects.push(effects);
+    fn unless_cyclic(&self, id: u64, holder: u64, cause: WaitCause) -> Option<LockWait> {
+        let is_cyclic = holder == id || self.waits_from(holder).any(|(wait, _)| wait.holder == id);
+        (!is_cyclic).then_some(LockWait { holder, cause, is_optional: true })
     }
 
-    /// Returns true if `waiter` would wait for itself if it waited behind `holder`.
-    pub fn closes_cycle(&self, waiter: u64, holder: u64) -> bool {
-        let mut at = holder;
-        loop {
-            if at == waiter {
-                return true;
+    /// Follows the wait-for graph, in which each transaction waits for at most one other.
+    fn waits_from(&self, id: u64) -> impl Iterator<Item = &(LockWait, Box<Job>)> {
+        std::iter::successors(self.waiting.get(&id), |(wait, _)| self.waiting.get(&wait.holder))
+            .take(self.waiting.len())
+    }
+
+    /// Returns the waits that form a cycle with that of transaction `id`, or none.
+    pub(super) fn cycle(&self, id: u64) -> Vec<&(LockWait, Box<Job>)> {
+        let last = self.waits_from(id).position(|(wait, _)| wait.holder == id);
+        self.waits_from(id).take(last.map_or(0, |last| last + 1)).collect()
+    }
+
+    /// Returns the granted lock of a transaction, for extending it.
+    pub(super) fn grant(&mut self, job: &mut Job, transaction: &Transaction) -> &mut Lock {
+        self.owners.entry(job.id).or_default().is_expired = Arc::downgrade(&transaction.is_expired);
+        self.mark_active(job);
+        self.granted.entry(job.id).or_default()
+    }
+
+    /// Returns the pending lock of a job, for extending it.
+    pub(super) fn enqueue(&mut self, job: &mut Job) -> &mut Lock {
+        self.owners.entry(job.id).or_default();
+        self.mark_active(job);
+        self.pending.entry(job.id).or_default()
+    }
+
+    pub(super) fn pending_bytes(&self, id: u64) -> usize {
+        self.pending.get(&id).map_or(0, |lock| lock.reads.memory_bytes() + lock.update_locks.memory_bytes())
+    }
+
+    /// The job's transaction is not idle as long as the job exists.
+    pub(super) fn mark_active(&mut self, job: &mut Job) {
+        if let Some(owner) = self.owners.get_mut(&job.id) {
+            owner.job = Arc::downgrade(job.attempts.is_expired.get_or_insert_default());
+            owner.listed_as = job.listing().map_or(0, |listing| listing.number);
+            owner.idle_since = None;
+            owner.is_limited |= job.statement().is_some_and(|one| !one.security.may_block_indefinitely());
+        }
+    }
+
+    pub(super) fn park(&mut self, wait: LockWait, job: Job) {
+        if let (Some(listing), Some(holder)) = (job.listing(), self.owners.get(&wait.holder)) {
+            listing.show_blocker(holder.listed_as);
+        }
+        self.waiting.insert(job.id, (wait, Box::new(job)));
+    }
+
+    /// Removes the waiting jobs that are chosen, and returns them oldest first.
+    pub(super) fn unpark(&mut self, is_chosen: impl Fn(&LockWait, &Job) -> bool) -> Vec<Job> {
+        let chosen = self.waiting.extract_if(.., |_, (wait, job)| is_chosen(wait, job));
+        let jobs: Vec<Job> = chosen.map(|(_, (_, job))| *job).collect();
+        jobs.iter().filter_map(Job::listing).for_each(|listing| listing.show_blocker(0));
+        jobs
+    }
+
+    /// Ends a pending lock. Returns the jobs that may have waited for it.
+    pub(super) fn dequeue(&mut self, id: u64) -> Vec<Job> {
+        match self.pending.remove(&id) {
+            Some(_) if self.is_granted(id) => self.unpark(|wait, _| wait.holder == id && wait.is_optional),
+            Some(_) => self.release(id),
+            None => Vec::new(),
+        }
+    }
+
+    /// Ends all locks of a transaction. Returns the jobs that waited for them.
+    pub(super) fn release(&mut self, id: u64) -> Vec<Job> {
+        if self.owners.remove(&id).is_none() {
+            return Vec::new();
+        }
+        self.granted.remove(&id);
+        self.pending.remove(&id);
+        self.unpark(|wait, _| wait.holder == id)
+    }
+
+    /// Marks and returns the transactions that have reached the idle timeout while they block another, or that no longer exist.
+    pub(super) fn expire(&mut self, now: Instant) -> Vec<u64> {
+        let mut expired = Vec::new();
+        let timeout = self.settings.idle_in_transaction_timeout;
+        let is_due = |since: Instant| timeout.is_some_and(|timeout| now >= since + timeout);
+        // Whether each holder has a waiter that is due. The whole wait counts, so that holders cannot take turns.
+        let mut blocking = BTreeMap::<u64, bool>::new();
+        for (wait, job) in self.waiting.values() {
+            *blocking.entry(wait.holder).or_default() |= job.attempts.blocked_since.is_some_and(is_due);
+        }
+        for (id, owner) in &mut self.owners {
+            let (job, transaction) = (owner.job.upgrade(), owner.is_expired.upgrade());
+            let has_idled = job.is_none() && is_due(*owner.idle_since.get_or_insert(now));
+            let is_gone = job.is_none() && transaction.is_none();
+            if is_gone
+                || blocking
+                    .get(id)
+                    .is_some_and(|is_waiter_due| has_idled || owner.is_limited && *is_waiter_due)
+            {
+                job.iter().chain(&transaction).for_each(|flag| flag.store(true, Ordering::Relaxed));
+                expired.push(*id);
             }
-            match self.waits.get(&at) {
-                Some(next) => at = *next,
-                None => return false,
-            }
         }
-    }
-
-    /// Parks a statement behind a holder. `waiter` is the statement's transaction, if that one holds a lock
-    /// itself.
-    pub fn park(&mut self, holder: u64, waiter: Option<u64>, job: J) {
-        if let Some(waiter) = waiter {
-            self.waits.insert(waiter, holder);
-        }
-        self.parked.entry(holder).or_default().push_back(job);
-    }
-
-    /// Ends the lock of a transaction. Returns the statements that waited behind it, in order.
-    pub fn release(&mut self, transaction: u64) -> VecDeque<J> {
-        self.held.remove(&transaction);
-        self.waits.remove(&transaction);
-        let woken = self.parked.remove(&transaction).unwrap_or_default();
-        self.waits.retain(|_, holder| *holder != transaction);
-        woken
-    }
-
-    /// Ends the locks whose time is up. Returns the statements that waited behind them, in order.
-    pub fn expire(&mut self, now: Instant) -> VecDeque<J> {
-        let overdue: Vec<u64> =
-            self.held.iter().filter(|(_, c)| c.until <= now).map(|(holder, _)| *holder).collect();
-        let mut woken = VecDeque::new();
-        for holder in overdue {
-            self.held.remove(&holder);
-            self.waits.retain(|_, behind| *behind != holder);
-            woken.append(&mut self.parked.remove(&holder).unwrap_or_default());
-        }
-        woken
-    }
-
-    /// Removes and returns the parked statements for which `gone` returns true.
-    pub fn drain_parked(&mut self, mut gone: impl FnMut(&J) -> bool) -> Vec<J> {
-        let mut out = Vec::new();
-        for queue in self.parked.values_mut() {
-            let mut kept = VecDeque::with_capacity(queue.len());
-            for job in queue.drain(..) {
-                if gone(&job) { out.push(job) } else { kept.push_back(job) }
-            }
-            *queue = kept;
-        }
-        self.parked.retain(|_, queue| !queue.is_empty());
-        out
+        expired
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -17,12 +17,15 @@ use super::core::Core;
 use super::epoch::{PendingActions, PoolRun, Waiter};
 use super::in_flight::{InFlight, Proposal};
 use super::job::{Job, JobKind, Receivers, Refusal, Reply, refuse};
-use crate::engine::{self, Failed, RunOn, Statement, WriteResult};
+use super::locks::LockSettings;
+use super::metrics::WriterMetrics;
+use crate::engine::{Failed, RunOn, Statement, WriteResult};
 use crate::entry::{EntryHeader, WriterEpoch};
 use crate::host::Host;
 use crate::limits::{
     ENTRIES_IN_FLIGHT_MAX, ENTRIES_IN_FLIGHT_USUAL, ENTRY_BYTES_TARGET, ENTRY_BYTES_WORTH_IT, LEADER_WAIT,
-    PARTS_IN_FLIGHT_MAX, POOL_WRITES_FREE, THREAD_BYTES, WRITER_TICK, WRITER_TURN_STATEMENTS_MAX,
+    LIGHT_EFFECTS_MAX, PARTS_IN_FLIGHT_MAX, POOL_WRITES_FREE, THREAD_BYTES, WRITER_TICK,
+    WRITER_TURN_STATEMENTS_MAX,
 };
 use crate::state::ReplicaState;
 
@@ -56,6 +59,7 @@ pub struct Bounds {
     /// An entry that is not committed within this time is given up, and its clients are told that the outcome
     /// is unknown.
     pub commit_timeout: Duration,
+    pub locks: LockSettings,
 }
 
 /// What the writer's task is told.
@@ -67,19 +71,6 @@ pub(super) enum Message {
     GoOn,
     /// A statement has run on the pool, with this result.
     PoolDone(Box<PoolRun>, Result<WriteResult, Failed>),
-}
-
-/// Counters for `/metrics`.
-#[derive(Default)]
-pub struct WriterMetrics {
-    pub statements: AtomicU64,
-    pub transactions: AtomicU64,
-    pub entries: AtomicU64,
-    pub bytes: AtomicU64,
-    pub epochs: AtomicU64,
-    pub pool_runs: AtomicU64,
-    pub unknown_outcomes: AtomicU64,
-    pub refused_entries: AtomicU64,
 }
 
 /// The handle with which sessions use the writer. Cheap to clone.
@@ -98,7 +89,7 @@ impl WriterHandle {
         let writer = Writer {
             ready: log.ready(),
             log,
-            core: Core::new(Arc::clone(&replica)),
+            core: Core::new(Arc::clone(&replica), Arc::clone(&metrics)),
             replica,
             host: Arc::clone(&host),
             receiver,
@@ -288,7 +279,7 @@ impl Writer {
                 drop(sender.send(Message::GoOn));
             }
         }
-        if slice.is_over() {
+        if std::mem::take(&mut self.core.must_yield) || slice.is_over() {
             self.host.give_way().await;
         }
     }
@@ -313,9 +304,12 @@ impl Writer {
             Message::End(id) => self.core.end(id),
             Message::GoOn => {}
             Message::PoolDone(run, result) => {
-                let mut todo = PendingActions::default();
-                self.core.handle(run.transaction.is_heavy(), |core| core.pool_done(*run, result, &mut todo));
-                self.start_pool_runs(todo);
+                let PoolRun { job, transaction, .. } = *run;
+                let is_heavy = transaction.is_heavy()
+                    || result.as_ref().is_ok_and(|result| result.effects.len() > LIGHT_EFFECTS_MAX);
+                self.core.handle(is_heavy, |core| {
+                    core.finish(job, transaction, result.map_err(|failed| failed.error))
+                });
             }
         }
     }
@@ -337,10 +331,7 @@ impl Writer {
             self.metrics.pool_runs.fetch_add(1, Ordering::Relaxed);
             let host = Arc::clone(&self.host);
             self.host.on_pool(Box::new(move || {
-                let began = host.now();
-                let result =
-                    engine::run_write(&*host, &run.statement, &mut run.transaction.draft, RunOn::Pool);
-                run.transaction.run_time += host.now() - began;
+                let result = run.transaction.run(&*host, &run.statement, RunOn::Pool, &run.context);
                 drop(thread);
                 drop(sender.send(Message::PoolDone(Box::new(run), result)));
             }));

@@ -177,6 +177,11 @@ fn writer(page: &mut MetricsPage<'_>) {
     page.each("writer_entries_total", |of| read(&of.database.writer.metrics.entries));
     page.each("writer_bytes_total", |of| read(&of.database.writer.metrics.bytes));
     page.each("writer_epochs_total", |of| read(&of.database.writer.metrics.epochs));
+    page.each("writer_lock_waits_total", |of| read(&of.database.writer.metrics.lock_waits));
+    page.each("writer_lock_timeouts_total", |of| read(&of.database.writer.metrics.lock_timeouts));
+    page.each("writer_reruns_total", |of| read(&of.database.writer.metrics.reruns));
+    page.each("writer_conflicts_total", |of| read(&of.database.writer.metrics.conflicts));
+    page.each("writer_deadlocks_total", |of| read(&of.database.writer.metrics.deadlocks));
     page.each("writer_pool_runs_total", |of| read(&of.database.writer.metrics.pool_runs));
     page.each("writer_refused_entries_total", |of| read(&of.database.writer.metrics.refused_entries));
     page.each("writer_unknown_outcomes_total", |of| read(&of.database.writer.metrics.unknown_outcomes));

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use samyama_api::Failure;
-use samyama_exec::Resources;
+use samyama_exec::{IsolationLevel, Resources};
 use samyama_replica::catalog::{DEFAULT_DATABASE, DatabaseRecord};
 
 use crate::database::Database;
@@ -75,7 +75,8 @@ pub struct SessionDatabase {
     pub tenant: Arc<Tenant>,
     pub memory: Arc<TenantMemory>,
     pub scheduler: Arc<TenantScheduler>,
-    /// The version of the catalog from which `tenant` was derived.
+    pub default_isolation: IsolationLevel,
+    /// The version of the catalog from which `tenant` and the default were derived.
     catalog_version: u128,
 }
 
@@ -123,6 +124,11 @@ impl SessionDatabase {
             tenant,
             memory,
             scheduler,
+            default_isolation: catalog
+                .databases
+                .get(&database.name)
+                .map(|record| record.default_isolation)
+                .unwrap_or_default(),
             catalog_version: catalog.version,
         })
     }

@@ -7,9 +7,11 @@ use std::time::{Duration, Instant};
 use samyama_api::{Failure, TransactionOptions};
 use samyama_bolt::limits::check_notification_filter;
 use samyama_config::ReadLevel;
+use samyama_exec::IsolationLevel;
 use samyama_exec::expression::map_bytes;
 use samyama_graph::{Map, Value};
 use samyama_raft::LogIndex;
+use samyama_replica::catalog::SYSTEM;
 use samyama_replica::limits::CLIENT_KEY_BYTES_MAX;
 use samyama_replica::submit::key_allocator::ForwardNote;
 
@@ -26,8 +28,9 @@ use crate::node::sessions::check_metadata;
 const READ_KEY: &str = "samyama.read";
 const IDEMPOTENCY_KEY: &str = "samyama.idempotency_key";
 const STALENESS_KEY: &str = "samyama.max_staleness_ms";
-const KNOWN_KEYS: [&str; 6] =
-    [READ_KEY, STALENESS_KEY, IDEMPOTENCY_KEY, AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY];
+const ISOLATION_KEY: &str = "samyama.isolation";
+const KNOWN_KEYS: [&str; 7] =
+    [READ_KEY, STALENESS_KEY, ISOLATION_KEY, IDEMPOTENCY_KEY, AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY];
 
 /// The checked options of one transaction.
 #[derive(Clone)]
@@ -46,6 +49,7 @@ pub struct TransactionSettings {
     /// What the bookmarks say about other databases.
     pub other_bookmarks: Option<Arc<str>>,
     pub read_only: bool,
+    pub isolation: IsolationLevel,
     /// The time limit of the whole transaction. None if there is none.
     pub timeout: Option<Duration>,
     /// The time at which this limit is reached.
@@ -155,6 +159,7 @@ pub fn check(
         bookmark: bookmark(&database.bookmark_prefix, &options.bookmarks)?,
         other_bookmarks: merge_bookmarks(&options.bookmarks, Some(&database.bookmark_prefix)),
         read_only: options.read_only,
+        isolation: isolation(&options.metadata, &database)?,
         timeout,
         deadline: from_now(timeout),
         client_timeout: of_client.is_some(),
@@ -216,6 +221,16 @@ fn staleness_max(metadata: &Map, level: ReadLevel) -> Result<Duration, Failure> 
         (Some(_), _) => Err(invalid(format!("{STALENESS_KEY} needs {READ_KEY} = `bounded`."))),
         (None, _) => Ok(Duration::ZERO),
     }
+}
+
+fn isolation(metadata: &Map, database: &SessionDatabase) -> Result<IsolationLevel, Failure> {
+    let level = match metadata.get(ISOLATION_KEY) {
+        None => database.default_isolation,
+        Some(Value::String(name)) if let Some(level) = IsolationLevel::named(name) => level,
+        Some(_) => return Err(invalid(format!("{ISOLATION_KEY} is `serializable` or `snapshot`."))),
+    };
+    // Commands rely on the stronger level for the invariants of users and databases.
+    Ok(if &*database.name == SYSTEM { IsolationLevel::Serializable } else { level })
 }
 
 fn client_key(value: Option<&Value>) -> Result<Option<Arc<str>>, Failure> {

@@ -19,7 +19,7 @@ use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::KeyAllocator;
-use samyama_replica::writer::{Bounds, ProposalLog, WriterHandle};
+use samyama_replica::writer::{Bounds, LockSettings, ProposalLog, WriterHandle};
 
 use self::archived::Archived;
 use self::past_graphs::PastGraphs;
@@ -87,7 +87,14 @@ impl Database {
             config.limits.plan_cache_bytes_max.min((memory.bytes_max / RETAINED_PARTS) as usize),
             composite,
         );
+        let timeout = |ms| (ms > 0).then(|| Duration::from_millis(ms));
         let bounds = Bounds {
+            locks: LockSettings {
+                lock_timeout: timeout(config.limits.lock_timeout_ms),
+                idle_in_transaction_timeout: timeout(config.limits.idle_in_transaction_timeout_ms),
+                update_lock_window: Duration::from_millis(config.limits.update_lock_window_ms),
+                read_set_entries_max: config.limits.read_set_entries_max,
+            },
             uncommitted_bytes_max: config.limits.uncommitted_bytes_max,
             entity_id_min: config.storage.entity_id_min,
             retained_bytes_max,

@@ -90,8 +90,6 @@ pub struct Settings {
     pub read_timeout: Duration,
     /// The longest time that a transaction may take; a client can only lower it. None if there is no limit.
     pub query_timeout: Option<Duration>,
-    /// How long a statement may keep the other writes of its database waiting.
-    pub exclusive_write_timeout: Duration,
     pub query_memory_bytes_max: usize,
     /// The address at which clients reach this node.
     pub own_address: OwnAddress,
@@ -129,7 +127,6 @@ impl NodeContext {
                 level: config.reads.level,
                 read_timeout: Duration::from_millis(config.reads.timeout_ms),
                 query_timeout: (timeout_ms > 0).then(|| Duration::from_millis(timeout_ms)),
-                exclusive_write_timeout: Duration::from_millis(config.limits.exclusive_write_timeout_ms),
                 query_memory_bytes_max: config.limits.query_memory_bytes_max,
                 own_address: OwnAddress::new(config),
                 listed: config.listed.clone(),

@@ -18,6 +18,7 @@ use samyama_exec::expression::functions::to_text;
 use samyama_exec::expression::map_bytes;
 use samyama_graph::{DateTime, Duration, Map, Value, Zone};
 use samyama_replica::catalog::SharedCatalog;
+use samyama_replica::engine::TransactionListing;
 
 use super::Row;
 use super::interrupt::Interrupt;
@@ -51,6 +52,8 @@ struct SessionActivity {
     current: Arc<Mutex<Option<Current>>>,
     /// Ids that the registry has reserved for the next transactions of this session.
     numbers: Mutex<Range<u64>>,
+    /// See [`TransactionListing::blocked_by`].
+    blocked_by: Arc<AtomicU64>,
 }
 
 /// The number of ids that a session reserves at a time. If each transaction took its id from one shared
@@ -201,6 +204,11 @@ impl SessionRegistration {
         OwnTransaction { session_id: Arc::clone(&self.doing.id), current: Arc::clone(&self.doing.current) }
     }
 
+    pub fn listing(&self) -> TransactionListing {
+        let number = self.doing.current.lock().as_ref().map_or(0, |current| current.number);
+        TransactionListing { number, blocked_by: Some(Arc::clone(&self.doing.blocked_by)) }
+    }
+
     /// Notes who has logged on.
     pub fn note_user(&self, principal: &Principal) {
         *self.doing.principal.lock() = principal.clone();
@@ -294,6 +302,7 @@ impl SessionRegistry {
             interrupt,
             current,
             numbers,
+            blocked_by: Arc::default(),
         };
         let doing = Arc::new(doing);
         self.open.lock().insert(connection, Arc::clone(&doing));
@@ -390,7 +399,11 @@ impl SessionRegistry {
             let current = doing.current.lock();
             let current = current.as_ref()?;
             let id = current.id();
-            let status = if current.is_terminated { "Terminated" } else { "Running" };
+            let status = match doing.blocked_by.load(Ordering::Relaxed) {
+                _ if current.is_terminated => "Terminated".to_owned(),
+                0 => "Running".to_owned(),
+                holder => format!("Blocked by: [{}]", transaction_id(&current.database, holder)),
+            };
             let is_asked =
                 ids.is_empty() || ids.iter().any(|one| matches!(one, Value::String(one) if **one == id));
             let in_seconds =

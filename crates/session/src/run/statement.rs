@@ -260,11 +260,9 @@ impl ClientSession {
         let Admitted { prepared, parameters, settings, security, .. } = admitted;
         let client = admitted.owned_key();
         let digest = if client.is_some() { digest(admitted) } else { 0 };
-        // A user who can change nothing needs no key, and must not fill the table of those who can.
-        let may_change =
-            || !security.is_on_system && security.rights.as_ref().is_none_or(|rights| rights.may_change());
         Statement {
-            takes_key: (client.is_some() && may_change())
+            // A user who can change nothing needs no key, and must not fill the table of those who can.
+            takes_key: (client.is_some() && security.may_change_graph())
                 || settings.forward.is_some_and(|note| note.is_again),
             keys: TransactionKeys { forward: settings.forward.map(|note| note.key), client },
             digest,
@@ -272,7 +270,8 @@ impl ClientSession {
             parameters: prepared.bind(parameters),
             memory_bytes_max: self.client.node_context.settings.query_memory_bytes_max,
             deadline: settings.deadline,
-            exclusive_timeout: self.client.node_context.settings.exclusive_write_timeout,
+            isolation: settings.isolation,
+            listing: self.client.registration.listing(),
             cancel,
             transaction_ns,
             statement_ns: None,

@@ -1,8 +1,8 @@
 //! What a write has read from the web, kept as long as the write may have to run again.
 //!
 //! Nothing may wait for the network on the writer, so a write that reads from the web moves to the pool. If
-//! others change what it rests on, it runs again, in the end on the writer after all. Then the data has to be
-//! available at once, and the same as before. So the whole body is first written to a file without a name,
+//! others change what it rests on, it runs again, and the data has to be
+//! the same as before. So the whole body is first written to a file without a name,
 //! which disappears with the statement.
 
 use std::fs::File;

@@ -187,7 +187,8 @@ class Restore:
         id = self._seeder.send(
             seed, lambda text: self._progress(f"{name}: {text}"), self._keeper(new)
         )
-        options = "seed: $seed, txLogEnrichment: $mode" + ", uuid: $uuid" * keeps_uuid
+        options = "seed: $seed, txLogEnrichment: $mode, defaultIsolation: $isolation"
+        options += ", uuid: $uuid" * keeps_uuid
         language = "DEFAULT LANGUAGE CYPHER 25" * (saved.default_language == "CYPHER 25")
         statement = f"CREATE DATABASE $name {language} {_topology(new)} OPTIONS {{{options}}}"
         parameters = {
@@ -195,6 +196,7 @@ class Restore:
             "seed": id,
             "uuid": saved.uuid,
             "mode": saved.tx_log_enrichment or "OFF",
+            "isolation": saved.default_isolation or "serializable",
         }
         self._commit([(statement, parameters), *((one, {}) for one in denied)])
 

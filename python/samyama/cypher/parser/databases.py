@@ -16,11 +16,14 @@ WAIT_SECONDS = 300
 #: The OPTIONS of a database, each with its field of the command. ``samyama import`` and ``restore`` write a seed.
 OPTIONS = {
     "txLogEnrichment": "capture_mode",
+    "defaultIsolation": "default_isolation",
     "copyOf": "copy_of",
     "asOf": "as_of",
     "seed": "seed",
     "uuid": "uuid",
 }
+#: The options that ALTER DATABASE can change, with the values that REMOVE OPTION restores.
+_DEFAULTS = {"txLogEnrichment": "OFF", "defaultIsolation": "serializable"}
 
 
 class Databases(Accounts):
@@ -76,7 +79,7 @@ class Databases(Accounts):
         at, is_altered = self.start(), mode.startswith("alter")
         while True:
             if is_altered and self.accept_words("REMOVE", "OPTION"):
-                self._capture_mode(command, is_removed=True)
+                self._altered_option(command, is_removed=True)
                 continue
             if is_altered and not self.accept_word("SET"):
                 break
@@ -91,7 +94,7 @@ class Databases(Accounts):
                 if not command.is_read_only:
                     self.expect_word("WRITE")
             elif is_altered and self.accept_word("OPTION"):
-                self._capture_mode(command, is_removed=False)
+                self._altered_option(command, is_removed=False)
             elif is_altered:
                 self.fail_expected("ACCESS, DEFAULT LANGUAGE, OPTION or TOPOLOGY")
             else:
@@ -112,14 +115,18 @@ class Databases(Accounts):
         self.at += 1
         return version
 
-    def _capture_mode(self, command: ast.DefineDatabase, *, is_removed: bool) -> None:
+    def _altered_option(self, command: ast.DefineDatabase, *, is_removed: bool) -> None:
         """Parses what follows SET OPTION or REMOVE OPTION."""
         at = self.start()
-        if not self.accept_word("TXLOGENRICHMENT"):
-            self.fail("Only the option txLogEnrichment can be changed", e.NOT_SUPPORTED, at)
-        if command.capture_mode is not None:
-            self.fail("The option txLogEnrichment stands twice", at=at)
-        command.capture_mode = ast.Literal(at, at, "OFF") if is_removed else self.atom()
+        name = next((name for name in _DEFAULTS if self.accept_word(name.upper())), None)
+        if name is None:
+            self.fail(
+                f"Only the options {' and '.join(_DEFAULTS)} can be changed", e.NOT_SUPPORTED, at
+            )
+        if getattr(command, OPTIONS[name]) is not None:
+            self.fail(f"The option {name} is given twice", at=at)
+        value = ast.Literal(at, at, _DEFAULTS[name]) if is_removed else self.atom()
+        setattr(command, OPTIONS[name], value)
 
     def _database_options(self, command: ast.DefineDatabase, at: int) -> None:
         options = self.atom()

@@ -74,7 +74,9 @@ def _words(command: ast.Command) -> list[str]:
             changes = {
                 "SET ACCESS": command.is_read_only is not None,
                 "SET TOPOLOGY": command.primaries is not None,
-                "SET OPTION": (command.capture_mode or command.default_language) is not None,
+                "SET OPTION": any(
+                    (command.capture_mode, command.default_isolation, command.default_language)
+                ),
             }
             return [words for words, is_there in changes.items() if is_there]
         case ast.DefineDatabase():

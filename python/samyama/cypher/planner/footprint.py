@@ -13,7 +13,7 @@ from typing import Any
 from samyama.cypher import plan as p
 from samyama.cypher.semantic.signatures import READS, Reads
 
-__all__ = ["Footprint", "conflict", "own_footprint"]
+__all__ = ["Footprint", "conflict", "names_read", "own_footprint"]
 
 #: A set of names, or None for any name.
 Names = set[str] | None
@@ -142,6 +142,14 @@ def own_footprint(operator: Any) -> Footprint:
     found = Footprint()
     _visit_own(operator, found)
     return found
+
+
+def names_read(root: p.Operator) -> p.NamesRead:
+    """Returns the property keys and relationship types that a whole plan may read."""
+    _visit(root, found := Footprint())
+    return p.NamesRead(
+        *(None if names is None else sorted(names) for names in (found.read, found.walked))
+    )
 
 
 def _visit(value: Any, found: Footprint) -> None:

@@ -18,6 +18,7 @@ from samyama.cypher.planner.annotations import annotate
 from samyama.cypher.planner.batches import is_batched, plan_batches
 from samyama.cypher.planner.context import Context
 from samyama.cypher.planner.expressions import Lowering
+from samyama.cypher.planner.footprint import names_read
 from samyama.cypher.planner.patterns import Patterns
 from samyama.cypher.planner.projection import Column
 from samyama.cypher.planner.query import plan_query
@@ -85,6 +86,7 @@ def plan_statement(
         database=statement.database,
         graphs=[p.UsedGraph(*graph) for graph in analysis.graphs],
         chunks=chunks,
+        names_read=names_read(root) if chunks else None,
     )
 
 

@@ -44,7 +44,7 @@ pub(super) fn fill<'a, S: Sink<'a>>(
     context: &mut Context<'a>,
 ) -> Result<()> {
     let (chunks, stages) = (pipeline.setting.chunks, pipeline.steps.len());
-    let may_share = context.limits.may_wait && chunks.threads != Parallelism::One;
+    let may_share = context.limits.budget.is_none() && chunks.threads != Parallelism::One;
     let mut input = std::mem::take(&mut pipeline.input);
     let Some(cores) = context.caller.resources.cores.filter(|_| may_share) else {
         return run(sink, pipeline, 0, input, context);

@@ -265,7 +265,9 @@ fn property<'a>(
         ChunkColumn::Nodes(ids) => (ids, key.map(|key| graph.node_property_reader(key))),
         ChunkColumn::Relationships(ids) => (ids, key.map(|key| graph.relationship_property_reader(key))),
         _ => {
-            return for_rows(rows, context, |row, _| property_by_name(&of.cell(row).as_value(), name, graph));
+            return for_rows(rows, context, |row, context| {
+                property_by_name(&of.cell(row).as_value(), name, context)
+            });
         }
     };
     context.statement.hits += rows as u64;

@@ -49,7 +49,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
                 | Value::Node(_)
                 | Value::Relationship(_)
                 | Value::VirtualRelationship(_)
-                | Value::Copied(_) => property_by_name(&a[0], key, c.graph()),
+                | Value::Copied(_) => property_by_name(&a[0], key, c),
                 _ => Ok(Value::Null),
             },
         }

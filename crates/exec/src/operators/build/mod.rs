@@ -1,6 +1,7 @@
 //! Builds the operators of an execution from the operators of the plan, and compiles their expressions.
 
 mod paths;
+mod scans;
 mod writes;
 
 use std::sync::Arc;
@@ -21,16 +22,14 @@ use super::run_on_graph::{GraphQueryTemplate, RunOnGraph, RunOnGraphOnce, with_l
 use super::scans::count_store::CountStore;
 use super::scans::dynamic::DynamicLookup;
 use super::scans::id_range::IdBounds;
-use super::scans::index_cursor::IndexCursor;
-use super::scans::relationship_seek::RelationshipIndexSeek;
 use super::scans::scan::{NodeScan, NodeSelection, RelationshipScan};
-use super::scans::seek::{IndexSeek, Predicates};
 use super::sort::Sort;
 use super::subplan::Subplan;
 use super::walk::{Types, Walk};
 use super::{RowOperator, Source};
 use crate::expression::{Compiler, Context, Expression, RowSubplan, TokenCache};
 use crate::plan::{self, Operator as Plan, PatternDirection, SlotSet};
+use crate::reads::conditions::ScanCondition;
 use crate::{ExecError, Parameters};
 
 /// Builds the operators of one execution. The subplans of expressions are collected in `subplans`.
@@ -42,6 +41,10 @@ pub(crate) struct OperatorBuilder<'p> {
     number: Option<usize>,
     /// An operator that the column runtime runs. An Argument takes its place.
     fed: Option<&'p Plan>,
+    /// Whether scans get the conditions of their filters, for the read set.
+    records_conditions: bool,
+    /// The conditions for the scan below the filters that are being built.
+    conditions: Vec<ScanCondition<Expression>>,
 }
 
 fn slot(slot: u32) -> usize {
@@ -53,6 +56,11 @@ fn slots(list: &[u32]) -> Vec<usize> {
 }
 
 impl<'p> OperatorBuilder<'p> {
+    fn new(parameters: &'p Parameters, records_conditions: bool) -> Self {
+        let (tokens, subplans, conditions) = Default::default();
+        Self { tokens, parameters, subplans, number: None, fed: None, records_conditions, conditions }
+    }
+
     /// Calls `work` with a builder whose tokens and subplans are those of the context.
     pub(crate) fn within<T>(
         context: &mut Context<'p>,
@@ -60,8 +68,10 @@ impl<'p> OperatorBuilder<'p> {
         work: impl FnOnce(&mut Self) -> T,
     ) -> T {
         let (tokens, subplans) = (std::mem::take(&mut context.tokens), std::mem::take(&mut context.subplans));
+        // PROFILE shows the rows of a scan before its filters.
+        let records_conditions = number.is_none() && context.statement.reads.is_some();
         let mut builder =
-            OperatorBuilder { tokens, parameters: context.parameters, subplans, number, fed: None };
+            Self { tokens, subplans, number, ..Self::new(context.parameters, records_conditions) };
         let built = work(&mut builder);
         (context.tokens, context.subplans) = (builder.tokens, builder.subplans);
         built
@@ -71,14 +81,9 @@ impl<'p> OperatorBuilder<'p> {
     pub(crate) fn nested(
         operator: &Plan,
         parameters: &'p Parameters,
+        context: &Context<'_>,
     ) -> Result<(Source, Bindings), ExecError> {
-        let mut builder = OperatorBuilder {
-            tokens: TokenCache::default(),
-            parameters,
-            subplans: Vec::new(),
-            number: None,
-            fed: None,
-        };
+        let mut builder = Self::new(parameters, context.statement.reads.is_some());
         let source = builder.build(operator)?;
         Ok((source, Bindings { tokens: builder.tokens, subplans: builder.subplans }))
     }
@@ -99,15 +104,13 @@ impl<'p> OperatorBuilder<'p> {
     }
 
     pub(crate) fn compile(&mut self, expression: &plan::Expression) -> Result<Expression, ExecError> {
-        let OperatorBuilder { tokens, parameters, subplans, .. } = self;
+        let OperatorBuilder { tokens, parameters, subplans, records_conditions, .. } = self;
         let parameters: &Parameters = parameters;
         let mut bind = |kind, input: &Arc<Plan>, slot: Option<u32>, tokens: &mut TokenCache| {
             let mut inner = OperatorBuilder {
                 tokens: std::mem::take(tokens),
-                parameters,
                 subplans: std::mem::take(subplans),
-                number: None,
-                fed: None,
+                ..OperatorBuilder::new(parameters, *records_conditions)
             };
             let source = inner.build(input);
             *tokens = inner.tokens;
@@ -171,14 +174,8 @@ impl<'p> OperatorBuilder<'p> {
     fn build_bare(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         Ok(match operator {
             Plan::Argument(_) => Box::new(Argument { is_given: false }),
-            Plan::AllNodesScan(o) => {
-                let nodes = NodeSelection::Scan(None, self.id_bounds(o.ids.as_ref())?);
-                Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
-            }
-            Plan::NodeByLabelScan(o) => {
-                let nodes = NodeSelection::Scan(Some(Arc::clone(&o.label)), self.id_bounds(o.ids.as_ref())?);
-                Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
-            }
+            Plan::AllNodesScan(o) => self.node_scan(&o.input, o.slot, None, o.ids.as_ref())?,
+            Plan::NodeByLabelScan(o) => self.node_scan(&o.input, o.slot, Some(&o.label), o.ids.as_ref())?,
             Plan::NodeByIdSeek(o) => {
                 let nodes = NodeSelection::ByIds(self.compile(&o.ids)?);
                 Box::new(NodeScan::new(self.build(&o.input)?, slot(o.slot), nodes))
@@ -237,61 +234,10 @@ impl<'p> OperatorBuilder<'p> {
         })
     }
 
-    /// Compiles the predicates of an index seek. `bounds` holds the lower and the upper bound, each with a
-    /// flag that says whether the range includes the bound.
-    fn predicates(
-        &mut self,
-        equal: &[plan::Expression],
-        in_list: &Option<plan::Expression>,
-        bounds: [(&Option<plan::Expression>, bool); 2],
-        [prefix, fragment, area]: [&Option<plan::Expression>; 3],
-    ) -> Result<Predicates, ExecError> {
-        let [(lower, lower_included), (upper, upper_included)] = bounds;
-        Ok(Predicates {
-            equal: self.compile_all(equal)?,
-            in_list: self.optional(in_list)?,
-            lower: self.optional(lower)?.map(|bound| (bound, lower_included)),
-            upper: self.optional(upper)?.map(|bound| (bound, upper_included)),
-            prefix: self.optional(prefix)?,
-            fragment: self.optional(fragment)?,
-            area: self.optional(area)?,
-        })
-    }
-
-    fn index_seek(&mut self, o: &plan::NodeIndexSeek) -> Result<Source, ExecError> {
-        let bounds = [(&o.lower, o.lower_included), (&o.upper, o.upper_included)];
-        let predicates = self.predicates(&o.equal, &o.in_list, bounds, [&o.prefix, &o.fragment, &o.area])?;
-        Ok(Box::new(IndexSeek {
-            slot: slot(o.slot),
-            label: Arc::clone(&o.label),
-            keys: o.keys.as_slice().into(),
-            predicates,
-            descending: o.descending,
-            cursor: IndexCursor::default(),
-            input: self.build(&o.input)?,
-        }))
-    }
-
-    fn relationship_seek(&mut self, o: &plan::RelationshipIndexSeek) -> Result<Source, ExecError> {
-        let bounds = [(&o.lower, o.lower_included), (&o.upper, o.upper_included)];
-        let predicates = self.predicates(&o.equal, &o.in_list, bounds, [&o.prefix, &o.fragment, &o.area])?;
-        Ok(Box::new(RelationshipIndexSeek {
-            relationship: slot(o.relationship),
-            start: slot(o.start),
-            end: slot(o.end),
-            type_name: Arc::clone(&o.type_name),
-            direction: o.direction,
-            keys: o.keys.as_slice().into(),
-            predicates,
-            cursor: IndexCursor::default(),
-            reversed: None,
-            input: self.build(&o.input)?,
-        }))
-    }
-
     fn build_rows(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         Ok(match operator {
             Plan::Filter(o) => {
+                self.collect_conditions(operator)?;
                 Box::new(Filter { predicate: self.compile(&o.predicate)?, input: self.build(&o.input)? })
             }
             Plan::Projection(o) => Box::new(Projection {

@@ -60,7 +60,7 @@ impl DynamicLookup {
         context.graph().index_seek(index, &range, &mut found);
         context.note(|| {
             let keys = positions.iter().map(|at| Arc::clone(&self.keys[*at])).collect();
-            Read::Index { label: Arc::clone(label), lookup: Lookup { keys, equal: range.equal.clone() } }
+            Read::NodesMatching(Some(Arc::clone(label)), Lookup { keys, range })
         });
         Ok(Candidates::Found(found.into_iter().map(NodeId).collect()))
     }

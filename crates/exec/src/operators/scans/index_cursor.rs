@@ -3,17 +3,16 @@
 //!
 //! If the index was dropped after the plan was made, the cursor scans the label or the type and applies the same predicates.
 
-use std::cmp::Ordering;
-
-use samyama_graph::compare::{Comparison, compare, equals, order};
+use samyama_graph::compare::order;
 use samyama_graph::{
-    Bound, EntityKind, Graph, IndexId, IndexKind, IndexRange, KeyId, NodeId, RelationshipId, Value,
+    EntityKind, Graph, IndexId, IndexKind, IndexRange, KeyId, NodeId, RelationshipId, Value,
 };
 use smallvec::SmallVec;
 
 use crate::ExecError;
 use crate::expression::Context;
 use crate::interruptible::sort_interruptibly;
+use crate::reads::conditions::fulfils;
 
 /// The index is asked for this many entities at first. `PROFILE` counts one hit for each such number of entries.
 const FIRST_COUNT: usize = 64;
@@ -169,25 +168,4 @@ pub(super) fn ordered_index(graph: &Graph, entity: EntityKind, keys: &[KeyId]) -
         .filter(|i| i.kind.is_ordered() && i.entity == entity && i.keys == keys)
         .min_by_key(|i| i.kind != IndexKind::Text)
         .map(|i| i.id)
-}
-
-/// Returns whether the values of an index's keys fulfil the predicates under Cypher's comparisons.
-fn fulfils(values: &[Value], range: &IndexRange) -> bool {
-    if values.iter().any(Value::is_null) {
-        return false;
-    }
-    let equal = range.equal.iter().zip(values).all(|(wanted, value)| equals(wanted, value) == Some(true));
-    let Some(value) = values.get(range.equal.len()) else { return equal };
-    let side = |bound: &Bound, wanted: Ordering| match bound {
-        Bound::Unbounded => true,
-        Bound::Included(limit) => {
-            compare(value, limit) == Comparison::Ordered(wanted) || equals(value, limit) == Some(true)
-        }
-        Bound::Excluded(limit) => compare(value, limit) == Comparison::Ordered(wanted),
-    };
-    let prefix = range
-        .prefix
-        .as_ref()
-        .is_none_or(|prefix| matches!(value, Value::String(text) if text.starts_with(prefix.as_ref())));
-    equal && prefix && side(&range.lower, Ordering::Greater) && side(&range.upper, Ordering::Less)
 }

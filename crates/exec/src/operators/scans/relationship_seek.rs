@@ -33,8 +33,10 @@ impl RelationshipIndexSeek {
         let ranges = self.predicates.ranges(row, context)?;
         for range in &ranges {
             context.note(|| {
-                let lookup = Lookup { keys: Arc::clone(&self.keys), equal: range.equal.clone() };
-                Read::RelationshipIndex { type_name: Arc::clone(&self.type_name), lookup }
+                Read::RelationshipsMatching(
+                    Arc::clone(&self.type_name),
+                    Lookup { keys: Arc::clone(&self.keys), range: range.clone() },
+                )
             });
         }
         let graph = context.graph();

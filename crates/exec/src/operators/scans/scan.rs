@@ -3,15 +3,18 @@
 use std::sync::Arc;
 
 use samyama_graph::{NodeId, RelationshipId, Value};
+use smallvec::SmallVec;
 
 use super::dynamic::{Candidates, DynamicLookup};
 use super::id_range::{IdBounds, IdRange};
+use super::seek::key_ids;
 use crate::expression::functions::ids_in;
 use crate::expression::{Context, Expression};
 use crate::operators::walk::{Types, write_relationship};
 use crate::operators::{RowOperator, Source};
 use crate::plan::PatternDirection;
-use crate::{ExecError, Read};
+use crate::reads::conditions::{ScanCondition, fulfils, lookup_of};
+use crate::{ExecError, Lookup, Read};
 
 /// How many ids are read from the store at a time.
 const CHUNK: usize = 256;
@@ -37,6 +40,10 @@ pub(crate) struct NodeScan {
     /// The label that is scanned, unless all nodes are.
     label: Option<Arc<str>>,
     range: IdRange,
+    /// If reads are recorded, the scan skips the nodes that fail these, so that they cause no conflicts.
+    pub(crate) conditions: Vec<ScanCondition<Expression>>,
+    /// The conditions with their values for the current input row. None if there are none.
+    lookup: Option<Lookup>,
 }
 
 impl NodeScan {
@@ -49,6 +56,8 @@ impl NodeScan {
             at: 0,
             next: None,
             label: None,
+            conditions: Vec::new(),
+            lookup: None,
             range: IdRange::ALL,
         }
     }
@@ -73,7 +82,10 @@ impl NodeScan {
         match candidates {
             Candidates::Found(ids) => (self.found, self.next) = (ids, None),
             Candidates::Scan(label) => {
-                context.note(|| label.clone().map_or(Read::AllNodes, Read::Label));
+                // The filter reports an error when it evaluates the same expression.
+                self.lookup = (!self.conditions.is_empty())
+                    .then(|| lookup_of(&self.conditions, |value| value.evaluate(row, context).ok()));
+                context.note(|| Read::NodesMatching(label.clone(), self.lookup.clone().unwrap_or_default()));
                 (self.label, self.next) = (label, Some(NodeId(self.range.first)));
             }
         }
@@ -95,7 +107,27 @@ impl NodeScan {
             },
         };
         self.next = self.range.cut(&mut self.found, next, |id| id.0);
-        Ok(!self.found.is_empty())
+        let has_read = !self.found.is_empty();
+        self.keep_matches(context)?;
+        Ok(has_read)
+    }
+
+    fn keep_matches(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
+        let Some(lookup) = &self.lookup else { return Ok(()) };
+        let (graph, count, mut kept) = (context.graph(), self.found.len(), 0);
+        if let Some(keys) = key_ids(&lookup.keys, graph) {
+            for at in 0..count {
+                context.check_if_ticked()?;
+                let id = self.found[at];
+                let values: SmallVec<[Value; 2]> =
+                    keys.iter().map(|key| graph.node_property(id, *key)).collect();
+                self.found[kept] = id;
+                kept += usize::from(fulfils(&values, &lookup.range));
+            }
+        }
+        self.found.truncate(kept);
+        context.with_recorder(|recorder| recorder.count += count - kept);
+        context.steps(count - kept)
     }
 }
 

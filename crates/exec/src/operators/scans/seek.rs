@@ -2,12 +2,10 @@
 
 use std::sync::Arc;
 
-use samyama_base::allocator::untracked;
 use samyama_graph::{Bound, EntityKind, Equivalent, Graph, IndexRange, KeyId, NodeId, Value};
 use smallvec::{SmallVec, smallvec};
 
 use super::index_cursor::{IndexCursor, IndexRanges};
-use crate::expression::statement::is_simple;
 use crate::expression::{Context, Expression, as_list};
 use crate::interruptible::sort_interruptibly;
 use crate::operators::{RowOperator, Source};
@@ -97,26 +95,17 @@ impl IndexSeek {
     fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         let ranges = self.predicates.ranges(row, context)?;
         for range in &ranges {
-            self.note(range, context);
+            context.note(|| {
+                Read::NodesMatching(
+                    Some(Arc::clone(&self.label)),
+                    Lookup { keys: Arc::clone(&self.keys), range: range.clone() },
+                )
+            });
         }
         let graph = context.graph();
         self.cursor.open(ranges, self.descending, context, || {
             Some((EntityKind::Node(graph.label(&self.label)?), key_ids(&self.keys, graph)?))
         })
-    }
-
-    fn note(&self, range: &IndexRange, context: &mut Context<'_>) {
-        if range.equal.iter().all(is_simple) {
-            context.statement.hits += 1;
-            if let Some(reads) = &mut context.statement.reads {
-                untracked(|| reads.add_node_lookup(&self.label, &self.keys, range.equal.clone()));
-            }
-            return;
-        }
-        context.note(|| {
-            let lookup = Lookup { keys: Arc::clone(&self.keys), equal: range.equal.clone() };
-            Read::Index { label: Arc::clone(&self.label), lookup }
-        });
     }
 }
 

@@ -298,11 +298,7 @@ impl RowOperator for Schema {
 
     fn next(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         if !std::mem::replace(&mut self.is_done, true) {
-            context.note(|| Read::Schema);
-            // An index is built from all entities with its label or type, so it conflicts
-            // with every change of them.
-            context.note(|| Read::AllNodes);
-            context.note(|| Read::RelationshipType(None));
+            context.require(&Read::Schema);
             match &self.command {
                 Command::CreateIndex(create) => self.create_index(create, row, context)?,
                 Command::DropIndex(drop) => self.drop_index(drop, row, context)?,

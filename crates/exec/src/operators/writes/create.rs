@@ -6,10 +6,10 @@ use samyama_graph::{Effect, KeyId, Map, NodeId, RelationshipId, Value};
 
 use super::effects::make_storable;
 use super::names::DynamicNames;
+use crate::ExecError;
 use crate::expression::{Context, Expression, ExpressionNode, entity_properties};
 use crate::operators::walk::node_at;
 use crate::operators::{PerRowOperator, Source};
-use crate::{ExecError, Read};
 
 /// A node to create; see [`crate::plan::CreateNode`].
 pub(crate) struct NewNode {
@@ -115,12 +115,11 @@ pub(crate) fn create_node(
     }
     labels.sort_unstable();
     labels.dedup();
-    let id = context.graph().next_node_id();
+    let id = context.statement.ids.as_mut().map_or(context.access.graph().next_node_id(), |ids| ids.node());
     context.statement.counters.nodes_created += 1;
     context.statement.counters.labels_added += labels.len() as u64;
     context.statement.counters.properties_set += properties.len() as u64;
     context.apply(Effect::CreateNode { id, labels, properties })?;
-    context.note(|| Read::Node(id));
     Ok(id)
 }
 
@@ -131,13 +130,14 @@ pub(crate) fn create_relationship(
     context: &mut Context<'_>,
 ) -> Result<RelationshipId, ExecError> {
     let type_id = context.type_or_new(type_name)?;
-    let id = context.graph().next_relationship_id();
+    let id = context
+        .statement
+        .ids
+        .as_mut()
+        .map_or(context.access.graph().next_relationship_id(), |ids| ids.relationship());
     context.statement.counters.relationships_created += 1;
     context.statement.counters.properties_set += properties.len() as u64;
     context.apply(Effect::CreateRelationship { id, start, end, type_id, properties })?;
-    context.note(|| Read::Relationship(id));
-    context.note(|| Read::Node(start));
-    context.note(|| Read::Node(end));
     Ok(id)
 }
 

@@ -8,11 +8,11 @@ use rustc_hash::FxHashSet;
 use samyama_base::allocator::measured;
 use samyama_graph::{Direction, Effect, NodeId, RelationshipId, Value};
 
+use crate::ExecError;
 use crate::expression::statement::Dangling;
 use crate::expression::{Context, Expression};
 use crate::operators::rows::Buffer;
 use crate::operators::{RowOperator, Source};
-use crate::{ExecError, Read, Side};
 
 /// Runs [`crate::plan::Delete`].
 pub(crate) struct Delete {
@@ -62,7 +62,7 @@ impl PendingDeletes {
             for node in &nodes {
                 context.step()?;
                 for direction in [Direction::Outgoing, Direction::Incoming] {
-                    context.note(|| Read::Adjacency(Side { node: *node, direction, types: None }));
+                    context.statement.hits += 1;
                     let entries = context.graph().adjacency(*node, direction, None).flatten();
                     self.relationships.extend(entries.map(|entry| entry.relationship()));
                 }

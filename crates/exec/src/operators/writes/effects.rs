@@ -7,11 +7,11 @@ use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
 
 use super::unshare::unshare_values;
 use crate::expression::shared_memory::{BYTES_FREE, growth_of};
-use crate::expression::statement::{Entity, is_simple};
+use crate::expression::statement::is_simple;
 use crate::expression::{Context, value_bytes};
 use crate::limits::{NAME_BYTES_MAX, QUICK_EFFECT_BYTES_MAX};
 use crate::operators::schema::errors;
-use crate::{Access, ExecError, Read};
+use crate::{Access, Entity, ExecError};
 
 /// A value of this size does not go to the log if its statement overwrites it.
 const LARGE_VALUE_BYTES: usize = 512;
@@ -83,6 +83,7 @@ impl Context<'_> {
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
         self.move_to_pool_if(|| self.graph().touched_bytes(&effect) > QUICK_EFFECT_BYTES_MAX)?;
         self.check_growth(&effect, growth)?;
+        self.require_for(&effect);
         unshare_values(&mut effect);
         let builds_index = matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. });
         let (applied, bytes) = measured(|| self.apply_to_draft(effect));
@@ -161,10 +162,6 @@ impl Context<'_> {
     /// Checks the changed entities against the constraints on single entities. Called
     /// when the statement ends.
     fn check_rules(&mut self) -> Result<(), ExecError> {
-        if self.statement.reads.is_some() && !self.statement.effects.is_empty() {
-            // This makes the statement conflict with a transaction that adds a constraint at the same time.
-            self.note(|| Read::Schema);
-        }
         let nodes = std::mem::take(&mut self.statement.touched_nodes);
         let relationships = std::mem::take(&mut self.statement.touched_relationships);
         let graph = self.graph();

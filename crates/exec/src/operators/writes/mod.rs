@@ -6,5 +6,6 @@ pub(crate) mod effects;
 pub(crate) mod foreach;
 pub(crate) mod merge;
 pub(crate) mod names;
+mod requirements;
 pub(crate) mod set;
 mod unshare;

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use samyama_graph::compare::identical;
-use samyama_graph::{Effect, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Effect, Map, NodeId, Value};
 use smallvec::SmallVec;
 
 use super::create::map_of;
@@ -14,7 +14,7 @@ use super::effects::make_storable;
 use super::names::DynamicNames;
 use crate::expression::{Context, Expression, deleted_node, deleted_relationship};
 use crate::operators::{PerRowOperator, Source};
-use crate::{ExecError, Read};
+use crate::{Entity, ExecError};
 
 /// An item of a SET or REMOVE clause; see [`crate::plan::SetItem`].
 pub(crate) enum Item {
@@ -43,13 +43,6 @@ pub(crate) enum Item {
     },
 }
 
-/// The entity that an item changes.
-#[derive(Clone, Copy)]
-pub(crate) enum Entity {
-    Node(NodeId),
-    Relationship(RelationshipId),
-}
-
 /// Returns the entity that an expression gives. Returns None for null, because SET then does nothing.
 fn entity_of(
     expression: &Expression,
@@ -63,12 +56,12 @@ pub(crate) fn entity_in(value: Value, context: &mut Context<'_>) -> Result<Optio
     match value {
         Value::Null => Ok(None),
         Value::Node(id) if context.graph().node_exists(id) => {
-            context.note(|| Read::Node(id));
+            context.lock(Entity::Node(id));
             Ok(Some(Entity::Node(id)))
         }
         Value::Node(id) => Err(deleted_node(id)),
         Value::Relationship(id) if context.graph().relationship(id).is_some() => {
-            context.note(|| Read::Relationship(id));
+            context.lock(Entity::Relationship(id));
             Ok(Some(Entity::Relationship(id)))
         }
         // DELETE has removed one of its end nodes, so the relationship must be deleted before the statement
@@ -115,10 +108,7 @@ fn set_property(
     let before = match context.graph().property_key(key) {
         None if is_removal => return Ok(()),
         None => Value::Null,
-        Some(key) => match entity {
-            Entity::Node(id) => context.graph().node_property(id, key),
-            Entity::Relationship(id) => context.graph().relationship_property(id, key),
-        },
+        Some(key) => entity.property(context.graph(), key),
     };
     context.statement.counters.properties_set += u64::from(!(is_removal && before.is_null()));
     // If the value stays the same, there is no effect for the log. But null may stand for a value that the user may not read.

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use samyama_exec::procedure::ProcedureContext;
-use samyama_exec::{CompiledText, ExecError, Read};
+use samyama_exec::{CompiledText, Entity, ExecError, Read};
 use samyama_graph::{Map, NodeId, RelationshipId, Value};
 
 use crate::native::failed;
@@ -77,7 +77,7 @@ pub struct ExportedNode {
 impl ExportedNode {
     pub fn read(id: NodeId, context: &mut dyn ProcedureContext) -> Result<Self, ExecError> {
         context.step()?;
-        let graph = context.graph_for(Read::Node(id));
+        let graph = context.graph_for(Read::Content(Entity::Node(id)));
         if !graph.node_exists(id) {
             return Err(not_stored(context));
         }
@@ -105,7 +105,7 @@ pub struct ExportedRelationship {
 impl ExportedRelationship {
     pub fn read(id: RelationshipId, context: &mut dyn ProcedureContext) -> Result<Self, ExecError> {
         context.step()?;
-        let graph = context.graph_for(Read::Relationship(id));
+        let graph = context.graph_for(Read::Content(Entity::Relationship(id)));
         let ends = graph.relationship(id).ok_or_else(|| not_stored(context))?;
         context.ensure_memory(graph.unpacked_bytes(&Value::Relationship(id)))?;
         let named = graph

@@ -183,7 +183,7 @@ async fn what_is_not_committed_is_bounded() {
 
 #[tokio::test]
 async fn what_waits_too_long_for_its_turn_is_told_so() {
-    let mut core = core::Core::new(ReplicaState::new());
+    let mut core = core::Core::new(ReplicaState::new(), Arc::default());
     let late = JobKind::Write { statement: statement(increment(0)) };
     let (job, mut reply) = job::Job::new(late);
     core.push(job);

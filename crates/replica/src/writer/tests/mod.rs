@@ -10,7 +10,9 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use samyama_base::panics::PanicId;
 use samyama_base::watch;
-use samyama_exec::{CancelFlag, CompletedWaits, ErrorKind, ExecError, Lookup, Parameters, Read, ReadSet};
+use samyama_exec::{
+    CancelFlag, CompletedWaits, Entity, ErrorKind, ExecError, Lookup, Parameters, Read, ReadSet,
+};
 use samyama_graph::{Draft, Effect, Graph, KeyId, LabelId, NodeId, TokenKind, Value};
 use samyama_raft::{Applied, CommittedEntry, Leadership, LogIndex, ProposeError, StateMachine};
 use tokio::sync::oneshot;
@@ -166,6 +168,7 @@ impl Bench {
             entity_id_min: 0,
             retained_bytes_max: 64 << 20,
             commit_timeout: COMMIT_TIMEOUT,
+            locks: LockSettings::default(),
         };
         let replica = ReplicaState::new();
         let machine = Machine::new(Arc::clone(&replica), true);
@@ -319,7 +322,8 @@ fn plain_statement(script: Script) -> Statement {
         memory_bytes_max: usize::MAX,
         deadline: None,
         cancel: CancelFlag::default(),
-        exclusive_timeout: Duration::from_secs(60),
+        isolation: Default::default(),
+        listing: Default::default(),
         transaction_ns: 0,
         statement_ns: None,
         resources: Arc::default(),
@@ -360,9 +364,7 @@ fn integer(graph: &Graph, node: NodeId) -> i64 {
 }
 
 fn reads(read: impl IntoIterator<Item = Read>) -> ReadSet {
-    let mut set = ReadSet::default();
-    read.into_iter().for_each(|read| set.add(read));
-    set
+    read.into_iter().collect()
 }
 
 /// `MATCH (n) WHERE id(n) = $node SET n.k = n.k + 1`.
@@ -370,7 +372,11 @@ fn increment(node: u64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + 
     move |draft| {
         let id = NodeId(node);
         let value = Value::Integer(integer(draft, id) + 1);
-        done(draft, reads([Read::Node(id)]), vec![Effect::SetNodeProperty { id, key: KEY, value }])
+        done(
+            draft,
+            reads([Read::ForUpdate(Entity::Node(id))]),
+            vec![Effect::SetNodeProperty { id, key: KEY, value }],
+        )
     }
 }
 
@@ -385,8 +391,9 @@ fn create_node(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed>
 /// `MERGE (:L {k: $value})`.
 fn merge(value: i64) -> impl Fn(&mut Draft) -> Result<WriteResult, Failed> + Send + Sync + 'static {
     move |draft| {
-        let lookup = Lookup { keys: Arc::from([Arc::from("k")]), equal: vec![Value::Integer(value)] };
-        let read = Read::Index { label: Arc::from("L"), lookup };
+        let mut lookup = Lookup::of_key("k".into());
+        lookup.range.equal.push(Value::Integer(value));
+        let read = Read::NodesMatching(Some("L".into()), lookup);
         let mut nodes = Vec::new();
         draft.nodes_with_label_from(LABEL, NodeId(0), usize::MAX, &mut nodes);
         let found = nodes.iter().any(|id| integer(draft, *id) == value);

@@ -187,6 +187,8 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
         Refusal::LostBase,
         Refusal::Outdated("it".into()),
         Refusal::Deadlock,
+        Refusal::LockTimeout,
+        Refusal::IdleTimeout,
         Refusal::TimedOut,
         Refusal::Cancelled,
         Refusal::Overloaded,
@@ -210,6 +212,8 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
             | Refusal::LostBase
             | Refusal::Outdated(_)
             | Refusal::Deadlock
+            | Refusal::LockTimeout
+            | Refusal::IdleTimeout
             | Refusal::Overloaded
             | Refusal::NoTurn
             | Refusal::KeysFull

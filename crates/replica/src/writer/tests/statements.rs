@@ -281,7 +281,7 @@ async fn ids_that_a_transaction_gave_out_stay_true() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn a_transaction_whose_reads_changed_is_told_so() {
     let bench = Bench::new(2).await;
-    let look = |draft: &mut Draft| done(draft, reads([Read::Node(NodeId(0))]), Vec::new());
+    let look = |draft: &mut Draft| done(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), Vec::new());
     let transaction = bench.step(None, look).await.expect("alone");
     answer(bench.write(increment(0)).await);
     let refusal =
@@ -355,7 +355,7 @@ async fn a_long_statement_runs_on_the_pool_and_gets_through() {
         let id = draft.next_node_id();
         let value = Value::Integer(integer(draft, NodeId(0)) + 100);
         let effects = vec![create(id, 7), Effect::SetNodeProperty { id: NodeId(0), key: KEY, value }];
-        done(draft, reads([Read::Node(NodeId(0))]), effects)
+        done(draft, reads([Read::Content(Entity::Node(NodeId(0)))]), effects)
     }));
     let long = tokio::spawn({
         let bench = Arc::clone(&bench);
@@ -402,16 +402,6 @@ async fn a_long_transaction_locks_what_it_has_looked_up_and_no_more() {
     assert!(answer(passes.expect("it waited for a lock on another value")).outcome.is_ok());
     bench.commit(transaction.expect("it has begun")).await.expect("nothing that it has read has changed");
     bench.check_replica();
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
-async fn an_overdue_lock_lets_others_pass() {
-    let bench = Bench::new(1).await;
-    let slow = bench.step(None, increment(0)).await.expect("alone");
-    answer(bench.write(increment(0)).await);
-    let refusal = bench.commit(slow).await.expect_err("it was overtaken");
-    assert!(matches!(refusal, Refusal::Outdated(_)), "{refusal:?}");
-    assert_eq!(bench.counter(0), 1);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]

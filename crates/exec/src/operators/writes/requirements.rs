@@ -1,0 +1,53 @@
+//! The reads that writes imply. They are validated at every isolation level.
+
+use std::sync::Arc;
+
+use samyama_graph::{Direction, Effect, EntityKind};
+
+use crate::expression::Context;
+use crate::{Entity, Read, Side};
+
+impl Context<'_> {
+    /// Records the intent to change an entity, whether or not anything changes.
+    pub(super) fn lock(&mut self, entity: Entity) {
+        self.statement.hits += 1;
+        self.require(&Read::ForUpdate(entity));
+        entity.kinds(self.graph()).for_each(|kind| self.require(&Read::SchemaOf(kind)));
+    }
+
+    /// Records what must stay true for an effect to apply. SET and REMOVE have locked their entity already.
+    pub(super) fn require_for(&self, effect: &Effect) {
+        let keeps_schema = |kind| self.require(&Read::SchemaOf(kind));
+        match *effect {
+            Effect::CreateNode { ref labels, .. } => {
+                labels.iter().copied().map(EntityKind::Node).for_each(keeps_schema)
+            }
+            Effect::AddLabel { label, .. } => keeps_schema(EntityKind::Node(label)),
+            Effect::CreateRelationship { start, end, type_id, .. } => {
+                keeps_schema(EntityKind::Relationship(type_id));
+                self.require(&Read::Node(start));
+                self.require(&Read::Node(end));
+            }
+            Effect::DeleteNode { id } => {
+                self.require(&Read::ForUpdate(Entity::Node(id)));
+                for direction in [Direction::Outgoing, Direction::Incoming] {
+                    self.require(&Read::Adjacency(Side { node: id, direction, types: None }));
+                }
+            }
+            Effect::DeleteRelationship { id } => self.require(&Read::ForUpdate(Entity::Relationship(id))),
+            Effect::CreateIndex(ref index) => index.entities().for_each(|kind| self.require_members(kind)),
+            Effect::CreateConstraint { ref constraint, .. } => self.require_members(constraint.entity),
+            _ => {}
+        }
+    }
+
+    fn require_members(&self, kind: EntityKind) {
+        let graph = self.graph();
+        self.require(&match kind {
+            EntityKind::Node(label) => Read::Label(Arc::clone(graph.label_name(label))),
+            EntityKind::Relationship(id) => {
+                Read::RelationshipType(Some(Arc::clone(graph.relationship_type_name(id))))
+            }
+        });
+    }
+}

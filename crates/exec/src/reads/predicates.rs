@@ -1,0 +1,190 @@
+//! The predicates by which scans and seeks have selected entities.
+
+use std::hash::{BuildHasher, Hasher};
+use std::sync::Arc;
+
+use samyama_graph::compare::{hash_equivalent, identical};
+use samyama_graph::{Bound, EntityKind, Graph, IndexRange, Value};
+
+use super::conditions::is_within_bounds;
+use super::ids::{HASHER, IdBitmap, hash_of};
+use super::read::Lookup;
+use crate::limits::{READ_BOUND_BYTES_MAX, READ_LIST_MAX};
+use crate::value_size::value_bytes;
+
+/// The nodes with a label, or the relationships of a type. None means all.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) enum Domain {
+    Nodes(Option<Arc<str>>),
+    Relationships(Option<Arc<str>>),
+}
+
+impl Domain {
+    pub(super) fn of(kind: EntityKind, graph: &Graph) -> Self {
+        match kind {
+            EntityKind::Node(label) => Domain::Nodes(Some(Arc::clone(graph.label_name(label)))),
+            EntityKind::Relationship(id) => {
+                Domain::Relationships(Some(Arc::clone(graph.relationship_type_name(id))))
+            }
+        }
+    }
+}
+
+/// What else counts as read of each entity that matches, and of the end nodes of a relationship.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Coverage {
+    Nothing,
+    /// The labels and these properties. None means all properties.
+    Keys(Option<Arc<[Arc<str>]>>),
+}
+
+/// What the predicates of a group have in common.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct PredicateShape {
+    pub(super) domain: Domain,
+    pub(super) keys: Arc<[Arc<str>]>,
+    /// How many of the keys are compared for equality.
+    equalities: usize,
+    pub(super) coverage: Coverage,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PredicateGroup {
+    pub(super) shape: PredicateShape,
+    /// Makes the hashes differ from those of other groups.
+    seed: u64,
+    /// The hashes of the values that were looked up without bounds.
+    hashes: IdBitmap,
+    /// The same with bounds on the next key.
+    ranges: Vec<(u64, IndexRange)>,
+}
+
+impl PredicateGroup {
+    fn hash(&self, values: &[Value]) -> u64 {
+        let mut hasher = HASHER.build_hasher();
+        hasher.write_u64(self.seed);
+        values.iter().for_each(|value| hash_equivalent(value, &mut hasher));
+        hasher.finish()
+    }
+
+    /// Returns whether an entity with these values of the keys may match a predicate.
+    pub(super) fn matches(&self, values: &[Value]) -> bool {
+        if values.iter().any(Value::is_null) {
+            return false;
+        }
+        let (equal, rest) = values.split_at(self.shape.equalities);
+        let hash = self.hash(equal);
+        let is_within = |range| rest.first().is_none_or(|value| is_within_bounds(value, range));
+        self.hashes.contains(hash) || self.ranges.iter().any(|(own, range)| *own == hash && is_within(range))
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let (Domain::Nodes(name) | Domain::Relationships(name)) = &self.shape.domain;
+        size_of::<Self>()
+            + self.shape.keys.iter().chain(name).map(|name| size_of_val(name) + name.len()).sum::<usize>()
+            + self.hashes.memory_bytes()
+            + self.ranges.iter().map(|entry| size_of_val(entry) + bounds_bytes(&entry.1)).sum::<usize>()
+    }
+}
+
+fn has_same_bounds(one: &IndexRange, other: &IndexRange) -> bool {
+    let is_same = |bounds: (&Bound, &Bound)| match bounds {
+        (Bound::Unbounded, Bound::Unbounded) => true,
+        (Bound::Included(a), Bound::Included(b)) | (Bound::Excluded(a), Bound::Excluded(b)) => {
+            identical(a, b)
+        }
+        _ => false,
+    };
+    one.prefix == other.prefix && is_same((&one.lower, &other.lower)) && is_same((&one.upper, &other.upper))
+}
+
+fn bounds_bytes(range: &IndexRange) -> usize {
+    let bytes = |bound: &Bound| match bound {
+        Bound::Included(value) | Bound::Excluded(value) => value_bytes(value),
+        Bound::Unbounded => 0,
+    };
+    bytes(&range.lower) + bytes(&range.upper) + range.prefix.as_ref().map_or(0, |prefix| prefix.len())
+}
+
+#[derive(Clone, Debug, Default)]
+pub(super) struct PredicateSet {
+    pub(super) groups: Vec<PredicateGroup>,
+    /// The hashes of the domains for which no group was left. All of their content counts as read.
+    pub(super) whole_domains: IdBitmap,
+    /// The numbers of keys and of ranges in all groups. They bound the time for testing one change.
+    keys: usize,
+    ranges: usize,
+}
+
+impl PredicateSet {
+    pub(super) fn add(&mut self, domain: Domain, lookup: &Lookup, coverage: Coverage, entries_max: usize) {
+        let Lookup { keys, range } = lookup;
+        let shape =
+            PredicateShape { domain, keys: Arc::clone(keys), equalities: range.equal.len(), coverage };
+        if let Some(at) = self.group(shape, entries_max) {
+            self.add_range(at, self.groups[at].hash(&range.equal), range, entries_max);
+        }
+    }
+
+    /// Keeps the bounds if there is room for them.
+    fn add_range(&mut self, at: usize, hash: u64, range: &IndexRange, entries_max: usize) {
+        let group = &mut self.groups[at];
+        if (1..=READ_BOUND_BYTES_MAX).contains(&bounds_bytes(range)) {
+            if group.ranges.iter().any(|(known, bounds)| *known == hash && has_same_bounds(bounds, range)) {
+                return;
+            }
+            if self.ranges < READ_LIST_MAX.min(entries_max) {
+                self.ranges += 1;
+                let (lower, upper, prefix) = (range.lower.clone(), range.upper.clone(), range.prefix.clone());
+                return group
+                    .ranges
+                    .push((hash, IndexRange { lower, upper, prefix, ..IndexRange::default() }));
+            }
+        }
+        group.hashes.insert(hash, entries_max);
+    }
+
+    pub(super) fn extend(&mut self, other: &Self, entries_max: usize) {
+        self.whole_domains.extend(&other.whole_domains, entries_max);
+        for more in &other.groups {
+            if let Some(at) = self.group(more.shape.clone(), entries_max) {
+                self.groups[at].hashes.extend(&more.hashes, entries_max);
+                more.ranges.iter().for_each(|(hash, range)| self.add_range(at, *hash, range, entries_max));
+            }
+        }
+    }
+
+    /// Finds or adds a group. If there is no room, promotes the read to its domain instead.
+    fn group(&mut self, shape: PredicateShape, entries_max: usize) -> Option<usize> {
+        if let Some(at) = self.groups.iter().position(|group| group.shape == shape) {
+            return Some(at);
+        }
+        if self.groups.len() < READ_LIST_MAX.min(entries_max)
+            && self.keys + shape.keys.len() <= 2 * READ_LIST_MAX
+        {
+            self.keys += shape.keys.len();
+            let seed = hash_of((&shape.domain, &shape.keys));
+            self.groups.push(PredicateGroup { shape, seed, hashes: IdBitmap::default(), ranges: Vec::new() });
+            return Some(self.groups.len() - 1);
+        }
+        self.whole_domains.insert(hash_of(&shape.domain), entries_max);
+        if let (Domain::Relationships(_), Coverage::Keys(_)) = (shape.domain, shape.coverage) {
+            self.whole_domains.insert(hash_of(Domain::Nodes(None)), entries_max);
+        }
+        None
+    }
+
+    /// Adds numbers that two sets share if they have looked up the same values.
+    pub(super) fn add_hashes_to(&self, hashes: &mut IdBitmap, entries_max: usize) {
+        hashes.extend(&self.whole_domains, entries_max);
+        for group in &self.groups {
+            hashes.extend(&group.hashes, entries_max);
+            group.ranges.iter().for_each(|(hash, _)| hashes.insert(*hash, entries_max));
+        }
+    }
+
+    pub(super) fn memory_bytes(&self) -> usize {
+        self.whole_domains.memory_bytes()
+            + self.groups.iter().map(PredicateGroup::memory_bytes).sum::<usize>()
+    }
+}

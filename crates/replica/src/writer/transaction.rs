@@ -1,0 +1,245 @@
+//! A transaction that runs on a draft of its own: an explicit one, or an auto-commit write on the pool.
+
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+
+use samyama_base::allocator::measured;
+use samyama_base::panics;
+use samyama_exec::{Authorization, Conflict, Entity, ExecError, GraphChange, ReadSet, SecurityContext};
+use samyama_graph::{ApplyError, Draft, Effect, View};
+
+use crate::engine::contained::error_unchanged;
+use crate::engine::{self, Failed, RunOn, Statement, TransactionListing, WriteContext, WriteResult};
+use crate::history::record::Origin;
+use crate::host::Host;
+use crate::limits::{
+    CONTENDED_PLANS_PER_TRANSACTION_MAX, LIGHT_EFFECTS_MAX, LIGHT_READS_BYTES_MAX, LIGHT_RUN_TIME_MAX,
+    SMALL_EFFECTS_MAX,
+};
+
+pub(super) const OUTDATED: &str = "Neo.TransientError.Transaction.Outdated";
+
+/// Explains why effects no longer apply to the head, without the id of an entity that may be hidden from the user.
+pub(super) fn why_inapplicable(error: &ApplyError) -> String {
+    match error {
+        ApplyError::UniquenessViolated { constraint, .. } => {
+            format!("another transaction has taken a key of the constraint `{constraint}`")
+        }
+        other => format!("its changes no longer apply: {other}"),
+    }
+}
+
+/// Why the results of statements are not valid on the head.
+#[derive(Clone, Debug)]
+pub(super) enum Invalidation {
+    Conflict(Conflict),
+    /// The changes since its snapshot are no longer kept.
+    HistoryLost,
+    /// Its effects would cost much more than was checked against the limits.
+    Cost,
+}
+
+impl Invalidation {
+    pub(super) fn conflict(&self) -> Option<&Conflict> {
+        if let Invalidation::Conflict(conflict) = self { Some(conflict) } else { None }
+    }
+}
+
+/// Between statements its session keeps it; during a statement the writer has it.
+pub struct Transaction {
+    pub(super) id: u64,
+    /// The number of the epoch to which it belongs. When that epoch ends, the transaction cannot go on.
+    pub(super) generation: u64,
+    /// Its snapshot: an earlier head, with the tokens of the current one.
+    pub(super) before: Draft,
+    /// The graph with the changes of this transaction.
+    pub(super) draft: Draft,
+    /// The changes of its statements so far.
+    pub(super) effects: Vec<Effect>,
+    /// The reads that must still hold when it commits.
+    pub(super) reads: ReadSet,
+    /// The other reads, under snapshot isolation. They only keep the snapshot from advancing.
+    pub(super) snapshot_reads: ReadSet,
+    /// Against how many changes its statements were validated since the snapshot last advanced.
+    pub(super) changes_tested: usize,
+    /// Why its snapshot can no longer advance.
+    pub(super) pinned_by: Option<Invalidation>,
+    /// Whether it has written or locked anything. Until then it is serializable on any snapshot.
+    pub(super) is_writing: bool,
+    /// Set when it has lost its locks for being idle.
+    pub(super) is_expired: Arc<AtomicBool>,
+    /// The hashes of its first plans.
+    pub(super) plans: Vec<u64>,
+    /// The plan and the reads of its first statements with update locks.
+    pub(super) contended: Vec<(u64, ReadSet)>,
+    /// That of its last statement, which decides what an error may reveal.
+    pub(super) security: SecurityContext,
+    pub(super) listing: TransactionListing,
+    /// The number of its statements that have been answered. Their results are known outside the writer.
+    pub(super) answered: u32,
+    /// The draft was discarded, and lacks the effects.
+    pub(super) needs_rebuild: bool,
+    /// How long its statements have run.
+    pub(super) run_time: Duration,
+    /// The client's idempotency key.
+    pub(super) client_key: Option<Arc<str>>,
+    /// What its statements were answered so far (`crate::answer`). It is kept only with an idempotency key.
+    pub(super) answers: Vec<u8>,
+    /// The decisions that have admitted its statements. All of them must still hold at COMMIT.
+    pub(super) authorizations: Vec<Arc<dyn Authorization>>,
+    /// An estimate of the memory that its changes take.
+    pub(super) changes_bytes: usize,
+    /// The measured memory of the pages that `draft` does not share with `before`. A change of one value copies a whole page.
+    pub(super) draft_bytes: isize,
+    /// The view that the rows or the lock of the last statement keep. The next one copies pages from it, and dropping it then shows what that has freed.
+    pub(super) last_view: Option<View>,
+    /// Whether its idempotency key is recorded even if it changes nothing.
+    pub(super) takes_key: bool,
+    /// Who runs it, as its first write has said, with the metadata that its statements have added.
+    pub(super) origin: Origin,
+}
+
+impl Transaction {
+    pub(super) fn new(id: u64, generation: u64, head: &Draft, client_key: Option<Arc<str>>) -> Self {
+        Self {
+            id,
+            generation,
+            before: head.clone(),
+            draft: head.clone(),
+            effects: Vec::new(),
+            reads: ReadSet::default(),
+            snapshot_reads: ReadSet::default(),
+            changes_tested: 0,
+            pinned_by: None,
+            is_writing: false,
+            is_expired: Arc::default(),
+            plans: Vec::new(),
+            contended: Vec::new(),
+            security: SecurityContext::default(),
+            listing: TransactionListing::default(),
+            answered: 0,
+            needs_rebuild: false,
+            run_time: Duration::ZERO,
+            client_key,
+            answers: Vec::new(),
+            authorizations: Vec::new(),
+            changes_bytes: 0,
+            draft_bytes: 0,
+            last_view: None,
+            takes_key: false,
+            origin: Origin::default(),
+        }
+    }
+
+    /// Returns whether rebuilding its draft for each statement would cost too much.
+    pub(super) fn is_large(&self) -> bool {
+        self.effects.len() > SMALL_EFFECTS_MAX
+    }
+
+    /// Frees the draft. The next statement builds it again from the snapshot and the effects.
+    pub(super) fn discard_draft(&mut self) {
+        (self.needs_rebuild, self.last_view, self.draft) = (true, None, self.before.clone());
+    }
+
+    /// Keeps what `contention.rs` needs to learn from the outcome.
+    pub(super) fn note_plan(&mut self, plan: u64, contended: Option<&ReadSet>) {
+        if self.plans.len() < CONTENDED_PLANS_PER_TRANSACTION_MAX && !self.plans.contains(&plan) {
+            self.plans.push(plan);
+        }
+        if self.contended.len() < CONTENDED_PLANS_PER_TRANSACTION_MAX {
+            self.contended.extend(contended.map(|reads| (plan, reads.clone())));
+        }
+    }
+
+    /// Runs a statement on the draft.
+    pub(super) fn run(
+        &mut self,
+        host: &dyn Host,
+        statement: &Statement,
+        run_on: RunOn,
+        context: &WriteContext,
+    ) -> Result<WriteResult, Failed> {
+        let began = host.now();
+        if std::mem::take(&mut self.needs_rebuild) {
+            let rebuilt = panics::contained(|| self.rebuild()).unwrap_or_else(|id| Err(error_unchanged(id)));
+            rebuilt.map_err(|error| Failed { error, dirty: true })?;
+        }
+        let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
+        self.run_time += host.now() - began;
+        result
+    }
+
+    fn rebuild(&mut self) -> Result<(), ExecError> {
+        let (applied, bytes) =
+            measured(|| self.effects.iter().try_for_each(|effect| self.draft.apply_uncommitted(effect)));
+        self.draft_bytes = bytes;
+        applied.map_err(|error| {
+            let message = format!("Run the transaction again: {}.", why_inapplicable(&error));
+            ExecError::database_error(OUTDATED, "25N11", message)
+        })
+    }
+
+    /// Explains an invalidation, as far as the user may see its cause.
+    pub(super) fn explain(&self, cause: &Invalidation, head: &Draft) -> String {
+        match cause {
+            Invalidation::Conflict(conflict) => {
+                let action = self.describe(conflict.change, head).unwrap_or_else(|| "changed data".into());
+                format!("another transaction has {action}, which conflicts with what this one read")
+            }
+            Invalidation::HistoryLost => "too many changes were committed while it was open to validate it".into(),
+            Invalidation::Cost => "another transaction has added many labels or relationship types to a node that this one changes".into(),
+        }
+    }
+
+    fn describe(&self, change: GraphChange, head: &Draft) -> Option<String> {
+        let Some(entity) = change.entity() else { return Some("changed an index or constraint".into()) };
+        let exists = entity.exists(head);
+        let view = if exists { head.view() } else { self.before.view() };
+        let seen = self.security.sees(&view);
+        let name = match entity {
+            _ if self.security.is_on_system || !entity.exists(&seen) => return None,
+            Entity::Node(id) => format!("node {}", id.0),
+            Entity::Relationship(id) => format!("relationship {}", id.0),
+        };
+        Some(match change {
+            _ if !exists => format!("deleted {name}"),
+            GraphChange::Property(_, key)
+                if seen.is_restricted() && entity.property(&seen, key).is_null() =>
+            {
+                return None;
+            }
+            GraphChange::Property(_, key) => {
+                format!("changed the property `{}` of {name}", head.property_key_name(key))
+            }
+            GraphChange::Label(..) => format!("changed the labels of {name}"),
+            _ => format!("created {name}"),
+        })
+    }
+
+    /// Returns whether validating it and applying its effects again may take too long for a serving thread.
+    pub(super) fn is_heavy(&self) -> bool {
+        self.run_time > LIGHT_RUN_TIME_MAX
+            || self.effects.len() > LIGHT_EFFECTS_MAX
+            || self.reads.memory_bytes() > LIGHT_READS_BYTES_MAX
+    }
+
+    /// Estimates the memory that it keeps between two statements.
+    pub fn memory_bytes(&self) -> usize {
+        let growth = self.draft.size_bytes().saturating_sub(self.before.size_bytes()) as usize;
+        self.changes_bytes.max(growth).max(self.draft_bytes.try_into().unwrap_or(0))
+            + self.reads.memory_bytes()
+            + self.snapshot_reads.memory_bytes()
+            + self.contended.iter().map(|(_, reads)| reads.memory_bytes()).sum::<usize>()
+            + self.answers.capacity()
+    }
+
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+
+    /// Returns the number of the last transaction on which its draft rests.
+    pub(super) fn base(&self) -> u64 {
+        self.before.transaction_number()
+    }
+}

@@ -1,0 +1,121 @@
+//! Validates the reads of a transaction against the commits since its snapshot, and advances that snapshot.
+
+use std::sync::Arc;
+
+use samyama_exec::{ReadSet, Validator};
+use samyama_graph::{Draft, Effect, Graph, KeyId, LabelId, TokenKind, TypeId};
+
+use super::epoch::OpenEpoch;
+use super::transaction::{Invalidation, Transaction};
+use crate::history::record::Origin;
+use crate::host::find_in_place;
+
+/// Applying an effect takes about as long as testing this many changes.
+const TESTS_PER_EFFECT: usize = 16;
+
+impl OpenEpoch {
+    /// Checks that no commit after `snapshot` has changed what these reads found, or what these effects cost. The writer applies
+    /// effects without limits on time and memory.
+    pub(super) fn validate(
+        &self,
+        snapshot: &Graph,
+        reads: &ReadSet,
+        effects: &[Effect],
+    ) -> Result<(), Invalidation> {
+        let (head, base) = (self.head.draft(), snapshot.transaction_number());
+        if base == self.head.number() {
+            return Ok(());
+        }
+        if let Some(validator) = Validator::new(reads, snapshot, head) {
+            let changes = self.history.since(base).ok_or(Invalidation::HistoryLost)?;
+            if let Some(conflict) = find_in_place(changes, |change| validator.test(change)) {
+                return Err(Invalidation::Conflict(conflict));
+            }
+        }
+        let costs_more = |effect| head.costs_more_than_on(snapshot, effect).then_some(Invalidation::Cost);
+        find_in_place(effects.iter(), costs_more).map_or(Ok(()), Err)
+    }
+
+    /// Validates the earlier reads of a transaction, unless its lock has protected them. COMMIT validates them in any case.
+    pub(super) fn validate_unlocked(&self, transaction: &Transaction) -> Result<(), Invalidation> {
+        if self.locks.is_granted(transaction.id) {
+            return Ok(());
+        }
+        self.validate(&transaction.before, &transaction.reads, &[])
+    }
+
+    /// Advancing rebuilds the draft, so a large transaction does it only when validation has cost as much, or before the history
+    /// overflows.
+    pub(super) fn should_advance(&self, transaction: &mut Transaction) -> bool {
+        let Some(lag) = self.history.safe_lag(transaction.base()).filter(|_| transaction.is_large()) else {
+            return true;
+        };
+        transaction.changes_tested += lag;
+        transaction.changes_tested > TESTS_PER_EFFECT * transaction.effects.len()
+    }
+
+    /// Moves the snapshot to the head if the transaction cannot tell the difference, and pins it otherwise.
+    pub(super) fn advance(&self, transaction: &mut Transaction) {
+        if transaction.base() != self.head.number() && transaction.pinned_by.is_none() {
+            let Transaction { before, reads, snapshot_reads, effects, .. } = &*transaction;
+            let valid = self
+                .validate(before, snapshot_reads, &[])
+                .and_then(|()| self.validate(before, reads, effects));
+            transaction.pinned_by = valid.err();
+            if transaction.pinned_by.is_none() {
+                transaction.before = self.head.draft().clone();
+                transaction.changes_tested = 0;
+                transaction.discard_draft();
+            }
+        }
+    }
+
+    /// Comes before each statement. Tokens and ids are not part of the snapshot.
+    pub(super) fn prepare(&mut self, transaction: &mut Transaction) {
+        let (node, relationship) = self.head.reserved();
+        for draft in [&mut transaction.before, &mut transaction.draft] {
+            adopt_tokens(draft, self.head.draft());
+            draft.reserve_ids(node, relationship);
+        }
+        self.history.set_base(transaction.id, transaction.base());
+    }
+
+    /// Returns whether the last statement and another transaction may have given the same token id to different names.
+    pub(super) fn has_token_collision(&self, transaction: &Transaction) -> bool {
+        let known = transaction.before.token_counts();
+        transaction.draft.token_counts() != known && self.head.draft().token_counts() != known
+    }
+
+    /// Commits the names that these effects create, with new ids, so that the next run of their statement cannot collide.
+    pub(super) fn commit_names(&mut self, effects: &[Effect], origin: &Origin) {
+        let head = self.head.draft();
+        let (mut labels, mut types, mut keys) = head.token_counts();
+        let renumber = |effect: &Effect| {
+            let Effect::CreateToken { kind, name, .. } = effect else { return None };
+            let next = match kind {
+                TokenKind::Label if head.label(name).is_none() => &mut labels,
+                TokenKind::RelationshipType if head.relationship_type(name).is_none() => &mut types,
+                TokenKind::PropertyKey if head.property_key(name).is_none() => &mut keys,
+                _ => return None,
+            };
+            *next += 1;
+            Some(Effect::CreateToken { kind: *kind, id: *next - 1, name: Arc::clone(name) })
+        };
+        let tokens = effects.iter().filter_map(renumber).collect();
+        // If they exceed a limit, the next run reports that.
+        drop(self.commit_tokens(tokens, origin));
+    }
+}
+
+/// Adds the tokens that only the head has. Tokens are not transactional, so those of a draft are always a prefix of the head's.
+fn adopt_tokens(draft: &mut Draft, head: &Graph) {
+    let (own, all) = (draft.token_counts(), head.token_counts());
+    let labels = (own.0..all.0).map(|id| (TokenKind::Label, id, head.label_name(LabelId(id as u16))));
+    let types = (own.1..all.1)
+        .map(|id| (TokenKind::RelationshipType, id, head.relationship_type_name(TypeId(id as u16))));
+    let keys = (own.2..all.2).map(|id| (TokenKind::PropertyKey, id, head.property_key_name(KeyId(id))));
+    for (kind, id, name) in labels.chain(types).chain(keys) {
+        let applied = draft.apply(&Effect::CreateToken { kind, id, name: Arc::clone(name) });
+        assert!(applied.is_ok(), "a draft has a token that the head lacks: {applied:?}");
+    }
+}

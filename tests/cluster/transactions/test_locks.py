@@ -1,0 +1,211 @@
+"""Who waits for whom, and that every transaction makes progress."""
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from tests.cluster.transactions.schedules import play
+
+import samyama
+
+SCHEDULES = {
+    "other property": """
+        a: @x RETURN x.id
+        b: @x RETURN x.id
+        a: @x SET x.v = x.v + 1
+        b: @x SET x.v = x.v + 1 RETURN x.v -> waits
+        a: commit
+        b: ... -> [12]
+        b: commit
+    """,
+    "children of one parent": """
+        a: @x CREATE (x)-[:R]->()
+        b: @x CREATE (x)-[:R]->()
+        a: @x SET x.v = 1
+        a: commit
+        b: @x SET x.v = 2
+        b: commit
+    """,
+    "different neighbours": """
+        a: @x @y MERGE (x)-[:R]->(y)
+        b: @x @z MERGE (x)-[:R]->(z)
+        b: commit
+        a: commit
+    """,
+    "outside a range": """
+        auto: CREATE INDEX FOR (n:T) ON (n.v)
+        a: MATCH (n:T) WHERE n.v < 15 DELETE n
+        auto: CREATE (:T {v: 15})
+        auto: CREATE (:T {v: 14}) -> waits
+        a: commit
+        auto: ...
+    """,
+    "large read": """
+        auto: UNWIND range(1, 150000) AS i CREATE (:Many {v: 1})
+        a: MATCH (n:Many) RETURN sum(n.v) -> [150000]
+        a: CREATE (:Total)
+        auto: @x SET x.v = 0 CREATE (x)-[:R]->(:Other)
+        auto: MATCH (n:Many) WITH n LIMIT 1 SET n.other = 1
+        auto: MATCH (n:Many) WITH n SKIP 149999 SET n.v = 2 -> waits
+        a: commit
+        auto: ...
+    """,
+    "index on another label": """
+        a: @x SET x.v = 1
+        auto: CREATE INDEX FOR (n:Other) ON (n.v)
+        a: commit
+    """,
+    "large transaction sees later commits": """
+        a: UNWIND range(1, 300) AS i CREATE (:Many)
+        auto: @x SET x.v = 11, x.fresh = 1
+        a: @x SET x.other = x.fresh RETURN x.v -> [11]
+        a: commit
+        auto: @x RETURN [x.other, COUNT { (:Many) }] -> [[1, 300]]
+    """,
+    "commit waits for an earlier reader": """
+        a: @x SET x.v = 11 WITH x UNWIND range(1, 300) AS i CREATE (:Many)
+        b: @x @y SET y.v = x.v
+        a: commit -> waits
+        b: commit
+        a: ...
+        auto: @x @y RETURN [x.v, y.v] -> [[11, 10]]
+    """,
+    "smaller transaction is the victim": """
+        a: @x SET x.v = 1
+        b: @y @z SET y.v = 2, z.v = 2
+        a: @y SET y.v = 1 -> waits
+        b: @x SET x.v = 2 -> ends
+        a: ... -> !DeadlockDetected
+        b: commit
+    """,
+    "waiters for different entities": """
+        a: @x @y SET x.v = 1, y.v = 1
+        b: @x SET x.v = 2 -> waits
+        c: @y SET y.v = 2 -> waits
+        a: commit
+        b: ...
+        c: ...
+    """,
+    "readers cannot starve a writer": """
+        a: @x CREATE ({v: x.v})
+        auto: @x SET x.v = 11 -> waits
+        b: @x CREATE ({v: x.v})
+        a: commit
+        c: @x CREATE ({v: x.v}) RETURN x.v -> waits
+        b: commit
+        auto: ...
+        c: ... -> [11]
+    """,
+    "earlier reads cannot starve a writer": """
+        a: @x CREATE ({v: x.v})
+        auto: @x SET x.v = 11 -> waits
+        b: @x CREATE ({v: x.v})
+        a: commit
+        c: @x RETURN x.v -> [10]
+        c: CREATE () -> waits
+        b: commit
+        auto: ...
+        c: ... -> !Outdated
+    """,
+}
+
+
+@pytest.mark.parametrize("name", SCHEDULES)
+def test_schedule(name: str) -> None:
+    play(SCHEDULES[name])
+
+
+@pytest.mark.parametrize(
+    "lock", ["REMOVE x.lock", "SET x.lock = null", "SET x.id = 1", "CALL apoc.lock.nodes([x])"]
+)
+def test_a_write_without_effect_locks(lock: str) -> None:
+    play(f"""
+        a: @x {lock}
+        b: @x {lock} -> waits
+        a: @y SET y.v = 21
+        a: commit
+        b: ...
+        b: @y RETURN y.v -> [21]
+    """)
+
+
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
+def test_a_read_takes_an_update_lock_after_a_conflict(isolation: str) -> None:
+    schedule = """
+        a: @x RETURN x.v
+        auto: @x SET x.v = 11
+        a: @x SET x.v = 0 -> !Outdated
+        b: @x RETURN x.v -> [11]
+        auto: @x SET x.v = x.v + 1 -> waits
+        c: @x RETURN x.v -> waits
+        d: MATCH (x:T {id: 2}) RETURN x.v -> [20]
+        b: @x SET x.v = 12
+        b: commit
+        c: ... -> [13]
+    """
+    play(schedule, isolation)
+
+
+def test_one_write_does_not_serialize_the_readers_of_a_value() -> None:
+    orders = [
+        f"t{number}: {step}"
+        for number in range(8)
+        for step in ("@x RETURN x.v", "CREATE ()", "commit")
+    ]
+    conflict = ["a: @x RETURN x.v", "auto: @x SET x.v = 11", "a: CREATE () -> !Outdated"]
+    play("\n".join([*conflict, *orders, "b: @x RETURN x.v -> [11]", "c: @x RETURN x.v -> [11]"]))
+
+
+def test_update_locks_apply_only_to_the_isolation_level_that_conflicted() -> None:
+    play("""
+        a: @x RETURN x.v
+        auto: @x SET x.v = 11
+        a: CREATE () -> !Outdated
+        auto: ALTER DATABASE neo4j SET OPTION defaultIsolation 'snapshot'
+        b: @x RETURN x.v -> [11]
+        c: @x RETURN x.v -> [11]
+    """)
+
+
+def test_the_lock_timeout_ends_the_waiter() -> None:
+    schedule = """
+        a: @x SET x.v = 11
+        b: @x SET x.v = 12 -> !LockAcquisitionTimeout
+        a: commit
+    """
+    play(schedule, lock_timeout_ms=1)
+
+
+def test_the_idle_timeout_ends_only_a_holder_that_blocks() -> None:
+    schedule = """
+        a: @x REMOVE x.lock
+        b: @y SET y.v = 21
+        auto: @x SET x.v = 12 -> ends
+        a: commit -> !idle_in_transaction_timeout_ms
+        b: commit
+    """
+    play(schedule, idle_in_transaction_timeout_ms=1)
+
+
+def test_long_statements_commit_under_conflicting_traffic() -> None:
+    long_write = """MATCH (c:Counter) UNWIND range(1, 300000) AS i WITH c, max(c.n + i - i) AS n
+        SET c.n = n + 1 CREATE (:Done:$('Label' + $number))"""
+    with samyama.open() as db, ThreadPoolExecutor(5) as threads:
+        db.execute("CREATE (:Counter {n: 0})").consume()
+        is_over = threading.Event()
+
+        def count() -> None:
+            while not is_over.is_set():
+                db.execute("MATCH (c:Counter) SET c.n = c.n + 1 CREATE (:Done)").consume()
+
+        counting = threads.submit(count)
+        try:
+            list(
+                threads.map(
+                    lambda number: db.execute(long_write, {"number": number}).consume(), range(8)
+                )
+            )
+        finally:
+            is_over.set()
+        counting.result()
+        assert db.execute("MATCH (c:Counter) RETURN c.n - COUNT { (:Done) }").value() == [0]
