@@ -47,9 +47,10 @@ def write_in_a_transaction(run: Run) -> None:
     address, commits = draw_address(run, database), run.random.random() < 0.8
     sizes = [run.random.random() < 0.1 for _ in range(run.magnitude(1, 5))]
     writes = [draw_write(run, database, address, is_large=is_large) for is_large in sizes]
+    isolation = {"samyama.isolation": run.pick(["serializable", "snapshot"])}
 
     def transaction(connection: BoltConnection) -> None:
-        connection.begin(**address[1])
+        connection.begin(**address[1], tx_metadata=isolation)
         for one in writes:
             run.statement(one.query, one.parameters)(connection)
         connection.commit() if commits else connection.rollback()
