@@ -14,6 +14,7 @@ nav:
       - All documents: docs/index.md
       - docs/performance.md
       - docs/against_neo4j.md
+      - docs/live_traffic.md
       - CHANGELOG.md
   - Tutorials:
       - docs/tutorial/first_graph.md
