@@ -150,5 +150,11 @@ class QueryConnection:
         self._send(str(path), {}, "DELETE")
 
 
-def _addressed(db: str = "neo4j", imp_user: str | None = None) -> tuple[str, dict[str, str]]:
-    return f"/db/{db}/query/v2", {} if imp_user is None else {"impersonatedUser": imp_user}
+def _addressed(
+    db: str = "neo4j", imp_user: str | None = None, tx_metadata: dict[str, Any] | None = None
+) -> tuple[str, dict[str, Any]]:
+    metadata = {name: TypedJson().write(value) for name, value in (tx_metadata or {}).items()}
+    options = {"impersonatedUser": imp_user, "txMetadata": metadata or None}
+    return f"/db/{db}/query/v2", {
+        name: value for name, value in options.items() if value is not None
+    }
