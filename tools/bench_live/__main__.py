@@ -47,14 +47,16 @@ def _waits(timed: Samples, phases: list[Samples]) -> list[object]:
     latencies = [f"{timed.latency_ms(quantile):.0f}" for quantile in (0.99, 1)]
     return [
         *latencies,
-        sum(one.retries for one in phases),
-        sum(len(one.failures) for one in phases),
+        sum(phase.retries for phase in phases),
+        sum(len(phase.failures) for phase in phases),
     ]
 
 
 def _patterns(drivers: list[neo4j.Driver], system: str, options: argparse.Namespace) -> _Measured:
     wait = partial(time.sleep, options.seconds)
-    for pattern in (one for one in PATTERNS if re.search(options.patterns, one.name)):
+    for pattern in (
+        candidate for candidate in PATTERNS if re.search(options.patterns, candidate.name)
+    ):
         for level in ["serializable"] + ["snapshot"] * (pattern.has_conflict and system in _SIZES):
             load = LiveLoad(drivers, pattern, level)
             # The warm-up is not timed, but its retries count.

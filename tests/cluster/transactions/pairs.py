@@ -56,7 +56,7 @@ class BrokenIsolation:
 class StaleReadCase:
     """``writes``: one statement that commits by itself, or several of one transaction.
 
-    ``ending``: how the reader goes on: "again" reads and writes, "again and commit" also commits, and "commit" does
+    ``ending``: how the reader ends: "again" reads and writes, "again and commit" also commits, and "commit" does
     not read again.
     """
 

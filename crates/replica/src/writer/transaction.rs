@@ -49,7 +49,7 @@ impl Invalidation {
 /// Between statements its session keeps it; during a statement the writer has it.
 pub struct Transaction {
     pub(super) id: u64,
-    /// The number of the epoch to which it belongs. When that epoch ends, the transaction cannot go on.
+    /// The number of the epoch to which it belongs. When that epoch ends, the transaction cannot continue.
     pub(super) generation: u64,
     /// Its snapshot: an earlier head, with the tokens of the current one.
     pub(super) before: Draft,
