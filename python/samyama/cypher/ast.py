@@ -533,6 +533,8 @@ class CallSubquery(Clause):
     in_transactions: bool
     optional: bool = False
     batches: Batches | None = None
+    #: Whether it imports anything. Set by the semantic analysis.
+    is_correlated: bool = False
 
 
 @dataclass(slots=True)

@@ -180,11 +180,17 @@ class Part:
             return
         before = self.context.writes
         self.context.writes = False
-        right, columns = plan_inner(self.context, clause.query, self.names)
-        if clause.imports == [] and not clause.import_all:
-            # As in Neo4j, an uncorrelated subquery does not replace the position of an outer LOAD CSV.
-            outer = self.names.keys() & CSV_POSITION.values()
-            columns = [column for column in columns if column[0] not in outer]
+        # As in Neo4j, an uncorrelated read-only subquery neither sees nor replaces the outer LOAD CSV position.
+        outer = self.names.keys() & CSV_POSITION.values()
+        if outer and (
+            clause.is_correlated
+            or clause.in_transactions
+            or any(writes(self.context, q) for q in clause.query.parts)
+        ):
+            outer = set()
+        visible = {name: slot for name, slot in self.names.items() if name not in outer}
+        right, columns = plan_inner(self.context, clause.query, visible)
+        columns = [column for column in columns if column[0] not in outer]
         wrote, self.context.writes = self.context.writes, before or self.context.writes
         if self.reads and wrote:
             self._eager()
@@ -277,12 +283,11 @@ def _union(
         if _shows_nothing(single, part, top=top):
             part.columns = []
         parts.append(part)
-    visible = len(parts[0].columns)
-    if visible and not top:
-        _return_csv_position(parts, names)
     first = parts[0].columns
     if len(parts) == 1:
-        return parts[0].source, first
+        return parts[0].source, first + (
+            _csv_position(parts[0], names) if first and not top else []
+        )
     slots = [context.new_slot() for _ in first]
     source: p.Operator = p.Union(
         inputs=[part.source for part in parts],
@@ -290,20 +295,14 @@ def _union(
         slots=slots,
     )
     if not query.all[0]:
-        source = p.Distinct(input=source, slots=slots[:visible])
+        source = p.Distinct(input=source, slots=slots)
     return source, [(name, slot, item) for (name, _, item), slot in zip(first, slots, strict=True)]
 
 
-def _return_csv_position(parts: list[Part], outer: Names) -> None:
-    """Adds hidden columns for ``file()`` and ``linenumber()`` to a subquery that loads a file."""
-    for name in CSV_POSITION.values():
-        if all(part.names.get(name) == outer.get(name) for part in parts):
-            continue
-        for part in parts:
-            slot = part.context.new_slot()
-            value = p.Slot(part.names[name]) if name in part.names else p.Literal(None)
-            part.source = p.Projection(input=part.source, slots=[slot], expressions=[value])
-            part.columns = [*part.columns, (name, slot, None)]
+def _csv_position(part: Part, outer: Names) -> list[Column]:
+    """Returns hidden columns for ``file()`` and ``linenumber()`` if a subquery loads a file."""
+    slots = {name: part.names[name] for name in CSV_POSITION.values() if name in part.names}
+    return [(name, slot, None) for name, slot in slots.items() if slot != outer.get(name)]
 
 
 def _shows_nothing(single: ast.SingleQuery, part: Part, *, top: bool) -> bool:

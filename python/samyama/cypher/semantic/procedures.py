@@ -59,6 +59,9 @@ class Calls:
         ]
         clause.star = False
         if clause.where is not None:
+            if is_alone:
+                message = "A standalone CALL cannot have WHERE; add RETURN after it"
+                self.analyser.fail(clause, e.NO_END, message)
             with self.analyser.aggregates("in WHERE; use WITH first"):
                 self.queries.expressions.predicate(clause.where, scope)
         return scope, columns

@@ -43,9 +43,9 @@ class Subqueries:
     def columns(self, clause: ast.CallSubquery, scope: Scope) -> list[Column]:
         """Checks the query inside, and returns its columns."""
         with self.analyser.aggregates("here"):
-            columns = self.queries.query(
-                clause.query, self._imported(clause, scope), needs_end=True
-            )
+            imported = self._imported(clause, scope)
+            clause.is_correlated = clause.import_all or imported.size > 0
+            columns = self.queries.query(clause.query, imported, needs_end=True)
         for part in clause.query.parts:
             self._check_aliases(part)
             if part.use is not None:
