@@ -47,7 +47,7 @@ pub use operators::schema::{analyzer_named, names as schema_names};
 pub use parameters::Parameters;
 pub use plan::{Batched, NameKind, NamePiece, Notification, OnError, Plan, PlanKind, PlanMode};
 pub use reads::{
-    Conflict, Entity, GraphChange, GraphChanges, IdBitmap, IsolationLevel, Lookup, Read, ReadKind, ReadSet,
-    Side, Validator,
+    ChangeSet, Conflict, Entity, Footprint, GraphChange, IdBitmap, IsolationLevel, Lookup, Read, ReadKind,
+    ReadSet, Side, Validator,
 };
 pub use row_size::entity_bytes;

@@ -1,10 +1,11 @@
 //! Implements what a procedure can do in the statement that calls it.
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{Action, Effect, Graph, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Action, Effect, Graph, IndexId, Map, NodeId, RelationshipId, Value};
 
 use crate::expression::transfer::export_map;
 use crate::expression::{Context, functions};
@@ -89,6 +90,11 @@ impl ProcedureContext for CallContext<'_, '_> {
             self.context.depend_on(|| read);
         }
         self.context.graph()
+    }
+
+    fn graph_with_index(&self, index: IndexId) -> Result<Cow<'_, Graph>, ExecError> {
+        self.context.await_index(index)?;
+        Ok(self.context.graph().with_index(index))
     }
 
     fn first_created_node(&self) -> Option<NodeId> {

@@ -13,7 +13,9 @@ use std::sync::Arc;
 
 use samyama_exec::expression::functions::to_text;
 use samyama_exec::procedure::ProcedureRegistry;
-use samyama_exec::{Access, Caller, CancelFlag, ExecError, Execution, Parameters, Plan, Resources};
+use samyama_exec::{
+    Access, Caller, CancelFlag, Concurrency, ExecError, Execution, IdAllocator, Parameters, Plan, Resources,
+};
 use samyama_graph::*;
 
 const PERSON: LabelId = LabelId(0);
@@ -119,8 +121,18 @@ fn run(plan: &Plan, access: Access<'_>) -> Result<Vec<String>, ExecError> {
     let procedures = Arc::new(ProcedureRegistry::new(library.collect()).expect("the names differ"));
     let resources = Resources { procedures, ..Resources::default() };
     let caller = Caller { resources: &resources, ..common::caller() };
-    let mut execution =
-        Execution::open(plan, access, &parameters, common::clock_and_seed(), limits, cancel, caller)?;
+    let ids = &mut IdAllocator::after(access.graph()).lease();
+    let concurrency = Concurrency { isolation: Default::default(), read_set_entries_max: usize::MAX, ids };
+    let concurrency = matches!(access, Access::Write(_)).then_some(concurrency);
+    let mut execution = Execution::open(
+        plan,
+        (access, concurrency),
+        &parameters,
+        common::clock_and_seed(),
+        limits,
+        cancel,
+        caller,
+    )?;
     let mut rows = Vec::new();
     while let Some(batch) = execution.next()? {
         let width = batch.width.max(1);

@@ -207,6 +207,7 @@ fn answers(graph: &Graph) -> String {
     note!(graph.token_counts());
     note!((graph.next_node_id(), graph.next_relationship_id(), graph.next_index_id()));
     note!((graph.node_count(), graph.relationship_count()));
+    note!(graph.seekable_indexes_on(EntityKind::Node(LabelId(0))).count());
     note!((graph.schema_fingerprint(), graph.has_rules()));
     note!(graph.indexes().collect::<Vec<_>>());
     note!(graph.constraints().count());

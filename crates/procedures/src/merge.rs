@@ -102,11 +102,12 @@ fn find_nodes(
     ident: &Map,
     context: &mut dyn ProcedureContext,
 ) -> Result<Vec<NodeId>, ExecError> {
-    let graph = context.graph_for(Read::Schema);
+    let graph = context.graph_for(Read::Names);
     let ids: Option<Vec<LabelId>> = labels.iter().map(|name| graph.label(name)).collect();
     let keys: Option<Vec<(KeyId, &Value)>> =
         ident.iter().map(|(key, value)| Some((graph.property_key(key)?, value))).collect();
     let indexed = ids.as_ref().zip(keys.as_ref()).and_then(|(ids, keys)| by_index(graph, ids, keys));
+    let is_scan = indexed.is_none();
     let (candidates, read) = match indexed {
         Some(found) => found,
         None => {
@@ -119,20 +120,25 @@ fn find_nodes(
                 Some(None) => {}
                 None => drop(graph.nodes_from(NodeId(0), usize::MAX, &mut found)),
             }
-            (found, smallest.map_or(Read::AllNodes, |name| Read::Label(Arc::clone(name))))
+            let (names, equal): (Vec<_>, _) =
+                ident.iter().map(|(key, value)| (Arc::clone(key), value.clone())).unzip();
+            let lookup = Lookup { keys: names.into(), range: IndexRange { equal, ..IndexRange::default() } };
+            (found, Read::NodesMatching(smallest.cloned(), lookup))
         }
     };
     context.graph_for(read);
-    let wanted = ids.zip(keys);
     let mut found = Vec::new();
     for id in candidates {
         context.step()?;
-        // A candidate that does not match now could match after a change, even if the graph lacks one of the keys.
-        let graph = context.graph_for(Read::Content(Entity::Node(id)));
-        let Some((ids, keys)) = &wanted else { continue };
-        let fits = ids.iter().all(|label| graph.has_label(id, *label))
-            && keys.iter().all(|(key, value)| equals(&graph.node_property(id, *key), value) == Some(true));
-        if fits {
+        let graph = context.graph_for(Read::Names);
+        let has_value =
+            |(key, value): &(KeyId, &Value)| equals(&graph.node_property(id, *key), value) == Some(true);
+        let has_values = keys.as_ref().is_some_and(|keys| keys.iter().all(has_value));
+        // What the recorded lookup selects could match after a change of a label or of another property.
+        if has_values || !is_scan {
+            context.graph_for(Read::Content(Entity::Node(id)));
+        }
+        if has_values && ids.as_ref().is_some_and(|ids| ids.iter().all(|label| graph.has_label(id, *label))) {
             found.push(id);
         }
     }
@@ -144,8 +150,8 @@ fn find_nodes(
 fn by_index(graph: &Graph, labels: &[LabelId], keys: &[(KeyId, &Value)]) -> Option<(Vec<NodeId>, Read)> {
     let on_labels = labels
         .iter()
-        .flat_map(|label| graph.indexes_on(EntityKind::Node(*label)).map(move |one| (*label, one)));
-    for (label, index) in on_labels.filter(|(_, index)| index.kind.is_ordered()) {
+        .flat_map(|label| graph.seekable_indexes_on(EntityKind::Node(*label)).map(move |one| (*label, one)));
+    for (label, index) in on_labels {
         let value =
             |key: &KeyId| keys.iter().find(|(given, _)| given == key).map(|(_, value)| (*value).clone());
         let values: Option<Vec<Value>> = index.keys.iter().map(value).collect();

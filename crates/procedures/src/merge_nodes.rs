@@ -106,7 +106,7 @@ fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opene
     let options = MergeOptions::read(&arguments[1]);
     let options =
         options.map_err(|why| ExecError::call_failed("procedure", &context.declaration().name, &why))?;
-    if context.graph_for(Read::Schema).is_restricted() {
+    if context.graph_for(Read::Names).is_restricted() {
         return Err(failed(context, "the user may not see everything, so hidden properties would be lost"));
     }
     let (mut seen, mut nodes) = (BTreeSet::new(), Vec::new());

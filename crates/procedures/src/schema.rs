@@ -14,8 +14,9 @@ use crate::native::{Native, Opened, rows};
 
 pub const PROCEDURES: &[Native] = &[
     Native {
-        signature: "engine.indexes() :: (name :: STRING, type :: STRING, entityType :: STRING, labels :: LIST<STRING>, \
-                    keys :: LIST<STRING>, id :: INTEGER, progress :: FLOAT, provider :: STRING, owner :: STRING, \
+        signature: "engine.indexes(withUncommitted :: BOOLEAN) :: (name :: STRING, type :: STRING, entityType :: STRING, labels :: LIST<STRING>, \
+                    keys :: LIST<STRING>, id :: INTEGER, progress :: FLOAT, isPopulating :: BOOLEAN, \
+                    provider :: STRING, owner :: STRING, \
                     analyzer :: STRING, dimensions :: INTEGER, isEuclidean :: BOOLEAN, entries :: INTEGER, \
                     distinct :: INTEGER)",
         ..Native::internal(indexes)
@@ -40,12 +41,12 @@ fn described(graph: &Graph, name: &str, kind: &str, entities: &[EntityKind], key
     vec![name.into(), kind.into(), entity_type.into(), labels.into(), keys.into()]
 }
 
-fn indexes(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let graph = context.graph_for(Read::Schema);
-    let row = |index: &IndexDefinition| {
+    let row = |index: &IndexDefinition, progress: f64, is_populating: bool| {
         let entities: Vec<_> = index.entities().collect();
         let mut row = described(graph, &index.name, kind_name(&index.kind), &entities, &index.keys);
-        row.extend([Value::Integer(index.id.0.into()), Value::Float(graph.index_progress(index.id))]);
+        row.extend([Value::Integer(index.id.0.into()), Value::Float(progress), is_populating.into()]);
         row.extend([provider(&index.kind).into(), index.owner.clone().map_or(Value::Null, Value::String)]);
         row.extend(match &index.kind {
             IndexKind::Fulltext { analyzer, .. } => {
@@ -58,12 +59,22 @@ fn indexes(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
             _ => Default::default(),
         });
         // The figures cover what this user may not see, too.
-        let figures =
-            <[u64; 2]>::from(if graph.is_restricted() { (0, 0) } else { graph.index_statistics(index.id) });
+        let figures = <[u64; 2]>::from(if graph.is_restricted() || is_populating {
+            (0, 0)
+        } else {
+            graph.index_statistics(index.id)
+        });
         row.extend(figures.map(|count| Value::Integer(count as i64)));
         row
     };
-    rows(graph.indexes().map(row).collect())
+    let committed = graph
+        .indexes()
+        .map(|index| row(index, graph.index_progress(index.id), graph.is_populating(index.id)));
+    let validations =
+        if matches!(arguments, [Value::Boolean(true)]) { graph.validations() } else { Vec::new() };
+    let uncommitted =
+        validations.iter().filter_map(|build| Some(row(build.index()?, build.progress(), true)));
+    rows(committed.chain(uncommitted).collect())
 }
 
 fn constraints(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {

@@ -55,7 +55,7 @@ fn relationship_types(_: &[Value], context: &mut dyn ProcedureContext) -> Opened
 }
 
 fn property_keys(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let graph = context.graph_for(Read::Schema);
+    let graph = context.graph_for(Read::Names);
     let ids = (0..graph.token_counts().2).map(KeyId).filter(|key| graph.shows_property_key(*key));
     names(ids.map(|id| graph.property_key_name(id)))
 }

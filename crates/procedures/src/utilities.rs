@@ -64,7 +64,7 @@ fn fail_if(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 
 fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let security = context.caller().security;
-    let everything = !security.was_restricted && !context.graph_for(Read::Schema).is_restricted();
+    let everything = !security.was_restricted && !context.graph_for(Read::Names).is_restricted();
     let scope = match security.read_scope() {
         _ if security.has_scope_changed => Value::Null,
         ReadScope::Everything => "everything".into(),

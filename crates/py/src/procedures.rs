@@ -228,7 +228,7 @@ impl HostReply {
     ) -> Result<Self, ExecError> {
         context.ensure_copy(values)?;
         let entities = GraphEntities {
-            graph: context.graph_for(Read::Schema),
+            graph: context.graph_for(Read::Names),
             uuid: &context.caller().resources.database_uuid,
         };
         let mut rows = Collected::default();

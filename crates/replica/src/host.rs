@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::{Either, select};
 use rand::RngExt;
 use samyama_base::clock::now_ns;
+use samyama_base::panics;
 use samyama_base::ticks::TimeSlice;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
@@ -32,6 +33,8 @@ pub trait Host: Send + Sync + 'static {
     fn give_way(&self) -> Boxed<()>;
     /// Runs something long on a thread of the pool.
     fn on_pool(&self, work: Box<dyn FnOnce() + Send>);
+    /// Runs something long at a low priority. Any thread may call it, and shutdown does not wait for it.
+    fn in_background(&self, work: Box<dyn FnOnce() + Send>);
     /// Runs something long on this thread, after its other tasks were moved away.
     fn in_place(&self, work: &mut dyn FnMut());
     /// Returns the time until which a statement that begins now may run on the writer.
@@ -80,6 +83,16 @@ impl Host for Tokio {
         tokio::task::spawn_blocking(work);
     }
 
+    fn in_background(&self, work: Box<dyn FnOnce() + Send>) {
+        let spawned = panics::spawn_thread("samyama-build", move || {
+            lower_priority();
+            work();
+        });
+        if let Err(error) = spawned {
+            tracing::warn!(%error, "background work got no thread; it is retried after the next write");
+        }
+    }
+
     fn in_place(&self, work: &mut dyn FnMut()) {
         match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
             Ok(RuntimeFlavor::MultiThread) if !KEEPS_TASKS.get() => tokio::task::block_in_place(work),
@@ -89,6 +102,14 @@ impl Host for Tokio {
 
     fn budget(&self) -> Instant {
         Instant::now() + Duration::from_millis(WRITER_BUDGET_MS)
+    }
+}
+
+/// Puts this thread behind statements and heartbeats. On other systems than Linux, that would affect the whole process.
+pub(crate) fn lower_priority() {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::process::nice(5) {
+        tracing::debug!(%error, "a background thread keeps its normal priority");
     }
 }
 

@@ -141,3 +141,6 @@ pub const WRITE_ROWS_BYTES_FREE: usize = 8 * 1024;
 
 /// The newest records of the history become a segment when they have this size. Each reader of them makes a copy until then.
 pub const HISTORY_SEGMENT_BYTES_TARGET: usize = 16 * 1024;
+
+/// The interval at which the end of an index build is polled.
+pub const BUILD_POLL_INTERVAL: Duration = Duration::from_millis(10);

@@ -126,7 +126,8 @@ impl Workload {
                 continue;
             }
             match world.between(0, 99) {
-                0..20 => self.write_one(client).await,
+                0..16 => self.write_one(client).await,
+                16..20 => self.change_schema().await,
                 20..26 => self.write_some(client).await,
                 26..36 => self.count_up().await,
                 36..40 => self.count_up_under_key().await,
@@ -339,6 +340,19 @@ impl Workload {
     fn takes_large(&self) -> bool {
         let take = |left: u64| left.checked_sub(1);
         self.larges.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+    }
+
+    /// Recreates an index or a constraint, or tries to violate that. A member panics if it applies or indexes a duplicate.
+    async fn change_schema(&self) {
+        let (plans, world) = (&self.plans, &self.cluster.world);
+        let steps = match world.between(0, 15) {
+            0 => vec![&plans.drop_constraint, &plans.reset_claims, &plans.create_constraint],
+            1 => vec![&plans.drop_index, &plans.create_index],
+            _ => vec![&plans.claim],
+        };
+        for plan in steps {
+            drop(self.write(plan, &[("key", Value::Integer(world.between(1, 300) as i64))]).await);
+        }
     }
 
     /// Runs a statement that creates a node and then divides by zero.

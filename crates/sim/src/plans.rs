@@ -33,9 +33,14 @@ plans! {
     balances
     bulk
     bulks
+    claim
     compare_and_set
     count_up
     counters
+    create_constraint
+    create_index
+    drop_constraint
+    drop_index
     fail_half_way
     get
     junk
@@ -47,6 +52,7 @@ plans! {
     pay
     put
     registers
+    reset_claims
     serials
     write
 }

@@ -106,7 +106,7 @@ def _all_indexes(context: Context) -> Iterator[tuple[Map, str | None]]:
     for id, (name, entity, target) in enumerate(_LOOKUPS, 1):
         lookup = {"id": id, "name": name, "type": "LOOKUP", "entityType": entity, "progress": 1.0}
         yield lookup | {"provider": "token-lookup-1.0"}, f"CREATE LOOKUP INDEX {name} FOR {target}"
-    for one in context.call("engine.indexes"):
+    for one in context.call("engine.indexes", True):
         (target, keys), kind = _target(one), one["type"]
         keys = f"EACH [{keys}]" if kind == "FULLTEXT" else f"({keys})"
         options = f" OPTIONS {constant(_options(one))}" if kind in ("FULLTEXT", "VECTOR") else ""
@@ -122,7 +122,9 @@ def indexes(context: Context, names: list[str], kinds: list[str]) -> Iterator[In
                 id=one["id"],
                 name=one["name"],
                 # Searches compare all vectors until half of the HNSW graph is built.
-                state="POPULATING" if one["progress"] < 0.5 else "ONLINE",
+                state="POPULATING"
+                if one.get("isPopulating") or one["progress"] < 0.5
+                else "ONLINE",
                 population_percent=one["progress"] * 100 // 1,
                 type=one["type"],
                 entity_type=one["entityType"],

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from tests.campaign.drawing import draw_address
-from tests.campaign.model import Database
+from tests.campaign.drawing import draw_address, draw_write, new_batch
+from tests.campaign.model import Batch, Database
 from tests.campaign.registry import operation
 from tests.campaign.run import LINEARIZABLE, Finding, Run
+
+from samyama.testing.bolt import BoltConnection
 
 INDEXES = {
     "by_batch": "CREATE INDEX by_batch IF NOT EXISTS FOR (n:Item) ON (n.batch)",
@@ -24,8 +26,8 @@ WORDS = "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN cou
 PIECES = [*'()[]{}+-!"*?~/\\', "NOT ", "a AND ", "a OR ", "a:", "^2"]
 
 
-def _create(run: Run, name: str) -> Database:
-    database = run.pick(run.model.writable())
+def _create(run: Run, name: str, database: Database | None = None) -> Database:
+    database = database or run.pick(run.model.writable())
     run.administer((INDEXES | CONSTRAINTS)[name], db=database.name)
     database.schema[name] = "index" if name in INDEXES else "constraint"
     return database
@@ -45,6 +47,29 @@ def create_index(run: Run) -> None:
 @operation()
 def create_constraint(run: Run) -> None:
     _create(run, run.pick(CONSTRAINTS))
+
+
+@operation(2)
+def build_beside_writes(run: Run) -> None:
+    """An index or constraint on enough nodes for a background build catches up with the writes before its commit."""
+    database = run.pick(run.model.writable())
+    name, address = (
+        run.pick(sorted((INDEXES | CONSTRAINTS).keys() - database.schema.keys())),
+        ("", {"db": database.name}),
+    )
+    create = (INDEXES | CONSTRAINTS)[name]
+    run.write(new_batch(run, database, Batch(run.magnitude(150, 2_000), 1), address))
+
+    def transaction(connection: BoltConnection) -> None:
+        connection.begin(db=database.name)
+        run.statement(create)(connection)
+        for _ in range(3):
+            run.write(draw_write(run, database, address))
+        connection.commit()
+
+    run.send(transaction)
+    # The outcome may be unknown.
+    _create(run, name, database)
 
 
 @operation()

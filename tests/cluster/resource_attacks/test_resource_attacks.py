@@ -294,14 +294,18 @@ def test_a_query_does_not_exempt_later_pages_from_the_connection_limit(cluster: 
             stack.enter_context(closing(HTTPConnection(cluster.leader().http, timeout=60)))
             for _ in range(70)
         ]
-        for client in clients:
-            client.request("POST", "/db/neo4j/query/v2", '{"statement": "RETURN 1"}', headers)
-            client.getresponse().read()
-            client.request("GET", "/health/live")
-            client.getresponse().read()
-        clients[0].request("GET", "/health/live")
+
+        def connect_all() -> None:
+            for client in clients:
+                client.request("POST", "/db/neo4j/query/v2", '{"statement": "RETURN 1"}', headers)
+                client.getresponse().read()
+                # The first one stays active, so that only the limit can close it.
+                for active in (client, clients[0]):
+                    active.request("GET", "/health/live")
+                    active.getresponse().read()
+
         with pytest.raises(ConnectionError):
-            clients[0].getresponse()
+            connect_all()
 
 
 def test_a_large_failed_answer_is_streamed(cluster: Cluster) -> None:

@@ -27,6 +27,13 @@ SETUP = (
     "CREATE CONSTRAINT l_id IF NOT EXISTS FOR (l:L) REQUIRE l.id IS UNIQUE",
     "UNWIND range($first, $last) AS id CREATE (:L {id: id, v: [], n: 0})",
 )
+#: Some transactions follow one of these, so that lookups change between scans and seeks.
+SCHEMA_CHANGES = (
+    SETUP[0],
+    "DROP CONSTRAINT l_id IF EXISTS",
+    "CREATE INDEX l_v IF NOT EXISTS FOR (l:L) ON (l.n, l.v)",
+    "DROP INDEX l_v IF EXISTS",
+)
 READ = {
     "property": "MATCH (l:L {id: $k}) RETURN l.v",
     "chain": (
@@ -107,6 +114,8 @@ class _AppenderClient(threading.Thread):
         outcome: Outcome = "aborted"
         code = ""
         try:
+            if self.random.random() < 0.02:
+                connection.run(self.random.choice(SCHEMA_CHANGES), tx_timeout=TX_TIMEOUT_MS)
             connection.begin(tx_timeout=TX_TIMEOUT_MS, **({"mode": "r"} if reads_only else {}))
             for kind, key in wanted:
                 done.append(self._operation(connection, kind, key))

@@ -22,6 +22,7 @@ from tests.cluster.chaos.histories import KEPT
 from tests.cluster.retries import run_with_retries
 from tests.cluster.transactions.appenders import FINAL_READ, SETUP, Appended, AppenderSpecification
 
+from samyama.config.schema import Limits
 from samyama.testing import Cluster, Worker
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.checkers import Anomaly, Transaction, check_list_append
@@ -123,11 +124,12 @@ def _final(cluster: Cluster, spec: AppenderSpecification) -> dict[int, list[int]
 @click.option("--classes", default="kills,pauses,partitions,links", show_default=True)
 @click.option("--faults", default=2, show_default=True)
 @click.option("--seed", default=0, show_default=True)
-def main(count: int, nodes: int, classes: str, faults: int, seed: int) -> None:
+@click.option("--read-set-entries-max", default=Limits().read_set_entries_max, show_default=True)
+def main(count: int, nodes: int, classes: str, faults: int, seed: int, **limits: int) -> None:
     """Record list-append histories under faults and search them for cycles. Ends with 1 if there is an anomaly."""
     console = Console()
     anomalies = 0
-    with Cluster(nodes, links=nodes > 1, seed=seed) as cluster:
+    with Cluster(nodes, links=nodes > 1, seed=seed, settings={"limits": limits}) as cluster:
         for number in range(count):
             shape = ("property", "chain")[number % 2]
             verdict = run_history(cluster, number, shape, classes.split(","), seed + number, faults)

@@ -50,10 +50,41 @@ SCHEDULES = {
         a: commit
         auto: ...
     """,
-    "index on another label": """
-        a: @x SET x.v = 1
-        auto: CREATE INDEX FOR (n:Other) ON (n.v)
+    "unique key": """
+        auto: CREATE CONSTRAINT FOR (n:T) REQUIRE n.id IS UNIQUE
+        a: CREATE (:T {id: 4, v: 40})
+        auto: CREATE (:T {id: 5})
+        auto: MERGE (n:T {id: 4}) RETURN n.v -> waits
         a: commit
+        auto: ... -> [40]
+    """,
+    "outside a list": """
+        a: MATCH (n:T) WHERE n.id IN [1, 7] SET n.v = 0
+        auto: CREATE (:T {id: 6})
+        auto: CREATE (:T {id: 7}) -> waits
+        a: commit
+        auto: ...
+    """,
+    "apoc.merge.node without an index": """
+        a: CALL apoc.merge.node(['T'], {id: 4}, {v: 40}) YIELD node RETURN 1
+        auto: @x SET x.v = 0 CREATE (:T {id: 5})
+        auto: CREATE CONSTRAINT FOR (n:Other) REQUIRE n.v IS UNIQUE
+        auto: CALL apoc.merge.node(['T'], {id: 4}) YIELD node RETURN node.v -> waits
+        a: commit
+        auto: ... -> [40]
+    """,
+    "large commit after small ones": """
+        auto: CREATE INDEX FOR (n:T) ON (n.v)
+        a: @x UNWIND range(1, 300) AS i CREATE (:T {v: 1})
+        auto: @y @z SET y.v = 1 DELETE z
+        a: commit
+        auto: RETURN [COUNT { (:T {v: 1}) }, COUNT { (:T) }] -> [[301, 302]]
+    """,
+    "large commit that held a unique key briefly": """
+        auto: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS UNIQUE
+        a: @x UNWIND range(100, 400) AS v SET x.v = v
+        auto: CREATE (:T {v: 200})
+        a: commit -> !has taken a key
     """,
     "large transaction sees later commits": """
         a: UNWIND range(1, 300) AS i CREATE (:Many)
@@ -185,6 +216,17 @@ def test_the_idle_timeout_ends_only_a_holder_that_blocks() -> None:
         b: commit
     """
     play(schedule, idle_in_transaction_timeout_ms=1)
+
+
+def test_a_commit_larger_than_the_history_aborts_only_overlapping_transactions() -> None:
+    schedule = """
+        a: @x SET x.v = 11
+        b: MATCH (n:Many) RETURN count(n) -> [0]
+        auto: CREATE (n:Many) WITH n UNWIND range(1, 1500000) AS i SET n.v = i -> ends
+        a: commit
+        b: CREATE () -> !too many changes
+    """
+    play(schedule, memory_bytes_max=1 << 30)
 
 
 def test_long_statements_commit_under_conflicting_traffic() -> None:

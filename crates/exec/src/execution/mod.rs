@@ -3,18 +3,19 @@
 
 pub(crate) mod runner;
 
+use std::cell::RefCell;
+use std::sync::Arc;
+
 use samyama_base::allocator::untracked;
-use samyama_graph::{Effect, Map, Value};
+use samyama_graph::{Effect, Map, SchemaBuild, Value};
 
 use self::runner::Runner;
 use crate::expression::{Context, transfer};
-use crate::limits::READ_SET_ENTRIES_DEFAULT;
 use crate::reads::ReadRecorder;
 use crate::{
     Access, Batch, Caller, CancelFlag, ClockAndSeed, Counters, ExecError, IdLease, IsolationLevel, Limits,
     Parameters, Plan, PlanKind, PlanMode, Read, ReadSet, profile,
 };
-use std::cell::RefCell;
 
 /// Rows of the first batch. Later batches grow up to `BATCH_ROWS_MAX`; a small first batch keeps the
 /// memory of a point query small.
@@ -33,6 +34,8 @@ const SHARED_ROWS_DIVISOR: usize = 64;
 pub struct Finished {
     /// The changes to the graph, in order.
     pub effects: Vec<Effect>,
+    /// The builds for the indexes and constraints that these create. Their work is lost if they are dropped before the commit.
+    pub builds: Vec<Arc<SchemaBuild>>,
     /// What applying them to the draft has allocated, minus what it has freed.
     pub draft_bytes: isize,
     /// What the statement read. Empty if it ran on a view.
@@ -82,7 +85,7 @@ impl<'a> Execution<'a> {
     /// A parameter is missing, or the plan does not fit this executor.
     pub fn open(
         plan: &'a Plan,
-        access: Access<'a>,
+        (access, concurrency): (Access<'a>, Option<Concurrency<'a>>),
         parameters: &'a Parameters,
         clock_and_seed: ClockAndSeed,
         limits: Limits,
@@ -90,7 +93,6 @@ impl<'a> Execution<'a> {
         caller: Caller<'a>,
     ) -> Result<Self, ExecError> {
         plan.check_parameters(parameters)?;
-        let is_write = matches!(access, Access::Write(_));
         let access = match access {
             // Such a plan only reads, and the column runtime borrows values from the graph.
             Access::Write(draft) if plan.chunks().is_some() => Access::Read(draft),
@@ -99,9 +101,11 @@ impl<'a> Execution<'a> {
         let mut context = Context::new(access, parameters, clock_and_seed, limits, cancel, caller);
         context.statement.plan = Some(plan);
         context.statement.writes = plan.kind() != PlanKind::Read;
-        context.statement.reads = is_write.then(|| {
-            Box::new(RefCell::new(ReadRecorder::new(IsolationLevel::default(), READ_SET_ENTRIES_DEFAULT)))
-        });
+        if let Some(Concurrency { isolation, read_set_entries_max, ids }) = concurrency {
+            context.statement.ids = Some(ids);
+            context.statement.reads =
+                Some(Box::new(RefCell::new(ReadRecorder::new(isolation, read_set_entries_max))));
+        }
         context.check_before_build(plan)?;
         let runner = plan.with_stack(|| Runner::open(plan, &mut context))?;
         Ok(Execution {
@@ -116,14 +120,6 @@ impl<'a> Execution<'a> {
             is_finished: false,
             failure: None,
         })
-    }
-
-    /// Must come before the first row of a statement on a draft, unless no other transaction can run.
-    pub fn with(mut self, concurrency: Concurrency<'a>) -> Self {
-        let Concurrency { isolation, read_set_entries_max, ids } = concurrency;
-        self.context.statement.ids = Some(ids);
-        self.context.with_recorder(|recorder| *recorder = ReadRecorder::new(isolation, read_set_entries_max));
-        self
     }
 
     /// Returns the next rows, or None at the end.
@@ -221,6 +217,7 @@ impl<'a> Execution<'a> {
             statement.reads.map(|recorder| recorder.into_inner().finish(rights)).unwrap_or_default();
         Finished {
             effects: statement.effects,
+            builds: statement.builds,
             draft_bytes: statement.draft_bytes,
             reads,
             snapshot_reads,

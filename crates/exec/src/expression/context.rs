@@ -196,10 +196,15 @@ impl<'a> Context<'a> {
     /// Returns an error if the statement was cancelled or has used up its time or its memory. Called at every batch, every
     /// tick and about every thousand steps. A statement that has used more than its share of the processor pauses here.
     pub fn check(&self) -> Result<(), ExecError> {
+        self.memory.check()?;
+        self.check_time()
+    }
+
+    /// Like [`Context::check`], without the memory limit.
+    pub(crate) fn check_time(&self) -> Result<(), ExecError> {
         if self.cancel.is_raised() || self.stop.as_ref().is_some_and(CancelFlag::is_raised) {
             return Err(ExecError::cancelled());
         }
-        self.memory.check()?;
         if let Some(scheduler) =
             self.caller.resources.scheduler.as_ref().filter(|_| self.limits.budget.is_none())
         {

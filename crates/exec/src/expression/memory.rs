@@ -119,6 +119,11 @@ impl<'a> Memory<'a> {
         self.share.as_ref().is_none_or(|share| share.may_overwrite(graph))
     }
 
+    /// Gives back the shared memory that [`Memory::ensure_growth`] has taken, and returns its size.
+    pub(crate) fn release_growth(&self) -> usize {
+        self.share.as_ref().map_or(0, Share::release_growth)
+    }
+
     /// Takes back `bytes` of the growth that [`Memory::ensure_growth`] has counted.
     pub(crate) fn undo_growth(&self, bytes: usize) {
         self.share.iter().for_each(|share| share.shrink(bytes));

@@ -108,6 +108,13 @@ impl<'a> Share<'a> {
         self.memory.may_overwrite(graph)
     }
 
+    pub(crate) fn release_growth(&self) -> usize {
+        let bytes = self.growth_taken.take();
+        self.growth_allowed.set(0);
+        self.memory.give_back(bytes);
+        bytes
+    }
+
     pub(crate) fn shrink(&self, bytes: usize) {
         self.growth.set(self.growth.get().saturating_sub(bytes));
     }

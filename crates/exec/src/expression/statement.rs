@@ -22,6 +22,7 @@ pub struct Statement<'a> {
     pub(crate) ids: Option<&'a mut IdLease>,
     /// The changes that the statement made, in order.
     pub effects: Vec<Effect>,
+    pub(crate) builds: Vec<std::sync::Arc<samyama_graph::SchemaBuild>>,
     /// The position in `effects` of the last large value that was written to each property.
     pub(crate) large_values: FxHashMap<(Entity, KeyId), usize>,
     /// What applying them has allocated, minus what it has freed.

@@ -5,12 +5,13 @@
 //! implements the interface for Rust, and `crates/py` for Python.
 
 use std::any::Any;
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::RwLock;
-use samyama_graph::{Action, Copied, CopiedNode, Graph, Map, NodeId, RelationshipId, Value};
+use samyama_graph::{Action, Copied, CopiedNode, Graph, IndexId, Map, NodeId, RelationshipId, Value};
 use serde::{Deserialize, Serialize};
 
 use super::resources::{CompiledText, InnerOutcome};
@@ -126,6 +127,9 @@ pub trait ProcedureContext {
 
     /// Returns the graph for reading only what `read` names, which causes fewer conflicts than [`Self::graph`].
     fn graph_for(&self, read: Read) -> &Graph;
+
+    /// Returns the graph with an index installed, and waits for that if it is populating. It records no read.
+    fn graph_with_index(&self, index: IndexId) -> Result<Cow<'_, Graph>, ExecError>;
 
     /// Returns the lowest id of the nodes that this run of the statement has created. All older nodes have lower ids.
     fn first_created_node(&self) -> Option<NodeId>;

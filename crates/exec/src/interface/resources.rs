@@ -127,6 +127,17 @@ pub struct GraphQuery {
     pub writes: bool,
 }
 
+impl GraphQuery {
+    /// The parameter with the statement clock and the transaction clock of the composite statement, in nanoseconds.
+    pub const CLOCKS: &str = "\0clocks";
+
+    pub fn clocks_ns(parameters: &Map) -> Option<(i128, i128)> {
+        let Value::List(clocks) = parameters.get(Self::CLOCKS)? else { return None };
+        let [Value::Integer(statement), Value::Integer(transaction)] = clocks[..] else { return None };
+        Some((statement.into(), transaction.into()))
+    }
+}
+
 /// The rows of a [`GraphQuery`]. Its statement may still run, and ends if this is dropped.
 pub trait GraphRows: Send {
     /// Waits for the next rows and returns them. Returns None at the end.

@@ -49,6 +49,9 @@ impl GraphQueryTemplate {
         let (text, by_element_id, writes) = (Arc::clone(&self.text), self.by_element_id, self.writes);
         // Another thread runs the statement and frees its parts.
         untracked(|| {
+            let clocks_ns = [context.clock_and_seed.statement_ns, context.clock_and_seed.transaction_ns];
+            let clocks = clocks_ns.map(|ns| Value::Integer(ns as i64)).to_vec();
+            Arc::make_mut(&mut parameters).insert(GraphQuery::CLOCKS.into(), clocks.into());
             let query = GraphQuery {
                 graph: Arc::from(&*graph),
                 by_element_id,

@@ -1,6 +1,6 @@
 //! Where effects have changed a graph. The values are looked up in the graphs before and after them.
 
-use samyama_graph::{Effect, EntityKind, Graph, KeyId, LabelId, NodeId};
+use samyama_graph::{Effect, EntityKind, KeyId, LabelId, NodeId};
 
 use super::read::Entity;
 
@@ -10,8 +10,10 @@ pub enum GraphChange {
     Existence(Entity),
     Label(NodeId, LabelId),
     Property(Entity, KeyId),
-    /// An index or constraint was created on this label or type. None if one was dropped.
-    Schema(Option<EntityKind>),
+    NewIndex(EntityKind),
+    NewConstraint(EntityKind),
+    /// An index or constraint was dropped.
+    Dropped,
 }
 
 impl GraphChange {
@@ -35,13 +37,13 @@ impl GraphChange {
                     Some(GraphChange::Label(id, label))
                 }
                 Effect::CreateIndex(ref index) => {
-                    indexed = Some(index.entities().map(|kind| GraphChange::Schema(Some(kind))));
+                    indexed = Some(index.entities().map(GraphChange::NewIndex));
                     None
                 }
                 Effect::CreateConstraint { ref constraint, .. } => {
-                    Some(GraphChange::Schema(Some(constraint.entity)))
+                    Some(GraphChange::NewConstraint(constraint.entity))
                 }
-                Effect::DropIndex { .. } | Effect::DropConstraint { .. } => Some(GraphChange::Schema(None)),
+                Effect::DropIndex { .. } | Effect::DropConstraint { .. } => Some(GraphChange::Dropped),
             };
             change.into_iter().chain(indexed.into_iter().flatten())
         })
@@ -51,15 +53,7 @@ impl GraphChange {
         match self {
             GraphChange::Existence(entity) | GraphChange::Property(entity, _) => Some(entity),
             GraphChange::Label(id, _) => Some(Entity::Node(id)),
-            GraphChange::Schema(_) => None,
+            GraphChange::NewIndex(_) | GraphChange::NewConstraint(_) | GraphChange::Dropped => None,
         }
     }
-}
-
-/// Changes, with the unrestricted graphs between which they lie.
-#[derive(Clone, Copy)]
-pub struct GraphChanges<'g> {
-    pub list: &'g [GraphChange],
-    pub before: &'g Graph,
-    pub after: &'g Graph,
 }

@@ -14,6 +14,7 @@ use crate::value_size::value_bytes;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ConditionKind {
     Equal,
+    In,
     Lower { is_included: bool },
     Upper { is_included: bool },
     Prefix,
@@ -68,6 +69,9 @@ fn collect<'p>(
         Expression::Binary { operator: BinaryOperator::StartsWith, left, right } => {
             found.push(condition(left, ConditionKind::Prefix, right)?)
         }
+        Expression::Binary { operator: BinaryOperator::In, left, right } => {
+            found.push(condition(left, ConditionKind::In, right)?)
+        }
         Expression::Comparison { operands, operators } => {
             for (pair, operator) in operands.windows(2).zip(operators) {
                 let (forward, mirrored) = kinds_of(*operator)?;
@@ -99,16 +103,21 @@ fn is_fixed(value: &Expression, node: u32) -> bool {
     match value {
         Expression::Literal { .. } | Expression::Parameter { .. } | Expression::AutoParameter { .. } => true,
         Expression::Slot { slot } => *slot != node,
-        Expression::Property { entity, .. } => is_fixed(entity, node),
+        Expression::ListLiteral { items } => items.iter().all(|item| is_fixed(item, node)),
+        Expression::Property { entity: inner, .. } | Expression::Once { value: inner, .. } => {
+            is_fixed(inner, node)
+        }
         _ => false,
     }
 }
 
 /// Combines the equalities, and the bounds on one more key. `evaluate` returns None for an unknown value, which ends the list.
-pub(crate) fn lookup_of<V>(
+/// Returns one lookup for each value of the first IN. All have the same keys.
+pub(crate) fn lookups_of<V>(
     conditions: &[ScanCondition<V>],
     mut evaluate: impl FnMut(&V) -> Option<Value>,
-) -> Lookup {
+) -> Vec<Lookup> {
+    let mut choices = None;
     let (mut keys, mut bounded, mut range) = (Vec::new(), None, IndexRange::default());
     for ScanCondition { key, kind, value } in conditions {
         let Some(value) = evaluate(value).filter(|value| value_bytes(value) <= READ_BOUND_BYTES_MAX) else {
@@ -116,7 +125,7 @@ pub(crate) fn lookup_of<V>(
         };
         let bound =
             |is_included, value| if is_included { Bound::Included(value) } else { Bound::Excluded(value) };
-        if *kind != ConditionKind::Equal && *bounded.get_or_insert(key) != key {
+        if !matches!(kind, ConditionKind::Equal | ConditionKind::In) && *bounded.get_or_insert(key) != key {
             continue;
         }
         match (*kind, value) {
@@ -124,14 +133,26 @@ pub(crate) fn lookup_of<V>(
                 keys.push(Arc::clone(key));
                 range.equal.push(value);
             }
+            (ConditionKind::In, Value::List(items)) if choices.is_none() && items.len() <= READ_LIST_MAX => {
+                choices = Some((key, items))
+            }
+            // The filter may fail here, also for nodes that later conditions would skip.
+            (ConditionKind::In, _) => break,
             (ConditionKind::Lower { is_included }, value) => range.lower = bound(is_included, value),
             (ConditionKind::Upper { is_included }, value) => range.upper = bound(is_included, value),
             (ConditionKind::Prefix, Value::String(prefix)) => range.prefix = Some(prefix),
             (ConditionKind::Prefix, _) => {}
         }
     }
-    keys.extend(bounded.cloned());
-    Lookup { keys: keys.into(), range }
+    keys.extend(choices.iter().map(|(key, _)| *key).chain(bounded).cloned());
+    let lookup = Lookup { keys: keys.into(), range };
+    let Some((_, items)) = choices else { return vec![lookup] };
+    let with_item = |item: &Value| {
+        let mut lookup = lookup.clone();
+        lookup.range.equal.push(item.clone());
+        lookup
+    };
+    items.iter().map(with_item).collect()
 }
 
 /// Returns whether the values of an index's keys are in the range under Cypher's comparisons.

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use super::conditions::{ConditionKind, ScanCondition, lookup_of, scan_conditions};
+use super::conditions::{ConditionKind, ScanCondition, lookups_of, scan_conditions};
 use super::predicates::{Coverage, Domain};
 use super::recorder::ReadRecorder;
 use super::set::Reads;
@@ -34,8 +34,9 @@ type PlanCondition<'p> = ScanCondition<&'p Expression>;
 
 impl Promotion<'_> {
     fn add(&mut self, domain: Domain, conditions: &[PlanCondition<'_>]) {
-        let lookup = lookup_of(conditions, |value| value.given(self.parameters).cloned());
-        self.reads.predicates.add(domain, &lookup, self.coverage.clone(), self.reads.entries_max);
+        for lookup in lookups_of(conditions, |value| value.given(self.parameters).cloned()) {
+            self.reads.predicates.add(domain.clone(), &lookup, self.coverage.clone(), self.reads.entries_max);
+        }
     }
 
     /// Covers the nodes that are found other than through a relationship. `conditions` are those of the filters above.

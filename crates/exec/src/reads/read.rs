@@ -81,9 +81,11 @@ pub enum Read {
     NodesMatching(Option<Arc<str>>, Lookup),
     /// The same for the relationships of a type.
     RelationshipsMatching(Arc<str>, Lookup),
+    /// Only what is not transactional, such as the names of tokens. It conflicts with nothing.
+    Names,
     /// Which indexes and constraints exist.
     Schema,
-    /// That a label or type gets no new index or constraint.
+    /// That a label or type gets no new constraint and, if the transaction writes much, no new index.
     SchemaOf(EntityKind),
     /// For a procedure that does not say what it reads.
     Everything,

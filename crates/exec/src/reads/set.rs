@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{Direction, EntityKind, NodeId, Rights};
+use samyama_graph::{Direction, EntityKind, Graph, IndexRange, NodeId, Rights, Value};
 
+use super::change::GraphChange;
 use super::ids::{IdBitmap, hash_of};
 use super::predicates::{Coverage, Domain, PredicateSet};
 use super::read::{Entity, Lookup, Read, ReadKind, Side};
@@ -32,6 +33,8 @@ pub(super) struct Reads {
     pub(super) predicates: PredicateSet,
     /// Holds [`kind_number`].
     pub(super) schema_of: IdBitmap,
+    /// The size of the values that a new index could have to store.
+    pub(super) written_bytes: usize,
     /// The hashes of the names.
     pub(super) label_changes: IdBitmap,
     pub(super) schema: bool,
@@ -66,7 +69,7 @@ impl ByName {
     }
 
     /// Yields the bitmaps that count for a name, or all of them.
-    fn bitmaps(&self, name: Option<&str>) -> impl Iterator<Item = &IdBitmap> {
+    pub(super) fn bitmaps(&self, name: Option<&str>) -> impl Iterator<Item = &IdBitmap> {
         let named = self.named.iter().filter(move |(known, _)| name.is_none_or(|name| **known == *name));
         named.map(|(_, ids)| ids).chain([&self.any])
     }
@@ -129,6 +132,7 @@ impl Reads {
                 select(Domain::Relationships(Some(Arc::clone(name))), lookup)
             }
             Read::LabelChanges(name) => self.label_changes.insert(hash_of(name.as_ref()), max),
+            Read::Names => {}
             Read::Schema => self.schema = true,
             Read::SchemaOf(kind) => self.schema_of.insert(kind_number(*kind), max),
             Read::Everything => self.everything = true,
@@ -148,6 +152,7 @@ impl Reads {
         self.predicates.extend(&other.predicates, max);
         self.schema_of.extend(&other.schema_of, max);
         self.label_changes.extend(&other.label_changes, max);
+        self.written_bytes += other.written_bytes;
         self.schema |= other.schema;
         self.everything |= other.everything;
     }
@@ -181,6 +186,29 @@ impl ReadSet {
 
     pub fn memory_bytes(&self) -> usize {
         self.0.as_ref().map_or(0, |reads| reads.memory_bytes())
+    }
+
+    /// Adds a lookup of each unique key that changes have taken, so that another transaction waits instead of taking it too.
+    pub fn add_unique_keys(&mut self, changes: impl Iterator<Item = GraphChange>, after: &Graph) {
+        let Some(reads) = self.0.as_mut().map(Arc::make_mut) else { return };
+        for (change, entity) in changes.filter_map(|change| Some((change, change.entity()?))) {
+            for index in entity.kinds(after).flat_map(|kind| after.indexes_on(kind)) {
+                if index.owner.is_none()
+                    || matches!(change, GraphChange::Property(_, key) if !index.keys.contains(&key))
+                {
+                    continue;
+                }
+                let equal: Vec<Value> = index.keys.iter().map(|key| entity.property(after, *key)).collect();
+                let keys = index.keys.iter().map(|key| Arc::clone(after.property_key_name(*key))).collect();
+                let lookup = Lookup { keys, range: IndexRange { equal, ..IndexRange::default() } };
+                reads.predicates.add(
+                    Domain::of(index.entity, after),
+                    &lookup,
+                    Coverage::Nothing,
+                    reads.entries_max,
+                );
+            }
+        }
     }
 
     /// Returns the entities that were read with [`Read::ForUpdate`], if there are any.

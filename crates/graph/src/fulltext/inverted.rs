@@ -82,14 +82,11 @@ impl Vocabulary {
 
 impl InvertedIndex {
     /// Builds the index of values that have texts, in the order of their entities.
-    pub(crate) fn build<'v>(
-        analyzer: &'static Analyzer,
-        values: impl Iterator<Item = (u64, &'v Value)>,
-    ) -> Self {
+    pub(crate) fn build(analyzer: &'static Analyzer, values: impl Iterator<Item = (u64, Value)>) -> Self {
         let (mut vocabulary, mut statistics) = (Vocabulary::default(), FieldStatistics::default());
         let (mut writers, mut blocks) = (Vec::new(), Vec::new());
         for (id, value) in values {
-            let length = vocabulary.analyze(analyzer, value, |number, term, norm, positions| {
+            let length = vocabulary.analyze(analyzer, &value, |number, term, norm, positions| {
                 writers.resize_with(writers.len().max(number + 1), BlockWriter::default);
                 if !writers[number].accepts(id) {
                     blocks.extend(writers[number].finish(term, id - 1));

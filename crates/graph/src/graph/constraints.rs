@@ -4,12 +4,13 @@
 //! `CREATE (n:P) SET n.name = 'x'` is allowed even if every `P` must have a name. `Draft::apply` therefore
 //! does not check them when an entity changes. The code that computes effects must call
 //! [`Graph::node_violation`] or [`Graph::relationship_violation`] for each entity that it has changed, before
-//! it passes the effects on. When a constraint is created, `Draft::apply` checks the whole graph.
+//! it passes the effects on. A new constraint is checked on all entities (`builds/`).
 //!
 //! Constraints also hold for properties that are hidden from the user who changes the graph.
 
 use std::sync::Arc;
 
+use crate::index::source::IndexSource;
 use crate::schema::Violation;
 use crate::{
     ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, KeyId, NodeId, RelationshipId,
@@ -30,6 +31,17 @@ impl ConstraintDefinition {
             }
         };
         self.keys.iter().copied().find(|key| is_broken(&property(*key)))
+    }
+
+    /// Checks the existence and the type of the properties of these entities.
+    pub(crate) fn check(
+        &self,
+        source: &IndexSource,
+        mut ids: impl Iterator<Item = u64>,
+    ) -> Result<(), ApplyError> {
+        let violation =
+            ids.find_map(|id| self.violation(id, |key| source.properties.get(id, key).to_value()));
+        violation.map_or(Ok(()), |violation| Err(ApplyError::RuleViolated(violation)))
     }
 
     fn violation(&self, entity: u64, property: impl Fn(KeyId) -> Value) -> Option<Violation> {
@@ -60,39 +72,11 @@ impl Graph {
         ours.find_map(|one| one.violation(id.0, |key| self.relationship_properties.get(id.0, key).to_value()))
     }
 
-    /// Checks that all existing entities fulfil a constraint.
-    pub(crate) fn check_rule(&self, constraint: &ConstraintDefinition) -> Result<(), ApplyError> {
-        let mut found = None;
-        match constraint.entity {
-            EntityKind::Node(label) => {
-                let Some(set) = self.by_label.get(usize::from(label.0)) else {
-                    return Err(ApplyError::Inconsistent(format!("label {} is unknown", label.0)));
-                };
-                set.scan(0, usize::MAX, |id| {
-                    if found.is_none() {
-                        found = constraint.violation(id, |key| self.node_property(NodeId(id), key));
-                    }
-                });
-            }
-            EntityKind::Relationship(type_id) => {
-                let Some(set) = self.by_type.get(usize::from(type_id.0)) else {
-                    return Err(ApplyError::Inconsistent(format!("type {} is unknown", type_id.0)));
-                };
-                set.scan(0, usize::MAX, |id| {
-                    if found.is_none() {
-                        let id = RelationshipId(id);
-                        found = constraint.violation(id.0, |key| self.relationship_property(id, key));
-                    }
-                });
-            }
-        }
-        found.map_or(Ok(()), |violation| Err(ApplyError::RuleViolated(violation)))
-    }
-
     /// Checks that all entities fulfil all constraints. This is part of the self-check.
     pub(crate) fn verify_rules(&self) -> Result<(), String> {
         for constraint in self.constraints.iter() {
-            self.check_rule(constraint).map_err(|error| error.to_string())?;
+            let source = self.source_of([constraint.entity], &constraint.keys);
+            constraint.check(&source, source.scan(&|_| true)).map_err(|error| error.to_string())?;
         }
         let mut problem = None;
         self.nodes.for_each(|id, _| {

@@ -62,6 +62,23 @@ impl View {
         View::from_graph(Graph { transaction_number, schema_epoch, fingerprint, ..graph })
     }
 
+    /// Returns this graph for a replica. From here on, effects leave large indexes populating, and the caller runs their builds.
+    pub fn with_deferred_builds(&self) -> View {
+        let mut graph = Graph::clone(self);
+        graph.builds.registry.get_or_insert_default();
+        View::from_graph(graph)
+    }
+
+    /// See [`Draft::install_ready_indexes`].
+    pub fn with_ready_indexes(self) -> View {
+        if self.ready_indexes().next().is_none() {
+            return self;
+        }
+        let mut draft = Draft::new(&self);
+        draft.install_ready_indexes();
+        draft.freeze()
+    }
+
     /// Returns the graph as a user may see it. What the user may not see does not exist for any function that
     /// reads the returned view. It is free of cost if the user may see everything.
     pub fn seen_by(&self, rights: &Arc<Rights>) -> View {
@@ -119,13 +136,51 @@ impl Draft {
         Ok(())
     }
 
-    /// Applies an effect that is not committed yet, and so can still be rejected for its size.
+    /// Applies an effect that is not committed yet, and so can still be rejected for its size. Unlike [`Draft::apply`], it never
+    /// skips a constraint: if the caller has not run the builds that it needs, it does their work.
     ///
     /// # Errors
     /// Those of [`Draft::apply`], and [`ApplyError::EntityTooLarge`].
     pub fn apply_uncommitted(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         self.graph.check_entity_growth(effect)?;
-        self.apply(effect)
+        self.populations_needed_by(effect).into_iter().for_each(|index| self.graph.finish_population(index));
+        let install = self.graph.validate(effect)?;
+        self.apply(effect)?;
+        install.into_iter().for_each(|install| install(&mut self.graph));
+        Ok(())
+    }
+
+    /// Installs the populating indexes that have caught up. This changes no replicated state.
+    pub fn install_ready_indexes(&mut self) {
+        let ready: Vec<_> = self.ready_indexes().collect();
+        ready.into_iter().for_each(|index| self.graph.finish_population(index));
+    }
+
+    /// Moves a validated transaction from `base` to `head` by applying the effects between those, rather than its own again.
+    /// Returns None if the result, or the success of any effect, could depend on that order.
+    pub fn rebased<'e>(
+        mut self,
+        base: &Graph,
+        head: &Graph,
+        mut between: impl Iterator<Item = &'e Effect>,
+    ) -> Option<Draft> {
+        let schema = |graph: &Graph| (graph.schema_fingerprint, graph.next_index);
+        // A unique key that one side has held only briefly could collide in log order.
+        let both_insert = |index: &IndexDefinition| {
+            let [old, own, other] =
+                [base, &self, head].map(|graph| graph.index(index.id).map(|index| index.insertions));
+            own != old && other != old
+        };
+        let is_unsafe = |index: &IndexDefinition| {
+            index.owner.is_some() && (base.is_populating(index.id) || both_insert(index))
+        };
+        if schema(&self) != schema(base) || schema(head) != schema(base) || base.indexes().any(is_unsafe) {
+            return None;
+        }
+        let expected = self.fingerprint.wrapping_add(head.fingerprint).wrapping_sub(base.fingerprint);
+        between.try_for_each(|effect| self.graph.change(effect)).ok()?;
+        self.graph.transaction_number = head.transaction_number;
+        (self.fingerprint == expected).then_some(self)
     }
 
     fn apply_for_actor(&mut self, effect: &Effect) -> Result<(), ApplyError> {

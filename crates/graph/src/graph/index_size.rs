@@ -83,15 +83,12 @@ impl Graph {
     }
 
     fn build_bytes(&self, index: &IndexDefinition) -> usize {
-        let ids = self.covered_by(index).unwrap_or_default().into_iter();
+        let source = self.source_of(index.entities(), &index.keys);
+        let ids = || source.scan(&|_| true);
         let IndexKind::Fulltext { analyzer, .. } = &index.kind else {
-            return ids.map(|id| self.entity_bytes(index, id)).sum();
+            return ids().map(|id| self.entity_bytes(index, id)).sum();
         };
-        index
-            .keys
-            .iter()
-            .map(|key| field_bytes(analyzer, ids.clone().map(|id| self.stored(index, id, *key))))
-            .sum()
+        index.keys.iter().map(|key| field_bytes(analyzer, ids().map(|id| self.stored(index, id, *key)))).sum()
     }
 
     fn entity_bytes(&self, index: &IndexDefinition, id: u64) -> usize {

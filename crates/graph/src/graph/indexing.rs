@@ -5,39 +5,13 @@ use std::sync::Arc;
 use smallvec::SmallVec;
 
 use super::draft::{constraint_fact, index_fact};
-use crate::compare::Equivalent;
 use crate::index::schema_catalog::Numbers;
-use crate::index::{Index, IndexKey};
+use crate::index::{Index, IndexKey, index_keys};
 use crate::store::properties::PropertyStore;
-use crate::store::record::{Labels, Properties, PropertyList, property};
+use crate::store::record::{Labels, Properties, PropertyList};
 use crate::{
-    ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, IndexDefinition, IndexId, IndexKind,
-    KeyId, TypeId, Value, fulltext,
+    ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, IndexDefinition, IndexId, TypeId,
 };
-
-/// Returns the values of all `keys`, or None if a property is missing. NaN is equal to nothing, but is
-/// included, because a lookup for entities that have the property must find it.
-fn whole_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
-    keys.iter()
-        .map(|key| properties.iter().find(|(k, _)| k == key).map(|(_, value)| Equivalent(value.clone())))
-        .collect()
-}
-
-/// Returns the keys under which an index stores an entity with these properties. The index must cover the
-/// entity.
-pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) -> SmallVec<[IndexKey; 1]> {
-    match &definition.kind {
-        IndexKind::Range | IndexKind::Text | IndexKind::Point => {
-            whole_key(&definition.keys, properties).into_iter().collect()
-        }
-        IndexKind::Fulltext { .. } => (0..)
-            .zip(definition.keys.iter().map(|key| property(properties, *key)))
-            .filter(|(_, value)| fulltext::texts(value).next().is_some())
-            .map(|(field, value)| [Value::Integer(field), value].into_iter().map(Equivalent).collect())
-            .collect(),
-        IndexKind::Vector { .. } => SmallVec::new(),
-    }
-}
 
 fn covers_node(definition: &IndexDefinition, labels: &Labels) -> bool {
     definition.entities().any(|entity| matches!(entity, EntityKind::Node(label) if labels.contains(label)))
@@ -82,9 +56,8 @@ impl Graph {
                 definition.name
             )));
         }
-        let index = self.build_index(definition, constraint)?;
-        self.indexes.insert(definition.id.0, index);
-        self.add_vector_index(definition);
+        definition.entities().try_for_each(|entity| self.check_entity_kind(entity))?;
+        self.populate(Some(definition), constraint)?;
         self.note_schema(index_fact(definition), true);
         self.next_index = definition.id.0 + 1;
         Ok(())
@@ -104,9 +77,10 @@ impl Graph {
             return Err(ApplyError::Inconsistent(format!("constraint `{name}` and its index disagree")));
         }
         constraint.keys.iter().try_for_each(|key| self.check_key(*key))?;
-        self.check_rule(constraint)?;
-        if let Some(index) = index {
-            self.create_index(index, Some(constraint))?;
+        self.check_entity_kind(constraint.entity)?;
+        match index {
+            Some(index) => self.create_index(index, Some(constraint))?,
+            None => self.populate(None, Some(constraint))?,
         }
         self.constraints.insert(self.constraints.next_number(), constraint.clone());
         self.rules += u32::from(constraint.kind != ConstraintKind::Unique);
@@ -114,45 +88,10 @@ impl Graph {
         Ok(())
     }
 
-    /// Builds an index from a scan of the graph. If the index belongs to a constraint, a second entity with
-    /// the same key is an error.
-    pub(super) fn build_index(
-        &self,
-        definition: &IndexDefinition,
-        constraint: Option<&ConstraintDefinition>,
-    ) -> Result<Index, ApplyError> {
-        let store = match definition.entity {
-            EntityKind::Node(_) => &self.node_properties,
-            EntityKind::Relationship(_) => &self.relationship_properties,
-        };
-        let entries = self.covered_by(definition)?.into_iter().flat_map(|id| {
-            let keys = index_keys(definition, &store.list_of_keys(id, &definition.keys));
-            keys.into_iter().map(move |key| (key, id))
-        });
-        let mut index = Index::new(definition.clone());
-        if let (Some((refused, existing)), Some(constraint)) = (index.fill(entries), constraint) {
-            let constraint = Arc::clone(&constraint.name);
-            return Err(ApplyError::UniquenessViolated { constraint, existing, refused });
-        }
-        Ok(index)
-    }
-
-    /// Returns the entities with any of the labels or types of an index, in ascending order.
-    pub(crate) fn covered_by(&self, definition: &IndexDefinition) -> Result<Vec<u64>, ApplyError> {
-        let mut ids = Vec::new();
-        for entity in definition.entities() {
-            let (sets, kind, token) = match entity {
-                EntityKind::Node(label) => (&self.by_label, "label", label.0),
-                EntityKind::Relationship(type_id) => (&self.by_type, "type", type_id.0),
-            };
-            let Some(set) = sets.get(usize::from(token)) else {
-                return Err(ApplyError::Inconsistent(format!("{kind} {token} is unknown")));
-            };
-            set.append(0, usize::MAX, &mut ids, |id| id);
-        }
-        ids.sort_unstable();
-        ids.dedup();
-        Ok(ids)
+    fn check_entity_kind(&self, entity: EntityKind) -> Result<(), ApplyError> {
+        self.members(entity)
+            .map(drop)
+            .ok_or_else(|| ApplyError::Inconsistent(format!("{entity:?} is unknown")))
     }
 
     pub(crate) fn drop_index(&mut self, name: &Arc<str>) -> Result<(), ApplyError> {
@@ -169,6 +108,7 @@ impl Graph {
 
     fn forget_index(&mut self, id: IndexId) {
         self.vectors.remove(id);
+        self.builds.populating.remove(&id.0);
         if let Some(index) = self.indexes.remove(id.0) {
             self.note_schema(index_fact(&index.definition), false);
         }
@@ -231,7 +171,7 @@ impl Graph {
 
     pub(crate) fn entries_in(&self, indexes: &Numbers, properties: &Properties) -> IndexEntryKeys {
         let mut entries = IndexEntryKeys::new();
-        for number in indexes {
+        for number in indexes.iter().filter(|number| !self.is_populating(IndexId(**number))) {
             let Some(index) = self.indexes.get(*number) else { continue };
             entries.extend(index_keys(&index.definition, properties).into_iter().map(|key| (*number, key)));
         }

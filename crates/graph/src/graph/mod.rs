@@ -9,6 +9,7 @@
 //! do so, too; `tests/hidden.rs` compares all of them with a graph that lacks what is hidden.
 
 pub(crate) mod access_filter;
+pub(crate) mod builds;
 pub(crate) mod constraints;
 pub(crate) mod draft;
 pub(crate) mod entities;
@@ -72,6 +73,7 @@ pub struct Graph {
     pub(crate) indexes: SchemaCatalog<Index>,
     /// The content of the vector indexes.
     pub(crate) vectors: crate::graph::vector::VectorIndexes,
+    pub(crate) builds: builds::SchemaBuilds,
     /// All constraints, including those that own an index.
     pub(crate) constraints: SchemaCatalog<ConstraintDefinition>,
     /// The number of constraints on single entities, which are all constraints except uniqueness.
@@ -416,6 +418,11 @@ impl Graph {
         numbers.into_iter().filter_map(move |number| self.indexes.get(number)).map(|index| &index.definition)
     }
 
+    /// Yields those of [`Graph::indexes_on`] that [`Graph::index_seek`] can read.
+    pub fn seekable_indexes_on(&self, entity: EntityKind) -> impl Iterator<Item = &IndexDefinition> + '_ {
+        self.indexes_on(entity).filter(|index| index.kind.is_ordered() && !self.is_populating(index.id))
+    }
+
     /// Yields the constraints on a label or type, in the order in which they were created.
     pub fn constraints_on(&self, entity: EntityKind) -> impl Iterator<Item = &ConstraintDefinition> + '_ {
         let numbers = self.constraints.about(std::iter::once(entity));
@@ -454,6 +461,7 @@ impl Graph {
         count: usize,
         out: &mut Vec<u64>,
     ) {
+        assert!(!self.is_populating(index), "a populating index was read");
         let Some(index) = self.index(index) else { return };
         let (IndexDefinition { entity, keys, .. }, end) =
             (&index.definition, out.len().saturating_add(count));

@@ -116,6 +116,8 @@ impl Graph {
         let (epoch, next_index) = (self.schema_epoch, self.next_index);
         // A dropped index comes back with its old id.
         self.next_index = 0;
+        // No builder follows a past graph.
+        self.builds.registry = None;
         let result = match inverse {
             Effect::CreateToken { kind, id, name } => self.remove_token(*kind, *id, name),
             _ => self.change(inverse),

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 
 use super::draft::{constraint_fact, index_fact, label_fact, property_fact, relationship_fact, token_fact};
-use super::indexing::index_keys;
 use crate::fingerprint::{Fact, FactHasher};
+use crate::index::{Index, index_keys};
 use crate::store::pattern_counts::PatternKey;
 use crate::{Direction, EntityKind, Graph, NodeId, RelationshipId, TokenKind};
 
@@ -173,10 +173,12 @@ impl Graph {
     }
 
     fn verify_indexes(&self) -> Result<(), String> {
-        for index in self.indexes.iter() {
+        for index in self.indexes.iter().filter(|index| !self.is_populating(index.definition.id)) {
             let definition = &index.definition;
             if !index.fields.is_empty() {
-                if !self.build_index(definition, None).is_ok_and(|built| built.fields == index.fields) {
+                let mut built = Index::new(definition.clone());
+                built.fill(&self.source_of(definition.entities(), &definition.keys), &|_| true);
+                if built.fields != index.fields {
                     return Err(format!("index `{}` differs from a scan", definition.name));
                 }
                 continue;

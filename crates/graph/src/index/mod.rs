@@ -8,21 +8,51 @@
 pub(crate) mod entries;
 mod points;
 pub(crate) mod schema_catalog;
+pub(crate) mod source;
 pub(crate) mod trigrams;
 
 use std::cmp::Ordering;
+use std::mem::take;
+use std::sync::Arc;
 
 use smallvec::SmallVec;
 
 use self::entries::{Entries, Unsorted};
 use self::points::PointSet;
+use self::source::{IndexSource, Report};
 use self::trigrams::Trigrams;
 use crate::compare::{self, Equivalent};
-use crate::fulltext::{Analyzer, InvertedIndex};
-use crate::{Bound, IndexDefinition, IndexKind, IndexRange, Value};
+use crate::fulltext::{self, Analyzer, InvertedIndex};
+use crate::store::reclaim::reclaim;
+use crate::store::record::{Properties, property};
+use crate::{Bound, IndexDefinition, IndexKind, IndexRange, KeyId, Value};
 
 /// The values of one entry, in the order of the index's property keys.
 pub(crate) type IndexKey = SmallVec<[Equivalent; 1]>;
+
+/// Returns the values of all `keys`, or None if a property is missing. NaN is equal to nothing, but is
+/// included, because a lookup for entities that have the property must find it.
+fn whole_key(keys: &[KeyId], properties: &Properties) -> Option<IndexKey> {
+    keys.iter()
+        .map(|key| properties.iter().find(|(k, _)| k == key).map(|(_, value)| Equivalent(value.clone())))
+        .collect()
+}
+
+/// Returns the keys under which an index stores an entity with these properties. The index must cover the
+/// entity.
+pub(crate) fn index_keys(definition: &IndexDefinition, properties: &Properties) -> SmallVec<[IndexKey; 1]> {
+    match &definition.kind {
+        IndexKind::Range | IndexKind::Text | IndexKind::Point => {
+            whole_key(&definition.keys, properties).into_iter().collect()
+        }
+        IndexKind::Fulltext { .. } => (0..)
+            .zip(definition.keys.iter().map(|key| property(properties, *key)))
+            .filter(|(_, value)| fulltext::texts(value).next().is_some())
+            .map(|(field, value)| [Value::Integer(field), value].into_iter().map(Equivalent).collect())
+            .collect(),
+        IndexKind::Vector { .. } => SmallVec::new(),
+    }
+}
 
 #[derive(Clone)]
 pub(crate) struct Index {
@@ -37,6 +67,20 @@ pub(crate) struct Index {
     /// Empty unless this is a text index.
     trigrams: Trigrams,
     points: PointSet,
+    /// Counts the calls of [`Index::insert`].
+    pub(crate) insertions: u64,
+    /// Shared by all versions of the index.
+    versions: Arc<()>,
+}
+
+impl Drop for Index {
+    fn drop(&mut self) {
+        let Index { entries, len, fields, trigrams, points, versions, .. } = self;
+        if Arc::strong_count(versions) == 1 {
+            let terms: u64 = fields.iter().map(|field| field.statistics.terms).sum();
+            reclaim(*len + terms, || (take(entries), take(fields), take(trigrams), take(points)));
+        }
+    }
 }
 
 impl Index {
@@ -49,6 +93,8 @@ impl Index {
             fields: Vec::new(),
             trigrams: Trigrams::default(),
             points: PointSet::default(),
+            insertions: 0,
+            versions: Arc::default(),
         }
     }
 
@@ -65,18 +111,18 @@ impl Index {
     }
 
     /// Computes the trigrams from the keys.
-    fn build_trigrams(&self) -> Trigrams {
+    fn build_trigrams(&self, report: Report<'_>) -> Trigrams {
         let mut entries = Vec::new();
         if self.has_trigrams() {
             self.for_each(|key, id| {
                 entries.extend(trigrams::entries_of(self.text_of(key).unwrap_or(""), id))
             });
         }
-        Trigrams::from_entries(entries)
+        Trigrams::from_entries(entries, report)
     }
 
     pub(crate) fn derived_sets_fit_keys(&self) -> bool {
-        self.trigrams == self.build_trigrams() && self.points == PointSet::of(&self.entries)
+        self.trigrams == self.build_trigrams(&|_| true) && self.points == PointSet::of(&self.entries)
     }
 
     /// Returns an entity with exactly these values, or None if there is none.
@@ -85,6 +131,7 @@ impl Index {
     }
 
     pub(crate) fn insert(&mut self, key: IndexKey, id: u64) {
+        self.insertions += 1;
         if let Some((field, value)) = self.field_of(&key) {
             return field.update(id, value, true);
         }
@@ -119,29 +166,58 @@ impl Index {
 
     /// Fills a new index. If entities have the same key, returns the lowest id that repeats a key, and the id of
     /// the first entity with that key.
-    pub(crate) fn fill(&mut self, entries: impl Iterator<Item = (IndexKey, u64)>) -> Option<(u64, u64)> {
+    /// If `report` stops the work, the index is incomplete.
+    pub(crate) fn fill(&mut self, source: &IndexSource, report: Report<'_>) -> Option<(u64, u64)> {
         if let IndexKind::Fulltext { analyzer, .. } = &self.definition.kind {
-            let entries: Vec<_> = entries.collect();
-            let values = |field| {
-                entries
-                    .iter()
-                    .filter(move |(key, _)| key[0].0 == Value::Integer(field as i64))
-                    .map(|(key, id)| (*id, &key[1].0))
-            };
-            let build = |field| InvertedIndex::build(Analyzer::named_or_default(analyzer), values(field));
-            self.fields = (0..self.definition.keys.len()).map(build).collect();
+            for (field, key) in source.keys.iter().enumerate() {
+                let report = |done| report((field as f64 + done) / source.keys.len() as f64);
+                let values = source.scan(&report).map(|id| (id, source.properties.get(id, *key).to_value()));
+                let texts = values.filter(|(_, value)| fulltext::texts(value).next().is_some());
+                self.fields.push(InvertedIndex::build(Analyzer::named_or_default(analyzer), texts));
+            }
+        }
+        if !self.definition.kind.is_ordered() {
             return None;
         }
-        let mut unsorted = Unsorted::default();
-        entries.for_each(|(key, id)| {
-            self.len += 1;
-            unsorted.push(&key, id);
-        });
-        let (entries, duplicates) = unsorted.sort();
+        // The share of the time that the scan takes. The rest is sorting.
+        let (scan_share, mut unsorted) = (if self.has_trigrams() { 0.2 } else { 0.7 }, Unsorted::default());
+        for id in source.scan(&|done| report(done * scan_share)) {
+            if let Some(key) = whole_key(&source.keys, &source.properties_of(id)) {
+                self.len += 1;
+                unsorted.push(&key, id);
+            }
+        }
+        let (entries, duplicates) = report(scan_share).then(|| unsorted.sort())?;
         (self.entries, self.distinct) = (entries, self.len - duplicates.count);
-        self.trigrams = self.build_trigrams();
+        self.trigrams = self.build_trigrams(&|done| report(scan_share + done * (1.0 - scan_share)));
         self.points = PointSet::of(&self.entries);
         duplicates.first
+    }
+
+    /// Takes over the `changed` entities from a new version of the source. Stops like [`Index::fill`], and at a duplicate in a unique
+    /// index, which it returns.
+    pub(crate) fn update(
+        &mut self,
+        [old, new]: [&IndexSource; 2],
+        changed: &[u64],
+        proceed: &dyn Fn() -> bool,
+    ) -> Option<(u64, u64)> {
+        let members = || changed.iter().copied().take_while(|_| proceed());
+        // Entities may have swapped their unique keys, so all removals come first.
+        for id in members().filter(|id| old.contains(*id)) {
+            index_keys(&self.definition, &old.properties_of(id))
+                .into_iter()
+                .for_each(|key| self.remove(key, id));
+        }
+        for id in members().filter(|id| new.contains(*id)) {
+            for key in index_keys(&self.definition, &new.properties_of(id)) {
+                if let Some(existing) = self.definition.owner.as_ref().and_then(|_| self.find(&key)) {
+                    return Some((id, existing));
+                }
+                self.insert(key, id);
+            }
+        }
+        None
     }
 
     /// Reads a key of a full-text index, which is the position of a field and its value.

@@ -4,6 +4,7 @@
 //! that contains "graph" contains "gra", "rap" and "aph", so only the entities in all three lists can match. The query
 //! tests each of them afterwards.
 
+use super::source::Report;
 use crate::store::sorted_set::SortedSet;
 
 /// Each different trigram of a text costs twelve bytes. A longer text is listed only under `LONG`, and is a candidate
@@ -15,6 +16,8 @@ const LONG: u32 = 1 << 24;
 const LISTS_MAX: usize = 8;
 /// Passing this many entries costs about as much as a search from the root of the set.
 const PASSED_MAX: usize = 32;
+/// A build reports its progress after sorting this many entries.
+const SORT_STEP_ENTRIES: usize = 1 << 16;
 
 #[derive(Clone, Default)]
 pub(crate) struct Trigrams(SortedSet<TrigramEntry, 84>);
@@ -46,8 +49,21 @@ pub(crate) fn entries_of(text: &str, id: u64) -> impl Iterator<Item = TrigramEnt
 
 impl Trigrams {
     /// Builds the lists from the results of [`entries_of`], in any order.
-    pub(crate) fn from_entries(mut entries: Vec<TrigramEntry>) -> Self {
-        entries.sort_unstable();
+    pub(crate) fn from_entries(mut entries: Vec<TrigramEntry>, report: Report<'_>) -> Self {
+        let (len, mut done) = (entries.len().max(1), 0);
+        let mut partitions = vec![&mut entries[..]];
+        while let Some(partition) = partitions.pop() {
+            if !report(done as f64 / len as f64) {
+                return Trigrams::default();
+            }
+            if partition.len() > SORT_STEP_ENTRIES {
+                let (lower, _, upper) = partition.select_nth_unstable(partition.len() / 2);
+                partitions.extend([lower, upper]);
+            } else {
+                partition.sort_unstable();
+                done += partition.len();
+            }
+        }
         Trigrams(SortedSet::from_sorted(entries))
     }
 

@@ -26,6 +26,11 @@ impl IdSet {
         self.words.for_each(visit);
     }
 
+    /// Appends the numbers of the words in which two versions may differ.
+    pub(crate) fn diff(&self, other: &Self, out: &mut Vec<u64>) {
+        self.words.diff(&other.words, out);
+    }
+
     pub(crate) fn contains(&self, id: u64) -> bool {
         self.word(id / 64) >> (id % 64) & 1 == 1
     }

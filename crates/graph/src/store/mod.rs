@@ -9,6 +9,7 @@ pub(crate) mod pages;
 pub(crate) mod pattern_counts;
 pub(crate) mod prefetch;
 pub(crate) mod properties;
+pub(crate) mod reclaim;
 pub(crate) mod record;
 pub(crate) mod relationships;
 pub(crate) mod slots;

@@ -191,6 +191,33 @@ impl<T: Clone + Default + Counted> Pages<T> {
         }
     }
 
+    /// Appends the indexes at which two versions may differ, with repetitions. Shared subtrees are skipped.
+    pub(crate) fn diff(&self, other: &Self, out: &mut Vec<u64>) {
+        let is_aligned = self.position() == other.position();
+        match (self, other) {
+            (
+                Pages::Leaf { present, items, .. },
+                Pages::Leaf { present: other_present, items: others, .. },
+            ) if is_aligned && present == other_present && Arc::ptr_eq(items, others) => {}
+            (Pages::Inner { children, .. }, Pages::Inner { children: others, .. }) if is_aligned => {
+                if !Arc::ptr_eq(children, others) {
+                    children.0.iter().zip(&others.0).for_each(|(child, other)| child.diff(other, out));
+                }
+            }
+            (Pages::Inner { first, shift, children }, lower)
+            | (lower, Pages::Inner { first, shift, children })
+                if let Some((start, level)) = lower.position()
+                    && level < *shift
+                    && first_at(start, *shift) == *first =>
+            {
+                for (slot, child) in children.0.iter().enumerate() {
+                    child.diff(if slot == slot_at(start, *shift) { lower } else { &Pages::Empty }, out);
+                }
+            }
+            _ => [self, other].iter().for_each(|tree| tree.for_each(|index, _| out.push(index))),
+        }
+    }
+
     /// Visits every item, in order.
     pub(crate) fn for_each(&self, mut visit: impl FnMut(u64, &T)) {
         self.find_from(0, &mut |index, item| {
@@ -236,6 +263,11 @@ mod tests {
                         model.remove(&index);
                     }
                 }
+                let mut differing = Vec::new();
+                pages.diff(&old.0, &mut differing);
+                prop_assert!(differing.len() <= 2 * (count * step + 2 * FAN_OUT));
+                let is_covered = |index| model.get(index) == old.1.get(index) || differing.contains(index);
+                prop_assert!(model.keys().chain(old.1.keys()).all(is_covered));
                 for (pages, model) in [(&old.0, &old.1), (&pages, &model)] {
                     let mut rest = model.range(from..);
                     let wrong = pages.find_from(from, &mut |index, item| (rest.next() != Some((&index, item))).then_some(index));

@@ -9,8 +9,9 @@ use triomphe::Arc;
 use super::column::PropertyColumn;
 use super::pages::{Pages, own_slice};
 use super::record::PropertyList;
-use super::slots::place;
-use crate::{KeyId, Value, ValueRef};
+use super::slots::{place, slots_of};
+use crate::compare::identical;
+use crate::{FloatList, KeyId, Value, ValueRef};
 
 /// The columns of a page, sorted by key. Only spare ones at the end are empty.
 type PropertyPage = Option<Arc<[PropertyColumn]>>;
@@ -38,6 +39,22 @@ pub(crate) fn position(columns: &[PropertyColumn], key: KeyId) -> Option<usize> 
         return columns.iter().position(|column| column.key == key);
     }
     columns.binary_search_by_key(&key, |column| column.key).ok()
+}
+
+/// Strings and lists are compared by address, so equal copies count as changed.
+fn is_unchanged(old: ValueRef<'_>, new: ValueRef<'_>) -> bool {
+    use std::sync::Arc as Shared;
+    match (old, new) {
+        (ValueRef::String(a), ValueRef::String(b)) => Shared::ptr_eq(a, b),
+        (ValueRef::FloatList(FloatList::Single(a)), ValueRef::FloatList(FloatList::Single(b))) => {
+            Shared::ptr_eq(a, b)
+        }
+        (ValueRef::FloatList(FloatList::Double(a)), ValueRef::FloatList(FloatList::Double(b))) => {
+            Shared::ptr_eq(a, b)
+        }
+        (ValueRef::Other(Value::List(a)), ValueRef::Other(Value::List(b))) => Shared::ptr_eq(a, b),
+        _ => identical(&old.to_value(), &new.to_value()),
+    }
 }
 
 impl PropertyStore {
@@ -75,6 +92,25 @@ impl PropertyStore {
     pub(crate) fn list_of_keys(&self, id: u64, keys: &[KeyId]) -> PropertyList {
         let all = keys.iter().map(|key| (*key, self.get(id, *key).to_value()));
         all.filter(|(_, value)| !value.is_null()).collect()
+    }
+
+    /// Appends the numbers of the pages in which two versions may differ.
+    pub(crate) fn diff(&self, other: &Self, out: &mut Vec<u64>) {
+        self.pages.diff(&other.pages, out);
+    }
+
+    /// Returns those `slots` of a page in which two versions may have different values for a key.
+    pub(crate) fn changed_slots(&self, other: &Self, page: u64, key: KeyId, slots: u64) -> u64 {
+        let versions = [self.columns(page), other.columns(page)];
+        if std::ptr::eq(versions[0], versions[1]) {
+            return 0;
+        }
+        let columns = versions.map(|columns| position(columns, key).map(|at| &columns[at]));
+        let has_changed = |slot: &usize| {
+            let [old, new] = columns.map(|column| column.map_or(ValueRef::Null, |column| column.get(*slot)));
+            !is_unchanged(old, new)
+        };
+        slots_of(slots).filter(has_changed).fold(0, |changed, slot| changed | 1 << slot)
     }
 
     /// Sets properties of an entity. No key may occur twice, and no value may be null.

@@ -5,6 +5,7 @@ pub(crate) mod fulltext;
 pub(crate) mod vector;
 mod vector_options;
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use samyama_exec::procedure::ProcedureContext;
@@ -57,7 +58,7 @@ fn graph_for_index<'c>(
     index: &IndexDefinition,
     more_keys: &[Arc<str>],
     context: &'c dyn ProcedureContext,
-) -> &'c Graph {
+) -> Result<Cow<'c, Graph>, ExecError> {
     let graph = context.graph_for(Read::Schema);
     for entity in index.entities() {
         for key in index.keys.iter().map(|key| graph.property_key_name(*key)).chain(more_keys) {
@@ -73,7 +74,7 @@ fn graph_for_index<'c>(
             });
         }
     }
-    graph
+    context.graph_with_index(index.id)
 }
 
 fn ranked_rows(found: Ranked, nodes: bool) -> Opened {

@@ -28,12 +28,12 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: "db.awaitIndex(indexName :: STRING, timeOutSeconds = 300 :: INTEGER)",
-        description: "Wait until vector searches have their full speed. All indexes answer at once.",
+        description: "Wait until population has finished on this node.",
         ..Native::read(await_indexes)
     },
     Native {
         signature: "db.awaitIndexes(timeOutSeconds = 300 :: INTEGER)",
-        description: "Wait until vector searches have their full speed. All indexes answer at once.",
+        description: "Wait until population has finished on this node.",
         ..Native::read(await_indexes)
     },
 ];
@@ -66,7 +66,7 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
         return Err(invalid("the cosine similarity is not defined for a vector of zeros"));
     }
     let options = Options::read(options, nodes, context.graph_for(Read::Schema))?;
-    let graph = graph_for_index(&index, &options.filtered_keys, context);
+    let graph = &*graph_for_index(&index, &options.filtered_keys, context)?;
     context.check()?;
     let failure = OnceCell::new();
     let may_continue = || {
@@ -89,7 +89,7 @@ pub(crate) fn vector_of(value: &Value) -> Result<Vector, ExecError> {
     Vector::from_value(value).ok_or_else(|| invalid("the vector is a VECTOR or a list of finite numbers"))
 }
 
-/// `db.awaitIndex(name, seconds)` and `db.awaitIndexes(seconds)`. Only vector indexes have work to wait for.
+/// `db.awaitIndex(name, seconds)` and `db.awaitIndexes(seconds)`.
 fn await_indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let (name, seconds) = match arguments {
         [Value::String(name), Value::Integer(seconds)] => (Some(name), *seconds),

@@ -12,11 +12,11 @@ use std::time::Instant;
 use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
 use samyama_exec::{
-    Access, Batch, Caller, CancelFlag, ClockAndSeed, CompletedWaits, Concurrency, Counters, ErrorKind,
-    ExecError, Execution, IdAllocator, IdLease, IsolationLevel, Limits, Parameters, Plan, PlanMode, ReadSet,
-    Reservation, Resources, SecurityContext,
+    Access, Batch, Caller, CancelFlag, ChangeSet, ClockAndSeed, CompletedWaits, Concurrency, Counters,
+    ErrorKind, ExecError, Execution, IdAllocator, IdLease, IsolationLevel, Limits, Parameters, Plan,
+    PlanMode, ReadSet, Reservation, Resources, SecurityContext,
 };
-use samyama_graph::{Draft, Effect, Graph, Map, ReadScope, Value, View};
+use samyama_graph::{Draft, Effect, Graph, Map, ReadScope, SchemaBuild, Value, View};
 
 use self::contained::error_unchanged;
 use self::cores::CORES;
@@ -206,6 +206,10 @@ pub struct WriteResult {
     /// any.
     pub entities: Option<View>,
     pub effects: Vec<Effect>,
+    /// Those of the effects, once they were needed.
+    pub changes: Option<ChangeSet>,
+    /// See [`samyama_exec::Finished::builds`].
+    pub builds: Vec<Arc<SchemaBuild>>,
     /// What the effects have allocated in the draft, minus what they have freed.
     pub draft_bytes: isize,
     pub reads: ReadSet,
@@ -289,15 +293,14 @@ fn execute_write(
     {
         let mut execution = Execution::open(
             plan,
-            Access::Write(draft),
+            (Access::Write(draft), Some(concurrency)),
             &statement.parameters,
             clock_and_seed,
             limits,
             statement.cancel.clone(),
             statement.caller(),
         )
-        .map_err(|error| Failed { error, dirty: false })?
-        .with(concurrency);
+        .map_err(|error| Failed { error, dirty: false })?;
         let mut bytes = 0;
         loop {
             match execution.next() {
@@ -324,7 +327,7 @@ fn execute_write(
         };
         result.rows_memory = reserve(bytes, WRITE_ROWS_BYTES_FREE)?;
         result.entry_memory = reserve(encoding_bytes(&finished.effects), ENTRY_BYTES_TARGET)?;
-        result.effects = finished.effects;
+        (result.effects, result.builds) = (finished.effects, finished.builds);
         result.draft_bytes = finished.draft_bytes;
         (result.reads, result.snapshot_reads) = (finished.reads, finished.snapshot_reads);
         result.metadata = finished.metadata;
@@ -390,7 +393,7 @@ fn execute_read(
 ) -> Result<ReadDone, ExecError> {
     let mut execution = Execution::open(
         statement.program.plan().ok_or_else(no_plan)?,
-        Access::Read(graph),
+        (Access::Read(graph), None),
         &statement.parameters,
         statement.begin_run(&host::Tokio),
         statement.limits(run_on),

@@ -4,6 +4,7 @@
 //! of applied transactions. In the other direction, the leader's writer hands over the views that it has
 //! already built ([`PreparedView`]).
 
+mod index_builds;
 mod vector_builds;
 mod vector_files;
 
@@ -158,6 +159,8 @@ pub struct PreparedView {
 /// The state that the state machine, the writer and the sessions share. The state machine writes most of it.
 pub struct ReplicaState {
     published: ArcSwap<Published>,
+    /// Held while `published` is replaced, which the index builder does too.
+    publishing: Mutex<index_builds::RunningRound>,
     outcomes: Mutex<Outcomes>,
     /// Replicated state. Only the state machine changes it, immediately before it publishes the view that
     /// belongs to it.
@@ -189,11 +192,12 @@ impl ReplicaState {
             host,
             vector_files: OnceLock::new(),
             published: ArcSwap::from_pointee(Published {
-                view: View::default(),
+                view: View::default().with_deferred_builds(),
                 index: 0,
                 leader: None,
                 is_closed: false,
             }),
+            publishing: Mutex::default(),
             outcomes: Mutex::default(),
             keys: Mutex::default(),
             history: Arc::default(),
@@ -266,15 +270,9 @@ impl ReplicaState {
     }
 
     /// Publishes a view and the record of outcomes. Only the state machine calls this, after each batch.
-    pub fn publish(&self, view: View, index: LogIndex, outcomes: &Outcomes) {
+    pub fn publish(self: &Arc<Self>, view: View, index: LogIndex, outcomes: &Outcomes) {
         *self.outcomes.lock() = outcomes.clone();
-        vector_builds::follow(&view, self.vector_files.get());
-        self.published.store(Arc::new(Published {
-            view,
-            index,
-            leader: outcomes.last_leader,
-            is_closed: false,
-        }));
+        self.replace_published(|_| Published { view, index, leader: outcomes.last_leader, is_closed: false });
         self.changed.send_replace(index);
     }
 
@@ -285,10 +283,10 @@ impl ReplicaState {
 
     /// Drops the graph of a database that is closed. Idle sessions may keep the database for long, and must not keep its
     /// graph in memory. Those who wait for an index or an outcome give up at once, because nothing is applied here any more.
-    pub fn close(&self) {
+    pub fn close(self: &Arc<Self>) {
         let (index, leader) = self.with_published(|published| (published.index, published.leader));
         self.clear_prepared();
-        self.published.store(Arc::new(Published { view: View::default(), index, leader, is_closed: true }));
+        self.replace_published(|_| Published { view: View::default(), index, leader, is_closed: true });
         self.changed.send_replace(index);
     }
 

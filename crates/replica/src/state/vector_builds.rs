@@ -8,12 +8,10 @@ use samyama_graph::View;
 use samyama_graph::vector::{BuildProgress, HnswBuilder};
 
 use super::vector_files::VectorFiles;
+use crate::host::lower_priority;
 
 /// How long a builder that has caught up waits for further writes, so that it takes many of them in one step.
 const PAUSE: Duration = Duration::from_millis(50);
-/// By how much the priority of a builder is below that of statements and heartbeats.
-#[cfg(target_os = "linux")]
-const NICENESS: i32 = 5;
 
 /// Makes the HNSW graphs follow a committed view. Does not wait for them.
 pub(super) fn follow(view: &View, files: Option<&Arc<VectorFiles>>) {
@@ -32,11 +30,7 @@ pub(super) fn follow(view: &View, files: Option<&Arc<VectorFiles>>) {
 
 fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>) {
     files.inspect(|files| files.load(&mut builder));
-    // On other systems this would concern the whole process.
-    #[cfg(target_os = "linux")]
-    if let Err(error) = rustix::process::nice(NICENESS) {
-        tracing::debug!(%error, "the thread for a vector index has a normal priority");
-    }
+    lower_priority();
     loop {
         let progress = builder.step();
         files.inspect(|files| files.save(&mut builder));

@@ -73,12 +73,13 @@ impl Machine {
     /// With `verify` the leader applies its own entries as well, and compares the result with the view that
     /// the writer has built.
     pub fn new(replica: Arc<ReplicaState>, verify: bool) -> Self {
-        let (state, keyed) = (SnapshotState::default(), Vec::new());
+        let state =
+            SnapshotState { view: View::default().with_deferred_builds(), ..SnapshotState::default() };
         Self {
             replica,
             state,
             gathering: None,
-            keyed,
+            keyed: Vec::new(),
             records: Vec::new(),
             verify,
             is_publishing: false,
@@ -99,7 +100,7 @@ impl Machine {
     pub fn with_seed(mut self, seed: Option<View>) -> Self {
         if let Some(view) = seed {
             self.replica.history.lock().replace(History::after(Position::first(&view)));
-            (self.state.view, self.is_seeded) = (view, true);
+            (self.state.view, self.is_seeded) = (view.with_deferred_builds(), true);
             self.publish();
         }
         self
@@ -399,7 +400,7 @@ impl StateMachine for Machine {
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied> {
         let view =
             if self.is_recovering { std::mem::take(&mut self.state.view) } else { self.state.view.clone() };
-        let mut work = ApplyWork::View(view);
+        let mut work = ApplyWork::View(view.with_ready_indexes());
         let mut results = Vec::with_capacity(entries.len());
         let mut fingerprints = Vec::with_capacity(entries.len());
         for entry in &entries {
@@ -423,6 +424,10 @@ impl StateMachine for Machine {
 
     fn set_recovering(&mut self, is_recovering: bool) {
         self.is_recovering = is_recovering;
+        // A starting node builds the indexes that the log has left, like those of its snapshot. They may have been online for days.
+        let view = std::mem::take(&mut self.state.view);
+        view.populations().for_each(|(_, build)| build.set_ready(view.transaction_number()));
+        self.state.view = view.with_ready_indexes();
         self.publish();
     }
 
@@ -430,6 +435,7 @@ impl StateMachine for Machine {
         // Any entry may discard the parts of a large one, and the catalog is derived from a whole graph.
         (self.catalog.is_none() || entries.iter().all(|entry| entry.payload.is_empty()))
             && self.state.parts.is_none()
+            && self.state.view.populations().next().is_none()
             && entry_kinds::is_quick(entries, &self.state.view, &self.replica, !self.verify)
     }
 
@@ -481,8 +487,7 @@ impl StateMachine for Machine {
             "the snapshot's content ends at {:?} and its header says {last:?}",
             state.applied
         );
-        self.state = state;
-        self.state.applied = last;
+        self.state = SnapshotState { view: state.view.with_deferred_builds(), applied: last, ..state };
         self.replica.note_fingerprints(&[(last.unwrap_or(0), self.state.view.fingerprint())]);
         self.gathering = None;
         *self.replica.keys.lock() = keys;

@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use samyama_graph::Effect;
-
 use super::core::Core;
 use super::epoch::{OpenEpoch, Waiter, keyed};
 use super::head::HeadError;
+use super::history::Effects;
 use super::job::{Job, JobKind, Refusal, refuse};
 use super::keys::KeyStatus;
-use super::locks::{HeldChanges, LockRequest, LockWait};
+use super::locks::LockRequest;
 use super::transaction::Transaction;
 use crate::engine::{Statement, WriteResult};
-use crate::keys::TransactionKeys;
+use crate::keys::{Keyed, TransactionKeys};
+use crate::limits::SMALL_EFFECTS_MAX;
 use crate::state::ReplicaState;
 
 impl OpenEpoch {
@@ -39,14 +39,25 @@ impl OpenEpoch {
         }
     }
 
-    /// Returns a transaction that has to commit first, because it has read the old state of what this one changes.
-    fn earlier_reader(&self, transaction: &Transaction) -> Option<(LockWait, HeldChanges)> {
-        if !self.locks.has_others(transaction.id) {
-            return None;
+    /// Merges a validated transaction and the commits since its snapshot, by applying the side with fewer effects to the other.
+    fn merge(
+        &mut self,
+        transaction: &mut Transaction,
+        effects: &Effects,
+        keyed: Option<&Keyed>,
+    ) -> Result<u64, HeadError> {
+        let (draft, base) = (std::mem::take(&mut transaction.draft), transaction.base());
+        let merged = if base == self.head.number() {
+            Some(draft)
+        } else {
+            let is_large = effects.len() > SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max);
+            let between = self.history.effects_since(base, effects.len()).filter(|_| is_large);
+            between.and_then(|between| draft.rebased(&transaction.before, self.head.draft(), between))
+        };
+        match merged {
+            Some(draft) => self.head.adopt(draft, Arc::clone(effects), keyed, &transaction.origin),
+            None => self.head.apply(Arc::clone(effects), keyed, &transaction.origin),
         }
-        let changes = HeldChanges::new(&transaction.effects, &transaction.before, &transaction.draft);
-        let request = LockRequest { changes: Some(changes.borrowed()), ..LockRequest::default() };
-        Some((self.locks.required_wait(transaction.id, &request)?, changes))
     }
 }
 
@@ -60,12 +71,21 @@ impl Core {
         if let Err(refusal) = open.check_commit(transaction, &keys, &self.replica) {
             return self.give_up(job, refusal);
         }
+        let mut result = WriteResult { builds: transaction.builds.clone(), ..WriteResult::default() };
         if !transaction.effects.is_empty() {
             if let Err(cause) = open.validate(&transaction.before, &transaction.reads, &transaction.effects) {
                 let refusal = self.record_abort(transaction, &cause);
                 return self.give_up(job, refusal);
             }
-            if let Some((wait, changes)) = open.earlier_reader(transaction) {
+            let changes = open.held_changes(
+                &mut result.changes,
+                &transaction.effects,
+                &transaction.before,
+                &transaction.draft,
+            );
+            // A transaction that has read the old state of these changes has to commit first.
+            let request = LockRequest { changes: Some(&changes), ..LockRequest::default() };
+            if let Some(wait) = open.locks.required_wait(id, &request) {
                 if job.attempts.waits > 0 && open.locks.is_granted(id) {
                     open.locks.enqueue(&mut job).changes = Some(changes);
                 }
@@ -74,19 +94,14 @@ impl Core {
         }
         open.contention.review(transaction, self.host.now());
         if transaction.effects.is_empty() && !transaction.takes_key {
-            open.answer(Waiter::new(job, Ok(WriteResult::default())));
+            open.answer(Waiter::new(job, Ok(result)));
             return self.end(id);
         }
-        let effects: Arc<[Effect]> = std::mem::take(&mut transaction.effects).into();
+        let effects: Effects = std::mem::take(&mut transaction.effects).into();
         let answers = transaction.answers.as_slice().into();
         let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, answers, &*self.host));
-        match open.head.adopt(
-            transaction.draft.clone(),
-            Arc::clone(&effects),
-            keyed.as_ref(),
-            &transaction.origin,
-        ) {
-            Ok(number) => open.committed(job, WriteResult::default(), number, &effects, keyed),
+        match open.merge(transaction, &effects, keyed.as_ref()) {
+            Ok(number) => open.committed(job, result, number, &effects, keyed),
             Err(error) => refuse(job, Refusal::from_head(&error)),
         }
         self.end(id);
@@ -109,13 +124,12 @@ impl Core {
         } else if self.replica.is_read_only() {
             refuse(job, Refusal::ReadOnly);
         } else {
-            let effects: Arc<[Effect]> = std::mem::take(&mut result.effects).into();
+            let effects: Effects = std::mem::take(&mut result.effects).into();
             let keyed = keyed(&open.keys, statement, &result, &*self.host);
-            let draft = std::mem::take(&mut transaction.draft);
-            match open.head.adopt(draft, Arc::clone(&effects), keyed.as_ref(), &transaction.origin) {
+            match open.merge(&mut transaction, &effects, keyed.as_ref()) {
                 Ok(number) => open.committed(job, result, number, &effects, keyed),
                 Err(error @ HeadError::TooLarge(_)) => refuse(job, Refusal::from_head(&error)),
-                // A unique key was taken meanwhile, which the next run reports.
+                // A unique key was taken or a new constraint violated meanwhile, which the next run reports.
                 Err(HeadError::Apply(_)) => return self.rerun(job, transaction),
             }
         }

@@ -9,15 +9,14 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use samyama_base::ticks::TimeSlice;
-use samyama_exec::{GraphChange, GraphChanges};
-use samyama_graph::{Effect, NodeId, RelationshipId, Value};
+use samyama_graph::{NodeId, RelationshipId, Value};
 
 use super::Bounds;
 use super::epoch::{OpenEpoch, PendingActions, Waiter, keyed};
-use super::head::{Head, Mark};
-use super::history::added_bytes;
+use super::head::Head;
+use super::history::{Effects, added_bytes};
 use super::job::{Job, JobKind, Refusal, refuse};
-use super::locks::{HeldChanges, LockRequest, LockWait};
+use super::locks::LockRequest;
 use super::metrics::WriterMetrics;
 use crate::engine::{self, RunOn, Statement, WriteResult};
 use crate::entry::WriterEpoch;
@@ -132,6 +131,7 @@ impl Core {
 
     /// Runs the next job. Returns false if there is none, or if the writer is closed.
     pub fn run_next(&mut self, todo: &mut PendingActions) -> bool {
+        self.install_ready_indexes();
         let Some(open) = &self.open else { return false };
         let Some(job) = self.woken.pop_front().or_else(|| self.queue.pop_front()) else { return false };
         match open.locks.expected_wait(&job) {
@@ -139,6 +139,14 @@ impl Core {
             None => self.run(job, todo),
         }
         true
+    }
+
+    pub(super) fn install_ready_indexes(&mut self) {
+        if self.open.as_ref().is_some_and(|open| open.head.draft().ready_indexes().next().is_some()) {
+            self.handle(true, |core| {
+                core.open.iter_mut().for_each(|open| open.head.draft_mut().install_ready_indexes())
+            });
+        }
     }
 
     /// Runs a job and the jobs behind it, each only if the one before it has run to its end here.
@@ -223,43 +231,48 @@ impl Core {
         if job.attempts.is_long || has_many_rows(&statement) {
             open.keys.note_running(&statement);
             let transaction = open.begin(job.id, None);
+            open.history.set_base(transaction.id, transaction.base());
             self.move_to_pool(job, statement, transaction, todo);
             return false;
         }
         let (id, mark) = (job.id, open.head.mark(!open.locks.is_empty()));
         let run_on = RunOn::SharedThreadUntil(self.host.budget());
-        let is_done =
-            match engine::run_write(&*self.host, &statement, open.head.draft_mut(), run_on, &open.context) {
-                Ok(mut result) if let Some((wait, changes)) = open.blocker_on_head(id, &result, &mark) => {
+        let mut outcome =
+            engine::run_write(&*self.host, &statement, open.head.draft_mut(), run_on, &open.context);
+        let blocker = outcome.as_mut().ok().zip(mark.0.as_ref()).and_then(|(result, before)| {
+            open.blocker(&job, [before, open.head.draft()], result, LockRequest::default())
+        });
+        let is_done = match outcome {
+            Ok(mut result) if let Some((wait, changes)) = blocker => {
+                open.head.rollback(mark);
+                open.keys.note_running(&statement);
+                self.keep_place(&mut job, &mut result, changes);
+                self.wait(job, wait);
+                return false;
+            }
+            Ok(result) if result.effects.is_empty() && !statement.takes_key => {
+                open.answer(Waiter::new(job, Ok(result)));
+                true
+            }
+            Ok(mut result) => {
+                self.replica.note_allocated(added_bytes(result.draft_bytes, &result.effects));
+                let effects: Effects = std::mem::take(&mut result.effects).into();
+                let keyed = keyed(&open.keys, &statement, &result, &*self.host);
+                let origin = statement.origin_with(&result.metadata);
+                open.commit_on_head(job, mark, result, effects, keyed, &origin)
+            }
+            Err(failed) => {
+                if failed.dirty {
                     open.head.rollback(mark);
-                    open.keys.note_running(&statement);
-                    self.keep_place(&mut job, &mut result, changes);
-                    self.wait(job, wait);
-                    return false;
                 }
-                Ok(result) if result.effects.is_empty() && !statement.takes_key => {
-                    open.answer(Waiter::new(job, Ok(result)));
-                    true
+                if engine::is_budget_spent(&failed.error) {
+                    job.attempts.is_long = true;
+                    return self.write(job, todo);
                 }
-                Ok(mut result) => {
-                    self.replica.note_allocated(added_bytes(result.draft_bytes, &result.effects));
-                    let effects: Arc<[Effect]> = std::mem::take(&mut result.effects).into();
-                    let keyed = keyed(&open.keys, &statement, &result, &*self.host);
-                    let origin = statement.origin_with(&result.metadata);
-                    open.commit_on_head(job, mark, result, effects, keyed, &origin)
-                }
-                Err(failed) => {
-                    if failed.dirty {
-                        open.head.rollback(mark);
-                    }
-                    if engine::is_budget_spent(&failed.error) {
-                        job.attempts.is_long = true;
-                        return self.write(job, todo);
-                    }
-                    open.answer(Waiter::new(job, Err(failed.error)));
-                    false
-                }
-            };
+                open.answer(Waiter::new(job, Err(failed.error)));
+                false
+            }
+        };
         self.end(id);
         is_done
     }
@@ -271,7 +284,7 @@ impl Core {
         let keys = TransactionKeys { forward: Some(key), client: None };
         let Some(job) = open.admit(job, &keys, &self.replica) else { return };
         let keyed = Keyed { is_abandoned: true, ..open.keys.keyed(keys, Arc::from([]), &*self.host) };
-        let effects: Arc<[Effect]> = Arc::from([]);
+        let effects = Effects::default();
         match open.head.apply(Arc::clone(&effects), Some(&keyed), &Origin::default()) {
             Ok(number) => open.committed(job, WriteResult::default(), number, &effects, Some(keyed)),
             Err(error) => refuse(job, Refusal::from_head(&error)),
@@ -322,18 +335,6 @@ impl Core {
     }
 }
 
-impl OpenEpoch {
-    /// Returns the lock that a write meets which has just run on the head, and its changes.
-    fn blocker_on_head(&self, id: u64, result: &WriteResult, mark: &Mark) -> Option<(LockWait, HeldChanges)> {
-        let (before, after) = (mark.0.as_ref()?, self.head.draft());
-        let list: Vec<_> = GraphChange::of(&result.effects).collect();
-        let changes = Some(GraphChanges { list: &list, before, after });
-        let request =
-            LockRequest { for_update: result.reads.for_update(), changes, ..LockRequest::default() };
-        Some((self.locks.blocker(id, &request)?, HeldChanges::new(&result.effects, before, after)))
-    }
-}
-
 /// Returns whether a parameter is a list of more rows than a statement can write within the writer's budget.
 pub(super) fn has_many_rows(statement: &Statement) -> bool {
     let is_row = |item: &Value| matches!(item, Value::Map(_) | Value::List(_));
@@ -343,7 +344,7 @@ pub(super) fn has_many_rows(statement: &Statement) -> bool {
 }
 
 /// Returns why a job must not run any more, or None if it may run.
-fn over(job: &Job, host: &dyn Host) -> Option<Refusal> {
+pub(super) fn over(job: &Job, host: &dyn Host) -> Option<Refusal> {
     if job.reply.is_closed() {
         return Some(Refusal::Cancelled);
     }

@@ -3,15 +3,15 @@
 use std::sync::Arc;
 
 use samyama_base::panics::PanicId;
-use samyama_exec::{ExecError, IdAllocator};
-use samyama_graph::Effect;
+use samyama_exec::{ChangeSet, ExecError, IdAllocator};
+use samyama_graph::{Draft, Effect};
 
 use super::contention::Contention;
 use super::head::{Head, HeadError, Mark};
-use super::history::History;
+use super::history::{Effects, History};
 use super::job::{Job, JobKind, Refusal, Reply, refuse, send};
 use super::keys::{KeyStatus, KeysOnHead};
-use super::locks::{LockSettings, Locks};
+use super::locks::{HeldChanges, LockSettings, Locks};
 use super::transaction::Transaction;
 use crate::answer;
 use crate::engine::{Statement, WriteContext, WriteResult};
@@ -157,6 +157,19 @@ impl OpenEpoch {
         }
     }
 
+    /// Returns the changes of a statement or a transaction for the lock table. `known` caches their list.
+    pub(super) fn held_changes(
+        &self,
+        known: &mut Option<ChangeSet>,
+        effects: &[Effect],
+        before: &Draft,
+        after: &Draft,
+    ) -> HeldChanges {
+        let set = known
+            .get_or_insert_with(|| ChangeSet::new(effects, before, after, self.context.read_set_entries_max));
+        HeldChanges { set: set.clone(), before: before.view(), after: after.view() }
+    }
+
     /// Keeps a job until everything that it may have seen is applied, and answers it then.
     pub(super) fn answer(&mut self, waiter: Waiter) {
         if self.head.batch_is_empty() { self.dependents.push(waiter) } else { self.waiters.push(waiter) }
@@ -196,7 +209,7 @@ impl OpenEpoch {
         job: Job,
         mark: Mark,
         result: WriteResult,
-        effects: Arc<[Effect]>,
+        effects: Effects,
         keyed: Option<Keyed>,
         origin: &Origin,
     ) -> bool {
@@ -216,13 +229,13 @@ impl OpenEpoch {
     pub(super) fn committed(
         &mut self,
         job: Job,
-        result: WriteResult,
+        mut result: WriteResult,
         number: u64,
-        effects: &Arc<[Effect]>,
+        effects: &Effects,
         keyed: Option<Keyed>,
     ) {
         self.history.forget(job.id);
-        self.history.push(number, effects);
+        self.history.push(number, effects, result.changes.take());
         let mut keys = TransactionKeys::default();
         if let Some(keyed) = keyed {
             self.keys.add(&keyed.keys, keyed.answers.len());
@@ -237,9 +250,9 @@ impl OpenEpoch {
         if tokens.is_empty() {
             return Ok(());
         }
-        let effects: Arc<[Effect]> = tokens.into();
+        let effects: Effects = tokens.into();
         let number = self.head.apply(Arc::clone(&effects), None, origin)?;
-        self.history.push(number, &effects);
+        self.history.push(number, &effects, None);
         Ok(())
     }
 }

@@ -13,8 +13,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use samyama_base::clock::microseconds;
-use samyama_graph::{ApplyError, Draft, Effect, NodeId, RelationshipId, View};
+use samyama_graph::{ApplyError, Draft, NodeId, RelationshipId, View};
 
+use super::history::Effects;
 use crate::entry::{EntryBuilder, EntryHeader, WriterEpoch, checksum_of};
 use crate::history::record::{Description, Origin};
 use crate::keys::Keyed;
@@ -33,7 +34,7 @@ pub struct Head {
     /// The graph as of the last sealed entry.
     sealed: View,
     /// The effects of each transaction since then.
-    batch: Vec<Arc<[Effect]>>,
+    batch: Vec<Effects>,
     /// The entry that is being filled, with the same transactions encoded.
     builder: EntryBuilder,
     /// Ids below these are in use or reserved.
@@ -145,7 +146,7 @@ impl Head {
     pub fn commit(
         &mut self,
         mark: Mark,
-        effects: Arc<[Effect]>,
+        effects: Effects,
         keyed: Option<&Keyed>,
         origin: &Origin,
     ) -> Result<u64, HeadError> {
@@ -169,7 +170,7 @@ impl Head {
     /// Applies a transaction that was computed on another draft. After a failure the head is unchanged.
     pub fn apply(
         &mut self,
-        effects: Arc<[Effect]>,
+        effects: Effects,
         keyed: Option<&Keyed>,
         origin: &Origin,
     ) -> Result<u64, HeadError> {
@@ -183,18 +184,15 @@ impl Head {
         self.commit(mark, effects, keyed, origin)
     }
 
-    /// Does the same as `apply` for effects that `draft` contains already. If the draft rests on the head as it is
-    /// now, it becomes the head, and the effects are not applied a second time.
+    /// Does the same as `apply` for effects that `draft` contains already. It must rest on the head as it is now.
     pub fn adopt(
         &mut self,
         mut draft: Draft,
-        effects: Arc<[Effect]>,
+        effects: Effects,
         keyed: Option<&Keyed>,
         origin: &Origin,
     ) -> Result<u64, HeadError> {
-        if draft.transaction_number() != self.number() {
-            return self.apply(effects, keyed, origin);
-        }
+        assert_eq!(draft.transaction_number(), self.number(), "only a draft of the head can replace it");
         draft.reserve_ids(self.reserved.0, self.reserved.1);
         let mark = Mark(Some(std::mem::replace(&mut self.draft, draft)));
         self.commit(mark, effects, keyed, origin)

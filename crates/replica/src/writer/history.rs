@@ -2,12 +2,18 @@
 //! to be compared with them.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
-use samyama_exec::GraphChange;
 use samyama_exec::expression::growth_of;
+use samyama_exec::{ChangeSet, Footprint, GraphChange, ReadSet};
 use samyama_graph::Effect;
 
 const CAPACITY_KEPT: usize = 256;
+/// Effects may take this fraction of the memory for changes, in addition.
+const EFFECTS_DIVISOR: usize = 4;
+
+/// The effects of one transaction. Converting them to a shared slice would copy them on the writer.
+pub(super) type Effects = Arc<Vec<Effect>>;
 
 /// Estimates the memory of effects with their values.
 pub(super) fn effects_bytes(effects: &[Effect]) -> usize {
@@ -19,21 +25,40 @@ pub(super) fn added_bytes(draft_bytes: isize, effects: &[Effect]) -> isize {
     draft_bytes.max(0).saturating_add_unsigned(effects_bytes(effects))
 }
 
-/// The latest transactions on the head, and the open transactions that need them.
+/// A transaction with many changes. When memory is short only its footprint is kept, which is enough for unrelated readers.
+struct LargeCommit {
+    number: u64,
+    footprint: Arc<Footprint>,
+    changes: Option<Arc<Vec<GraphChange>>>,
+}
+
+impl LargeCommit {
+    fn memory_bytes(&self) -> usize {
+        self.footprint.memory_bytes() + self.changes.as_ref().map_or(0, |changes| size_of_val(&changes[..]))
+    }
+}
+
+/// The latest transactions on the head, and the open transactions that need them. All queues are oldest first.
 #[derive(Default)]
 pub struct History {
-    /// Each change with the number of its transaction, oldest first.
+    bytes_max: usize,
+    /// Each change of the small transactions, with the number of its transaction.
     changes: VecDeque<(u64, GraphChange)>,
-    changes_max: usize,
+    large: VecDeque<LargeCommit>,
+    large_bytes: usize,
+    /// The effects of the newest transactions without gaps, each with its size.
+    effects: VecDeque<(Effects, usize)>,
+    effects_bytes: usize,
     /// All transactions with a number above this one are kept.
     from: u64,
+    last: u64,
     /// For each open transaction, the number of the last transaction on which it rests.
     bases: BTreeMap<u64, u64>,
 }
 
 impl History {
     pub fn new(number: u64, bytes_max: usize) -> Self {
-        Self { from: number, changes_max: bytes_max / size_of::<(u64, GraphChange)>(), ..Self::default() }
+        Self { from: number, last: number, bytes_max, ..Self::default() }
     }
 
     /// Notes that an open transaction rests on transaction number `base` from now on.
@@ -50,43 +75,92 @@ impl History {
     }
 
     /// Adds a transaction that was put on the head. Nothing is kept while no transaction is open.
-    pub fn push(&mut self, number: u64, effects: &[Effect]) {
-        if self.bases.is_empty() || effects.len() > self.changes_max {
+    pub fn push(&mut self, number: u64, effects: &Effects, changes: Option<ChangeSet>) {
+        self.last = number;
+        if self.bases.is_empty() {
             return self.drop_until(number);
         }
-        let excess = (self.changes.len() + effects.len()).checked_sub(self.changes_max + 1);
-        if let Some(&(oldest, _)) = excess.and_then(|last| self.changes.get(last)) {
-            self.drop_until(oldest);
+        self.keep_effects(effects);
+        if let Some(ChangeSet { list, footprint: Some(footprint) }) = changes {
+            let commit = LargeCommit { number, footprint, changes: Some(list) };
+            self.large_bytes += commit.memory_bytes();
+            self.large.push_back(commit);
+        } else {
+            self.changes.extend(GraphChange::of(effects).map(|change| (number, change)));
         }
-        self.changes.extend(GraphChange::of(effects).map(|change| (number, change)));
+        while self.large_bytes + self.changes.len() * size_of::<(u64, GraphChange)>() > self.bytes_max {
+            if let Some(changes) = self.large.iter_mut().find_map(|commit| commit.changes.take()) {
+                self.large_bytes -= size_of_val(&changes[..]);
+            } else {
+                self.drop_until(self.from + 1);
+            }
+        }
     }
 
-    /// Yields the changes after transaction number `base`. Returns None if they are no longer kept.
-    pub fn since(&self, base: u64) -> Option<impl ExactSizeIterator<Item = GraphChange>> {
-        (base >= self.from).then(|| self.changes.range(self.count_until(base)..).map(|(_, change)| *change))
+    /// Yields the changes after transaction number `base` that may affect the reads. Returns None if any is no longer kept.
+    pub fn since(&self, base: u64, reads: &ReadSet) -> Option<impl Iterator<Item = GraphChange>> {
+        let large = self.large_since(base).filter(|commit| commit.footprint.overlaps(reads));
+        let large: Vec<_> = large.map(|commit| commit.changes.as_deref()).collect::<Option<_>>()?;
+        let small = self.changes.range(self.count_until(base)..).map(|(_, change)| *change);
+        (base >= self.from).then(|| small.chain(large.into_iter().flatten().copied()))
+    }
+
+    /// Yields the effects after transaction number `base`, if they are kept and fewer than `count_max`.
+    pub fn effects_since(&self, base: u64, count_max: usize) -> Option<impl Iterator<Item = &Effect>> {
+        let later = self.effects.range(self.effects.len().checked_sub((self.last - base) as usize)?..);
+        later.clone().try_fold(count_max, |left, (effects, _)| left.checked_sub(effects.len().max(1)))?;
+        Some(later.flat_map(|(effects, _)| effects.iter()))
     }
 
     /// Returns the number of changes after `base`, or None if they may soon be dropped.
     pub fn safe_lag(&self, base: u64) -> Option<usize> {
-        self.since(base).map(|changes| changes.len()).filter(|lag| *lag <= self.changes_max / 4)
+        let large: usize =
+            self.large_since(base).map(|commit| Some(commit.changes.as_ref()?.len())).sum::<Option<_>>()?;
+        let lag = large + self.changes.len() - self.count_until(base);
+        (base >= self.from && lag * size_of::<(u64, GraphChange)>() <= self.bytes_max / 4).then_some(lag)
+    }
+
+    fn large_since(&self, base: u64) -> impl Iterator<Item = &LargeCommit> {
+        self.large.iter().rev().take_while(move |commit| commit.number > base)
     }
 
     fn count_until(&self, last: u64) -> usize {
         self.changes.partition_point(|(number, _)| *number <= last)
     }
 
+    fn keep_effects(&mut self, effects: &Effects) {
+        let (bytes_max, least) =
+            (self.bytes_max / EFFECTS_DIVISOR, (1 + effects.capacity()) * size_of::<Effect>());
+        let bytes =
+            if least > bytes_max { least } else { least + effects.iter().map(growth_of).sum::<usize>() };
+        self.effects.push_back((Arc::clone(effects), bytes));
+        self.effects_bytes += bytes;
+        while self.effects_bytes > bytes_max {
+            self.drop_effects(1);
+        }
+    }
+
+    fn drop_effects(&mut self, count: usize) {
+        self.effects_bytes -= self.effects.drain(..count).map(|(_, bytes)| bytes).sum::<usize>();
+    }
+
     /// Drops the changes that all open transactions have in their snapshots.
     fn trim(&mut self) {
-        if let Some(&(newest, _)) = self.changes.back() {
-            self.drop_until(self.bases.values().copied().fold(newest, u64::min));
+        if self.from < self.last {
+            self.drop_until(self.bases.values().copied().fold(self.last, u64::min));
         }
     }
 
     fn drop_until(&mut self, last: u64) {
         self.from = self.from.max(last);
+        self.drop_effects(self.effects.len().saturating_sub((self.last - self.from) as usize));
+        while let Some(commit) = self.large.pop_front_if(|commit| commit.number <= last) {
+            self.large_bytes -= commit.memory_bytes();
+        }
         self.changes.drain(..self.count_until(last));
         if self.changes.capacity() > 8 * self.changes.len().max(CAPACITY_KEPT) {
             self.changes.shrink_to_fit();
+            self.effects.shrink_to_fit();
         }
     }
 }

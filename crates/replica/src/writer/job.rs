@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use samyama_base::panics::{self, PanicId};
 use samyama_exec::{ExecError, Reservation};
+use samyama_graph::SchemaBuild;
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
 
@@ -38,6 +39,8 @@ pub(super) struct AttemptState {
     pub suspended: Option<(Box<Transaction>, Box<WriteResult>)>,
     /// The memory of that result and of its pending lock.
     pub memory: Option<Reservation>,
+    /// The validations of constraints that its last run has done, so that the next one only has to catch up.
+    pub validations: Vec<Arc<SchemaBuild>>,
     /// Set when it has lost its locks. The lock table also sees from its weak reference whether the job still exists.
     pub is_expired: Option<Arc<AtomicBool>>,
 }

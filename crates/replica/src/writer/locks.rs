@@ -10,8 +10,8 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use samyama_exec::limits::READ_SET_ENTRIES_DEFAULT;
-use samyama_exec::{GraphChange, GraphChanges, IdBitmap, ReadKind, ReadSet, Validator};
-use samyama_graph::{Draft, Effect, View};
+use samyama_exec::{ChangeSet, IdBitmap, ReadKind, ReadSet, Validator};
+use samyama_graph::View;
 
 use super::job::{Job, LockKey};
 use super::transaction::Transaction;
@@ -39,19 +39,9 @@ impl Default for LockSettings {
 
 /// Uncommitted changes that a lock keeps, so that their readers can wait.
 pub(super) struct HeldChanges {
-    list: Vec<GraphChange>,
-    before: View,
+    pub set: ChangeSet,
+    pub before: View,
     pub after: View,
-}
-
-impl HeldChanges {
-    pub(super) fn new(effects: &[Effect], before: &Draft, after: &Draft) -> Self {
-        Self { list: GraphChange::of(effects).collect(), before: before.view(), after: after.view() }
-    }
-
-    pub(super) fn borrowed(&self) -> GraphChanges<'_> {
-        GraphChanges { list: &self.list, before: &self.before, after: &self.after }
-    }
 }
 
 #[derive(Default)]
@@ -65,7 +55,7 @@ pub(super) struct Lock {
 #[derive(Default)]
 pub(super) struct LockRequest<'a> {
     pub for_update: Option<&'a IdBitmap>,
-    pub changes: Option<GraphChanges<'a>>,
+    pub changes: Option<&'a HeldChanges>,
     pub update_locks: Option<&'a IdBitmap>,
     /// Reads that should not be invalidated when another transaction commits.
     pub reads: Option<&'a ReadSet>,
@@ -86,10 +76,10 @@ pub(super) struct LockWait {
     pub is_optional: bool,
 }
 
-fn first_conflict(reads: &ReadSet, changes: Option<GraphChanges<'_>>) -> Option<WaitCause> {
-    let GraphChanges { list, before, after } = changes.filter(|changes| !changes.list.is_empty())?;
+fn first_conflict(reads: &ReadSet, changes: Option<&HeldChanges>) -> Option<WaitCause> {
+    let HeldChanges { set, before, after } = changes.filter(|changes| changes.set.may_affect(reads))?;
     let validator = Validator::new(reads, before, after)?;
-    find_in_place(list.iter(), |change| validator.test(*change))
+    find_in_place(set.list.iter(), |change| validator.test(*change))
         .map(|conflict| WaitCause::Read(conflict.read))
 }
 
@@ -111,7 +101,7 @@ impl Lock {
     }
 
     fn invalidates(&self, reads: Option<&ReadSet>) -> Option<WaitCause> {
-        first_conflict(reads?, self.changes.as_ref().map(HeldChanges::borrowed))
+        first_conflict(reads?, self.changes.as_ref())
     }
 
     fn is_overtaken_by(&self, request: &LockRequest<'_>) -> Option<WaitCause> {

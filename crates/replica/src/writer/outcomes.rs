@@ -6,12 +6,14 @@ use std::time::Duration;
 
 use samyama_raft::{Applied, Leadership, LogIndex, ProposeError};
 
+use super::core::over;
 use super::epoch::Waiter;
 use super::in_flight::{Arrival, InFlightEntry, Outcome};
 use super::job::{Answer, Job, JobKind, Refusal, Reply, refuse};
 use super::run::{Message, Writer};
 use crate::entry::WriterEpoch;
-use crate::limits::{RESOLVE_TIMEOUT, WRITER_PAUSE};
+use crate::host::Host;
+use crate::limits::{BUILD_POLL_INTERVAL, RESOLVE_TIMEOUT, WRITER_PAUSE};
 use crate::state::TransactionOutcome;
 
 impl Writer {
@@ -36,7 +38,7 @@ impl Writer {
         for waiter in dependents {
             if waiter.outcome.is_none() {
                 self.core.again(waiter);
-            } else if let Some(abandoned) = answer(waiter, index, leader, false) {
+            } else if let Some(abandoned) = answer(&self.host, waiter, index, leader, false) {
                 self.core.end(abandoned);
             }
         }
@@ -76,7 +78,7 @@ impl Writer {
                     self.core.applied(&waiter);
                     if waiter.outcome.is_none() {
                         self.core.again(waiter);
-                    } else if let Some(abandoned) = answer(waiter, index, epoch.leader, true) {
+                    } else if let Some(abandoned) = answer(&self.host, waiter, index, epoch.leader, true) {
                         self.core.end(abandoned);
                     }
                 }
@@ -152,7 +154,7 @@ impl Writer {
                 match outcome {
                     TransactionOutcome::Applied(index) => {
                         if let (Some(id), Some(sender)) =
-                            (answer(waiter, index, epoch.leader, true), sender.upgrade())
+                            (answer(replica.host(), waiter, index, epoch.leader, true), sender.upgrade())
                         {
                             drop(sender.send(Message::End(id)));
                         }
@@ -172,7 +174,27 @@ impl Writer {
 /// Answers a statement. If its session has gone away, returns the id of its open transaction, which the
 /// caller has to end.
 #[must_use]
-fn answer(waiter: Waiter, index: LogIndex, leader: Leadership, proven: bool) -> Option<u64> {
+fn answer(
+    host: &Arc<dyn Host>,
+    mut waiter: Waiter,
+    index: LogIndex,
+    leader: Leadership,
+    proven: bool,
+) -> Option<u64> {
+    if let Some(Ok(result)) = &mut waiter.outcome
+        && !result.builds.is_empty()
+    {
+        // The client's next statement should find its new indexes online. They are committed, so a timeout only ends the wait.
+        let (builds, clock) = (std::mem::take(&mut result.builds), Arc::clone(host));
+        host.spawn(Box::pin(async move {
+            while builds.iter().any(|build| build.is_scheduled()) && over(&waiter.job, &*clock).is_none() {
+                clock.sleep_until(clock.now() + BUILD_POLL_INTERVAL).await;
+            }
+            // A committed transaction is not open.
+            let _ = answer(&clock, waiter, index, leader, proven);
+        }));
+        return None;
+    }
     let Waiter { job: Job { kind, reply, .. }, outcome: Some(outcome), transaction, .. } = waiter else {
         return None;
     };

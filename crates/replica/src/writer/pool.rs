@@ -18,7 +18,6 @@ impl Core {
     ) {
         let Some(open) = &mut self.open else { return self.restore(job, transaction) };
         (job.attempts.is_long, job.attempts.blocked_since) = (true, None);
-        open.history.set_base(transaction.id, transaction.base());
         todo.pool.push(PoolRun { job, statement, transaction, context: open.context.clone() });
     }
 }

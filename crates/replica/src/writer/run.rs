@@ -306,7 +306,10 @@ impl Writer {
             Message::PoolDone(run, result) => {
                 let PoolRun { job, transaction, .. } = *run;
                 let is_heavy = transaction.is_heavy()
-                    || result.as_ref().is_ok_and(|result| result.effects.len() > LIGHT_EFFECTS_MAX);
+                    || result.as_ref().is_ok_and(|result| {
+                        result.effects.len() > LIGHT_EFFECTS_MAX || !result.builds.is_empty()
+                    });
+                self.core.install_ready_indexes();
                 self.core.handle(is_heavy, |core| {
                     core.finish(job, transaction, result.map_err(|failed| failed.error))
                 });
@@ -329,9 +332,15 @@ impl Writer {
                 }
             };
             self.metrics.pool_runs.fetch_add(1, Ordering::Relaxed);
-            let host = Arc::clone(&self.host);
+            let replica = Arc::clone(&self.replica);
             self.host.on_pool(Box::new(move || {
-                let result = run.transaction.run(&*host, &run.statement, RunOn::Pool, &run.context);
+                let result =
+                    run.transaction.run(&**replica.host(), &run.statement, RunOn::Pool, &run.context);
+                let builds =
+                    result.iter().flat_map(|result| result.builds.iter().chain(&run.transaction.builds));
+                for build in builds.filter(|build| build.is_validation()) {
+                    replica.catch_up(build, &|| !run.statement.cancel.is_raised());
+                }
                 drop(thread);
                 drop(sender.send(Message::PoolDone(Box::new(run), result)));
             }));

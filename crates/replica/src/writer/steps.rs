@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 
 use samyama_base::allocator::measured;
 use samyama_exec::{ExecError, IdBitmap, PlanKind};
-use samyama_graph::Effect;
+use samyama_graph::{Draft, Effect};
 
 use super::core::{Core, has_many_rows};
 use super::epoch::{OpenEpoch, PendingActions, Waiter};
@@ -33,26 +33,23 @@ impl OpenEpoch {
     }
 
     /// Returns the lock that the result of a statement meets, and the statement's changes.
-    fn blocker(
+    /// `request` has what is not part of the result.
+    pub(super) fn blocker(
         &self,
         job: &Job,
-        transaction: &Transaction,
-        result: &WriteResult,
-        update_locks: Option<&IdBitmap>,
+        [before, after]: [&Draft; 2],
+        result: &mut WriteResult,
+        request: LockRequest<'_>,
     ) -> Option<(LockWait, HeldChanges)> {
         if !self.locks.has_others(job.id) {
             return None;
         }
-        let changes = HeldChanges::new(&result.effects, &transaction.before, &transaction.draft);
+        let changes = self.held_changes(&mut result.changes, &result.effects, before, after);
         // An auto-commit write commits before every open transaction, so their changes cannot invalidate it.
-        let stays_open = matches!(job.kind, JobKind::Step { .. });
-        let request = LockRequest {
-            for_update: result.reads.for_update(),
-            changes: Some(changes.borrowed()),
-            update_locks,
-            reads: stays_open.then_some(&result.reads),
-            earlier_reads: (!transaction.is_writing).then_some(&transaction.reads),
-        };
+        let reads = matches!(job.kind, JobKind::Step { .. }).then_some(&result.reads);
+        let (for_update, LockRequest { update_locks, earlier_reads, .. }) =
+            (result.reads.for_update(), request);
+        let request = LockRequest { for_update, changes: Some(&changes), update_locks, reads, earlier_reads };
         Some((self.locks.blocker(job.id, &request)?, changes))
     }
 
@@ -67,23 +64,27 @@ impl OpenEpoch {
         let may_lock = job.statement().is_some_and(|statement| statement.may_lock());
         let is_locking = transaction.is_writing && may_lock || self.locks.is_granted(job.id);
         let entries_max = self.locks.settings.read_set_entries_max;
+        transaction.changes_bytes +=
+            effects_bytes(&result.effects) + update_locks.map_or(0, IdBitmap::memory_bytes);
+        transaction.effects.extend(std::mem::take(&mut result.effects));
+        transaction.builds.append(&mut result.builds);
+        result.changes = None;
+        // Every statement would have to test the changes of a large transaction. Its COMMIT waits for readers instead.
+        let changes = (is_locking && !transaction.is_large()).then(|| {
+            self.held_changes(&mut None, &transaction.effects, &transaction.before, &transaction.draft)
+        });
         let mut lock = is_locking.then(|| self.locks.grant(job, transaction));
         // The lock's clone would make the next line copy the whole read set.
         lock.iter_mut().for_each(|lock| lock.reads = Default::default());
         transaction.reads.extend(&std::mem::take(&mut result.reads));
         transaction.snapshot_reads.extend(&std::mem::take(&mut result.snapshot_reads));
-        transaction.changes_bytes +=
-            effects_bytes(&result.effects) + update_locks.map_or(0, IdBitmap::memory_bytes);
-        transaction.effects.extend(std::mem::take(&mut result.effects));
         let mut view = result.entities.clone();
         if let Some(lock) = lock {
             lock.reads = transaction.reads.clone();
             if let Some(keys) = update_locks {
                 lock.update_locks.extend(keys, entries_max);
             }
-            // Every statement would have to test the changes of a large transaction. Its COMMIT waits for readers instead.
-            lock.changes = (!transaction.is_large())
-                .then(|| HeldChanges::new(&transaction.effects, &transaction.before, &transaction.draft));
+            lock.changes = changes;
             view = view.or_else(|| lock.changes.as_ref().map(|changes| changes.after.clone()));
         }
         let ((), dropped_bytes) = measured(|| transaction.last_view = view);
@@ -119,6 +120,7 @@ impl Core {
         if job.attempts.reruns > 0 || statement.may_lock() && open.should_advance(&mut transaction) {
             open.advance(&mut transaction);
         }
+        transaction.is_explicit = true;
         open.prepare(&mut transaction);
         // A write that cannot commit must fail with the retryable error, and not with one that its stale snapshot causes.
         if transaction.pinned_by.is_some()
@@ -169,6 +171,8 @@ impl Core {
                 return self.end(transaction.id);
             }
         };
+        job.attempts.validations =
+            result.builds.iter().filter(|build| build.is_validation()).cloned().collect();
         let (plan, now) = (statement.plan_hash(), self.host.now());
         let may_queue = matches!(job.kind, JobKind::Step { .. })
             && transaction.pinned_by.is_none()
@@ -192,7 +196,11 @@ impl Core {
             open.commit_names(&result.effects, &statement.origin_with(&result.metadata));
             return self.rerun(job, transaction);
         }
-        let Some((wait, changes)) = open.blocker(&job, &transaction, &result, update_locks) else {
+        let earlier_reads = (!transaction.is_writing).then_some(&transaction.reads);
+        let request = LockRequest { update_locks, earlier_reads, ..LockRequest::default() };
+        let Some((wait, changes)) =
+            open.blocker(&job, [&transaction.before, &transaction.draft], &mut result, request)
+        else {
             transaction.is_writing = true;
             return self.accept(job, &statement, transaction, result, update_locks);
         };

@@ -6,8 +6,10 @@ use std::time::Duration;
 
 use samyama_base::allocator::measured;
 use samyama_base::panics;
-use samyama_exec::{Authorization, Conflict, Entity, ExecError, GraphChange, ReadSet, SecurityContext};
-use samyama_graph::{ApplyError, Draft, Effect, View};
+use samyama_exec::{
+    Authorization, ChangeSet, Conflict, Entity, ExecError, GraphChange, ReadSet, SecurityContext,
+};
+use samyama_graph::{ApplyError, Draft, Effect, SchemaBuild, View};
 
 use crate::engine::contained::error_unchanged;
 use crate::engine::{self, Failed, RunOn, Statement, TransactionListing, WriteContext, WriteResult};
@@ -25,6 +27,9 @@ pub(super) fn why_inapplicable(error: &ApplyError) -> String {
     match error {
         ApplyError::UniquenessViolated { constraint, .. } => {
             format!("another transaction has taken a key of the constraint `{constraint}`")
+        }
+        ApplyError::RuleViolated(violation) => {
+            format!("another transaction has violated the new constraint `{}`", violation.constraint)
         }
         other => format!("its changes no longer apply: {other}"),
     }
@@ -57,6 +62,8 @@ pub struct Transaction {
     pub(super) draft: Draft,
     /// The changes of its statements so far.
     pub(super) effects: Vec<Effect>,
+    pub(super) builds: Vec<Arc<SchemaBuild>>,
+    pub(super) is_explicit: bool,
     /// The reads that must still hold when it commits.
     pub(super) reads: ReadSet,
     /// The other reads, under snapshot isolation. They only keep the snapshot from advancing.
@@ -108,6 +115,8 @@ impl Transaction {
             before: head.clone(),
             draft: head.clone(),
             effects: Vec::new(),
+            builds: Vec::new(),
+            is_explicit: false,
             reads: ReadSet::default(),
             snapshot_reads: ReadSet::default(),
             changes_tested: 0,
@@ -167,7 +176,15 @@ impl Transaction {
         }
         let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
         self.run_time += host.now() - began;
-        result
+        let (mut result, entries_max) = (result?, context.read_set_entries_max);
+        // Beyond this, the lock on its keys would soon cover their whole label.
+        if self.is_explicit && self.effects.len() + result.effects.len() <= entries_max / 2 {
+            result.reads.add_unique_keys(GraphChange::of(&result.effects), &self.draft);
+        }
+        if matches!(run_on, RunOn::Pool) {
+            result.changes = Some(ChangeSet::new(&result.effects, &self.before, &self.draft, entries_max));
+        }
+        Ok(result)
     }
 
     fn rebuild(&mut self) -> Result<(), ExecError> {
@@ -220,6 +237,7 @@ impl Transaction {
     /// Returns whether validating it and applying its effects again may take too long for a serving thread.
     pub(super) fn is_heavy(&self) -> bool {
         self.run_time > LIGHT_RUN_TIME_MAX
+            || !self.builds.is_empty()
             || self.effects.len() > LIGHT_EFFECTS_MAX
             || self.reads.memory_bytes() > LIGHT_READS_BYTES_MAX
     }

@@ -27,7 +27,7 @@ impl OpenEpoch {
             return Ok(());
         }
         if let Some(validator) = Validator::new(reads, snapshot, head) {
-            let changes = self.history.since(base).ok_or(Invalidation::HistoryLost)?;
+            let changes = self.history.since(base, reads).ok_or(Invalidation::HistoryLost)?;
             if let Some(conflict) = find_in_place(changes, |change| validator.test(change)) {
                 return Err(Invalidation::Conflict(conflict));
             }

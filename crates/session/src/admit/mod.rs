@@ -239,7 +239,10 @@ fn check(
     if writes && settings.read_only {
         return Err(failures::write_in_read_mode());
     }
-    if !identity.is_forwarded() && parameters.iter().any(|(name, _)| is_from_session(name)) {
+    if !identity.is_forwarded()
+        && !settings.is_part
+        && parameters.iter().any(|(name, _)| is_from_session(name))
+    {
         return Err(failures::invalid("The name of a parameter must not begin with the character 0."));
     }
     let mut security = client.security_context(settings)?;

@@ -50,6 +50,8 @@ pub struct TransactionSettings {
     pub other_bookmarks: Option<Arc<str>>,
     pub read_only: bool,
     pub isolation: IsolationLevel,
+    /// Whether it runs a part of a composite statement.
+    pub is_part: bool,
     /// The time limit of the whole transaction. None if there is none.
     pub timeout: Option<Duration>,
     /// The time at which this limit is reached.
@@ -159,6 +161,7 @@ pub fn check(
         bookmark: bookmark(&database.bookmark_prefix, &options.bookmarks)?,
         other_bookmarks: merge_bookmarks(&options.bookmarks, Some(&database.bookmark_prefix)),
         read_only: options.read_only,
+        is_part: options.parent_session.is_some(),
         isolation: isolation(&options.metadata, &database)?,
         timeout,
         deadline: from_now(timeout),

@@ -119,6 +119,7 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
         composite,
         indexes: graph
             .indexes()
+            .filter(|index| !(index.kind.is_ordered() && graph.is_populating(index.id)))
             .map(|index| (index, describe_entity(graph, index.entity)))
             .filter(|(index, (_, label))| words.may_have(label) && (has_small_indexes || is_usable(index)))
             .map(|(index, about)| describe_index(graph, index, about))

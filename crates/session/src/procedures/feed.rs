@@ -189,7 +189,7 @@ impl Feed {
             }
             (0..=self.selectors.len()).try_for_each(|_| context.step())?;
             let change = changes::take(&mut change).map_err(damaged)?;
-            let event = Names { graph: context.graph_for(Read::Schema), uuid: &database.uuid }.event(&change);
+            let event = Names { graph: context.graph_for(Read::Names), uuid: &database.uuid }.event(&change);
             if self.selectors.want(&event, &metadata) {
                 // The identifier of the last change stays valid when its transaction leaves the history.
                 let id = if rest.is_empty() { whole } else { whole.within(self.seq) };

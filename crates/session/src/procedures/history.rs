@@ -61,7 +61,7 @@ pub(super) fn demand_whole_history(context: &dyn ProcedureContext) -> Result<(),
     let (security, name) = (context.caller().security, &context.declaration().name);
     let boosted = Requirement { action: Action::ExecuteBoosted, name: name.as_str().into() };
     security.demand_either([&Action::ExecuteAdmin.into(), &boosted])?;
-    if security.sees_all_of(context.graph_for(Read::Schema)) {
+    if security.sees_all_of(context.graph_for(Read::Names)) {
         return Ok(());
     }
     Err(ExecError::forbidden(format!(
@@ -78,7 +78,7 @@ pub(super) fn last_number(context: &dyn ProcedureContext) -> Result<u64, ExecErr
             format!("`{}` has no history that can be read. Choose a standard database.", database.name);
         return Err(ExecError::semantic_error("InvalidDatabase", message));
     }
-    let seen = context.graph_for(Read::Schema).transaction_number();
+    let seen = context.graph_for(Read::Names).transaction_number();
     let committed = database.replica.history.lock().last().number;
     Ok(transaction.fix_history_end(seen, seen.min(committed)))
 }
@@ -184,7 +184,7 @@ impl RowCursor for Changes {
             return Ok(None);
         }
         let names =
-            Names { graph: context.graph_for(Read::Schema), uuid: &context.caller().resources.database_uuid };
+            Names { graph: context.graph_for(Read::Names), uuid: &context.caller().resources.database_uuid };
         let row = vec![number(self.seq), names.event(&changes::take(&mut rest).map_err(damaged)?).into()];
         (self.offset, self.seq) = (self.bytes.len() - rest.len(), self.seq + 1);
         Ok(Some(vec![row]))

@@ -8,7 +8,8 @@ use samyama_api::{Failure, TransactionOptions};
 use samyama_base::clock::microseconds;
 use samyama_exec::expression::map_bytes;
 use samyama_exec::{
-    CancelFlag, CompletedWaits, Counters, ExecError, Notification, PlanKind, Resources, SecurityContext,
+    CancelFlag, CompletedWaits, Counters, ExecError, GraphQuery, Notification, PlanKind, Resources,
+    SecurityContext,
 };
 use samyama_graph::{Digest, Map, Value};
 use samyama_raft::{Leadership, LogIndex};
@@ -258,6 +259,7 @@ impl ClientSession {
         transaction_ns: i128,
     ) -> Statement {
         let Admitted { prepared, parameters, settings, security, .. } = admitted;
+        let inherited_ns = settings.is_part.then(|| GraphQuery::clocks_ns(parameters)).flatten();
         let client = admitted.owned_key();
         let digest = if client.is_some() { digest(admitted) } else { 0 };
         Statement {
@@ -271,10 +273,10 @@ impl ClientSession {
             memory_bytes_max: self.client.node_context.settings.query_memory_bytes_max,
             deadline: settings.deadline,
             isolation: settings.isolation,
-            listing: self.client.registration.listing(),
+            listing: if settings.read_only { Default::default() } else { self.client.registration.listing() },
             cancel,
-            transaction_ns,
-            statement_ns: None,
+            transaction_ns: inherited_ns.map_or(transaction_ns, |(_, transaction_ns)| transaction_ns),
+            statement_ns: inherited_ns.map(|(statement_ns, _)| statement_ns),
             resources: match prepared.plan.administration() {
                 // An operator must be able to drop a database or lock out a user when the memory is full.
                 Some(_) if prepared.memory_bytes + map_bytes(parameters) <= COMMAND_BYTES_FREE => {

@@ -64,6 +64,16 @@ impl Host for SimHost {
         }));
     }
 
+    fn in_background(&self, work: Box<dyn FnOnce() + Send>) {
+        // Long enough for elections and restarts in between.
+        let took = self.life.world.delay(Duration::from_millis(500));
+        self.life.world.count("rounds of index builds");
+        drop(life::spawn(async move {
+            sleep(took).await;
+            work();
+        }));
+    }
+
     fn in_place(&self, work: &mut dyn FnMut()) {
         work();
     }

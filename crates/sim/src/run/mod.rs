@@ -244,7 +244,10 @@ async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[Membe
         let applied: Vec<_> = running.iter().map(|r| *r.member.applied().borrow()).collect();
         let last = running.iter().filter(|r| r.member.writer_ready().borrow().is_some());
         let last = last.map(|r| r.member.status().last_log_index).max();
-        running.len() == all.len() && last.is_some_and(|last| applied.iter().all(|at| *at == last))
+        let is_online = running.iter().all(|r| r.replica.published().view.populations().next().is_none());
+        running.len() == all.len()
+            && is_online
+            && last.is_some_and(|last| applied.iter().all(|at| *at == last))
     };
     if !until(CONVERGENCE, agree).await {
         let marks: Vec<_> = cluster

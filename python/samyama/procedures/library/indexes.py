@@ -71,7 +71,7 @@ def _schema(
     """Yields the constraints and then the indexes. APOC names each by what it covers."""
     if wanted and unwanted:
         raise ProcedureError("`config` can either include or exclude names")
-    figures = {one["name"]: one for one in context.call("engine.indexes")}
+    figures = {one["name"]: one for one in context.call("engine.indexes", False)}
     for one in context.call("show.constraints", [], []) + context.call("show.indexes", [], []):
         names, keys = sorted(one["labelsOrTypes"] or []), one["properties"] or []
         if (
@@ -138,7 +138,7 @@ class ValueCount(Row):
 @procedure("apoc.schema.properties.distinctCount")
 def distinct_count(context: Context, label: str = "", key: str = "") -> Iterator[ValueCount]:
     """How often each value of an indexed property of nodes occurs. An empty string stands for all labels or keys."""
-    indexes = context.call("engine.indexes")
+    indexes = context.call("engine.indexes", False)
     context.allocate(
         _PAIR_BYTES * sum(len(index["labels"]) * len(index["keys"]) for index in indexes)
     )

@@ -66,7 +66,7 @@ class _Survey:
     """The rows of ``apoc.meta.data``. ``degrees`` has the outgoing and incoming relationships of each connection."""
 
     def __init__(self, context: Context, config: Map) -> None:
-        self._rules = context.call("engine.indexes") + context.call("engine.constraints")
+        self._rules = context.call("engine.indexes", False) + context.call("engine.constraints")
         self.counts, size = Counts.read(context), read_options(config, _Sampling).sample
         self.rows: list[MetaData] = []
         self.degrees: dict[tuple[str, str], tuple[int, int]] = {}

@@ -39,10 +39,7 @@ impl DynamicLookup {
         let graph = context.graph();
         let indexes =
             labels.iter().filter_map(|name| Some((name, graph.label(name)?))).flat_map(|(name, label)| {
-                graph
-                    .indexes_on(EntityKind::Node(label))
-                    .filter(|index| index.kind.is_ordered())
-                    .map(move |index| (name, index))
+                graph.seekable_indexes_on(EntityKind::Node(label)).map(move |index| (name, index))
             });
         let position = |key| self.keys.iter().position(|name| name == graph.property_key_name(key));
         let best = indexes

@@ -1,7 +1,8 @@
 //! Reads the entities in ranges of an index, but not many more than are asked for. So `LIMIT` and `EXISTS` cost little, however
 //! many entities match.
 //!
-//! If the index was dropped after the plan was made, the cursor scans the label or the type and applies the same predicates.
+//! If the index was dropped after the plan was made, or is populating in this version of the graph,
+//! the cursor scans the label or the type and applies the same predicates.
 
 use samyama_graph::compare::order;
 use samyama_graph::{
@@ -164,8 +165,8 @@ impl Target {
 /// because it serves more kinds of lookups.
 pub(super) fn ordered_index(graph: &Graph, entity: EntityKind, keys: &[KeyId]) -> Option<IndexId> {
     graph
-        .indexes_on(entity)
-        .filter(|i| i.kind.is_ordered() && i.entity == entity && i.keys == keys)
+        .seekable_indexes_on(entity)
+        .filter(|i| i.keys == keys)
         .min_by_key(|i| i.kind != IndexKind::Text)
         .map(|i| i.id)
 }

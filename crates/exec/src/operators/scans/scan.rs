@@ -13,7 +13,7 @@ use crate::expression::{Context, Expression};
 use crate::operators::walk::{Types, write_relationship};
 use crate::operators::{RowOperator, Source};
 use crate::plan::PatternDirection;
-use crate::reads::conditions::{ScanCondition, fulfils, lookup_of};
+use crate::reads::conditions::{ScanCondition, fulfils, lookups_of};
 use crate::{ExecError, Lookup, Read};
 
 /// How many ids are read from the store at a time.
@@ -43,7 +43,7 @@ pub(crate) struct NodeScan {
     /// If reads are recorded, the scan skips the nodes that fail these, so that they cause no conflicts.
     pub(crate) conditions: Vec<ScanCondition<Expression>>,
     /// The conditions with their values for the current input row. None if there are none.
-    lookup: Option<Lookup>,
+    lookups: Option<Vec<Lookup>>,
 }
 
 impl NodeScan {
@@ -57,7 +57,7 @@ impl NodeScan {
             next: None,
             label: None,
             conditions: Vec::new(),
-            lookup: None,
+            lookups: None,
             range: IdRange::ALL,
         }
     }
@@ -83,9 +83,14 @@ impl NodeScan {
             Candidates::Found(ids) => (self.found, self.next) = (ids, None),
             Candidates::Scan(label) => {
                 // The filter reports an error when it evaluates the same expression.
-                self.lookup = (!self.conditions.is_empty())
-                    .then(|| lookup_of(&self.conditions, |value| value.evaluate(row, context).ok()));
-                context.note(|| Read::NodesMatching(label.clone(), self.lookup.clone().unwrap_or_default()));
+                self.lookups = (!self.conditions.is_empty())
+                    .then(|| lookups_of(&self.conditions, |value| value.evaluate(row, context).ok()));
+                match &self.lookups {
+                    Some(lookups) => lookups.iter().for_each(|lookup| {
+                        context.note(|| Read::NodesMatching(label.clone(), lookup.clone()))
+                    }),
+                    None => context.note(|| label.clone().map_or(Read::AllNodes, Read::Label)),
+                }
                 (self.label, self.next) = (label, Some(NodeId(self.range.first)));
             }
         }
@@ -113,16 +118,16 @@ impl NodeScan {
     }
 
     fn keep_matches(&mut self, context: &mut Context<'_>) -> Result<(), ExecError> {
-        let Some(lookup) = &self.lookup else { return Ok(()) };
+        let Some(lookups) = &self.lookups else { return Ok(()) };
         let (graph, count, mut kept) = (context.graph(), self.found.len(), 0);
-        if let Some(keys) = key_ids(&lookup.keys, graph) {
+        if let Some(keys) = lookups.first().and_then(|lookup| key_ids(&lookup.keys, graph)) {
             for at in 0..count {
                 context.check_if_ticked()?;
                 let id = self.found[at];
                 let values: SmallVec<[Value; 2]> =
                     keys.iter().map(|key| graph.node_property(id, *key)).collect();
                 self.found[kept] = id;
-                kept += usize::from(fulfils(&values, &lookup.range));
+                kept += usize::from(lookups.iter().any(|lookup| fulfils(&values, &lookup.range)));
             }
         }
         self.found.truncate(kept);

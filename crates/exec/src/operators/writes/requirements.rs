@@ -1,7 +1,5 @@
 //! The reads that writes imply. They are validated at every isolation level.
 
-use std::sync::Arc;
-
 use samyama_graph::{Direction, Effect, EntityKind};
 
 use crate::expression::Context;
@@ -35,19 +33,7 @@ impl Context<'_> {
                 }
             }
             Effect::DeleteRelationship { id } => self.require(&Read::ForUpdate(Entity::Relationship(id))),
-            Effect::CreateIndex(ref index) => index.entities().for_each(|kind| self.require_members(kind)),
-            Effect::CreateConstraint { ref constraint, .. } => self.require_members(constraint.entity),
             _ => {}
         }
-    }
-
-    fn require_members(&self, kind: EntityKind) {
-        let graph = self.graph();
-        self.require(&match kind {
-            EntityKind::Node(label) => Read::Label(Arc::clone(graph.label_name(label))),
-            EntityKind::Relationship(id) => {
-                Read::RelationshipType(Some(Arc::clone(graph.relationship_type_name(id))))
-            }
-        });
     }
 }

@@ -1,12 +1,15 @@
 //! The vectors of all vector indexes in one version of the graph, and how effects change them.
 
+use std::mem::take;
 use std::sync::Arc;
 
 use imbl::OrdMap;
 
 use super::Vector;
 use super::cache::{Cache, HnswBuilder, Vectors};
+use crate::index::source::{IndexSource, Report};
 use crate::schema::Similarity;
+use crate::store::reclaim::reclaim;
 use crate::{
     Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, NodeId, RelationshipId, ValueRef,
 };
@@ -18,8 +21,16 @@ pub(super) struct Space {
     pub(super) cache: Arc<Cache>,
 }
 
+impl Drop for Space {
+    fn drop(&mut self) {
+        if Arc::strong_count(&self.cache) == 1 {
+            reclaim(self.vectors.len() as u64, || (take(&mut self.vectors), take(&mut self.cache)));
+        }
+    }
+}
+
 #[derive(Clone)]
-pub(super) struct VectorIndex {
+pub(crate) struct VectorIndex {
     id: IndexId,
     pub(super) entity: EntityKind,
     pub(super) key: KeyId,
@@ -42,8 +53,13 @@ impl VectorIndexes {
         Arc::make_mut(self.0.get_or_insert_default())
     }
 
-    pub(super) fn get(&self, id: IndexId) -> Option<&VectorIndex> {
+    pub(crate) fn get(&self, id: IndexId) -> Option<&VectorIndex> {
         self.all().iter().find(|index| index.id == id)
+    }
+
+    pub(crate) fn insert(&mut self, index: VectorIndex) {
+        let at = self.all().partition_point(|other| other.id.0 < index.id.0);
+        self.all_mut().insert(at, index);
     }
 
     pub(crate) fn remove(&mut self, id: IndexId) {
@@ -55,20 +71,31 @@ impl VectorIndexes {
 
 impl VectorIndex {
     /// Collects the vectors of a graph. Returns None if the index is of another kind.
-    fn collect(graph: &Graph, definition: &IndexDefinition) -> Option<Self> {
+    pub(crate) fn collect(
+        definition: &IndexDefinition,
+        source: &IndexSource,
+        report: Report<'_>,
+    ) -> Option<Self> {
         let IndexKind::Vector { dimensions, similarity } = definition.kind else { return None };
         let (id, entity, key) = (definition.id, definition.entity, *definition.keys.first()?);
         let mut index = VectorIndex { id, entity, key, dimensions, similarity, spaces: OrdMap::new() };
-        let covered = match entity {
-            EntityKind::Node(label) => graph.by_label.get(usize::from(label.0)),
-            EntityKind::Relationship(type_id) => graph.by_type.get(usize::from(type_id.0)),
-        };
-        covered?.scan(0, usize::MAX, |id| {
-            if let Some(vector) = index.read(graph, id) {
-                index.insert(id, vector);
-            }
-        });
+        index.update(source, source.scan(report));
         Some(index)
+    }
+
+    /// Takes over these entities from a version of the source.
+    pub(crate) fn update(&mut self, source: &IndexSource, ids: impl Iterator<Item = u64>) {
+        for id in ids {
+            let value = source.values(id).next().filter(|_| source.contains(id));
+            self.set(id, value.and_then(|value| self.vector_of(value)));
+        }
+    }
+
+    /// Returns the share of the vectors that the HNSW graphs have, or 1 once these have reached `transaction`.
+    pub(crate) fn hnsw_progress(&self, transaction: u64) -> f64 {
+        let missing: usize = self.spaces.values().map(|space| space.cache.missing(transaction)).sum();
+        let all: usize = self.spaces.values().map(|space| space.vectors.len()).sum();
+        1.0 - missing as f64 / all.max(missing).max(1) as f64
     }
 
     /// Returns the vector that the index must have for an entity.
@@ -84,7 +111,11 @@ impl VectorIndex {
             }
             _ => return None,
         };
-        let vector = match reader.get(id) {
+        self.vector_of(reader.get(id))
+    }
+
+    fn vector_of(&self, value: ValueRef<'_>) -> Option<Vector> {
+        let vector = match value {
             ValueRef::FloatList(list) => Vector::new(list.to_singles())?,
             other => Vector::from_value(&other.to_value())?,
         };
@@ -96,8 +127,11 @@ impl VectorIndex {
         self.spaces.values().find_map(|space| space.vectors.get(&id))
     }
 
-    fn insert(&mut self, id: u64, vector: Vector) {
-        self.spaces.entry(vector.numbers().len()).or_default().vectors.insert(id, vector);
+    fn set(&mut self, id: u64, vector: Option<Vector>) {
+        self.remove(id);
+        if let Some(vector) = vector {
+            self.spaces.entry(vector.numbers().len()).or_default().vectors.insert(id, vector);
+        }
     }
 
     fn remove(&mut self, id: u64) {
@@ -128,13 +162,6 @@ impl VectorIndex {
 }
 
 impl Graph {
-    /// Collects the vectors of a new index, if it is a vector index.
-    pub(crate) fn add_vector_index(&mut self, definition: &IndexDefinition) {
-        if let Some(index) = VectorIndex::collect(self, definition) {
-            self.vectors.all_mut().push(index);
-        }
-    }
-
     /// Updates the vector indexes after an effect was applied.
     #[inline]
     pub(crate) fn update_vectors(&mut self, effect: &Effect) {
@@ -143,11 +170,7 @@ impl Graph {
             let Some(id) = index.touched_by(effect) else { continue };
             let vector = index.read(self, id);
             if index.stored(id) != vector.as_ref() {
-                let index = &mut self.vectors.all_mut()[place];
-                index.remove(id);
-                if let Some(vector) = vector {
-                    index.insert(id, vector);
-                }
+                self.vectors.all_mut()[place].set(id, vector);
             }
         }
     }
@@ -156,7 +179,11 @@ impl Graph {
         fn entries(index: &VectorIndex) -> (IndexId, Vec<(&u64, &Vector)>) {
             (index.id, index.spaces.values().flat_map(|space| &space.vectors).collect())
         }
-        let expected: Vec<_> = self.indexes().filter_map(|index| VectorIndex::collect(self, index)).collect();
+        let collect = |index: &IndexDefinition| {
+            VectorIndex::collect(index, &self.source_of(index.entities(), &index.keys), &|_| true)
+        };
+        let expected: Vec<_> =
+            self.indexes().filter(|index| !self.is_populating(index.id)).filter_map(collect).collect();
         let is_same = self.vectors.all().iter().map(entries).eq(expected.iter().map(entries));
         if is_same { Ok(()) } else { Err("the vector indexes differ from a scan".into()) }
     }
@@ -176,15 +203,5 @@ impl Graph {
             }
         }
         builders
-    }
-
-    /// Returns how far the work in the background on an index has come, from 0 to 1.
-    pub fn index_progress(&self, index: IndexId) -> f64 {
-        let (mut missing, mut all) = (0, 0);
-        for space in self.vectors.get(index).iter().flat_map(|index| index.spaces.values()) {
-            missing += space.cache.missing(self.transaction_number());
-            all += space.vectors.len();
-        }
-        1.0 - missing as f64 / all.max(missing).max(1) as f64
     }
 }

@@ -15,7 +15,7 @@ mod numbers;
 mod tests;
 
 pub use self::cache::{BuildProgress, HnswBuilder};
-pub(crate) use self::entries::VectorIndexes;
+pub(crate) use self::entries::{VectorIndex, VectorIndexes};
 pub use self::nearest::VectorSearch;
 pub use self::numbers::Vector;
 pub use crate::schema::Similarity;

@@ -57,7 +57,7 @@ fn search(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) 
         return Err(ExecError::type_error("InvalidArgumentType", what));
     };
     let (skip, limit) = (option(options, "skip")?.unwrap_or(0), option(options, "limit")?);
-    let graph = graph_for_index(&index, &[], context);
+    let graph = &*graph_for_index(&index, &[], context)?;
     let IndexKind::Fulltext { analyzer, .. } = &index.kind else {
         return Err(ExecError::internal("a full-text index of another kind"));
     };

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_graph::{Graph, Map, Value, simple_type};
+use samyama_graph::{Graph, IndexId, Map, Value, simple_type};
 
 /// `T` is the query: its text, or its [`Template`](super::strip::Template).
 #[derive(Clone, PartialEq, Eq, Hash)]
@@ -20,6 +20,8 @@ pub struct Environment {
     procedures_epoch: u64,
     /// Covers indexes and constraints.
     schema_fingerprint: u128,
+    /// The indexes that a plan cannot use yet.
+    populating: Vec<IndexId>,
     /// The numbers of nodes and of relationships as powers of eight. Within these, an old plan is good enough.
     size_classes: [u32; 2],
     pub parameter_types: Vec<(Arc<str>, &'static str)>,
@@ -32,6 +34,7 @@ impl Environment {
             cache,
             procedures_epoch,
             schema_fingerprint: graph.schema_fingerprint(),
+            populating: graph.populations().map(|(id, _)| id).collect(),
             size_classes: counts.map(|count| (64 - count.leading_zeros()) / 3),
             parameter_types: parameters
                 .iter()

@@ -201,7 +201,7 @@ fn metadata_of(state: &SessionState, arguments: &[Value], context: &dyn Procedur
     if !projects {
         return metadata;
     }
-    let seen = context.graph_for(Read::Schema).transaction_number();
+    let seen = context.graph_for(Read::Names).transaction_number();
     let history = state.database.replica.history.lock();
     if history.part_bytes_max() == 0 {
         return metadata;

@@ -1,0 +1,125 @@
+//! A build gives the index of a scan, whichever versions of the graph it has followed.
+
+#![allow(clippy::unwrap_used)]
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use samyama_graph::*;
+
+const NODES: u64 = 2_100;
+const KEY: KeyId = KeyId(0);
+const INDEX: IndexId = IndexId(0);
+
+fn value(number: u64) -> Value {
+    match number % 4 {
+        0 => Value::Integer(number as i64),
+        1 => format!("word {number}").into(),
+        2 => vec![Value::Float(number as f64); 32].into(),
+        _ => vec![Value::Float(number as f64); 2].into(),
+    }
+}
+
+fn create(id: u64, number: u64) -> Effect {
+    Effect::CreateNode { id: NodeId(id), labels: vec![LabelId(0)], properties: vec![(KEY, value(number))] }
+}
+
+/// Returns a follower's graph that has just applied a new index. None stands for a uniqueness constraint.
+fn populating(kind: Option<IndexKind>) -> Draft {
+    let mut draft = Draft::new(&View::default().with_deferred_builds());
+    for (kind, id) in [(TokenKind::Label, 0), (TokenKind::Label, 1), (TokenKind::PropertyKey, 0)] {
+        draft.apply(&Effect::CreateToken { kind, id, name: id.to_string().into() }).unwrap();
+    }
+    (0..NODES).for_each(|id| draft.apply(&create(id, id)).unwrap());
+    let (entity, owner) = (EntityKind::Node(LabelId(0)), kind.is_none().then(|| "i".into()));
+    let index = IndexDefinition {
+        id: INDEX,
+        name: "i".into(),
+        kind: kind.unwrap_or(IndexKind::Range),
+        entity,
+        keys: vec![KEY],
+        owner,
+    };
+    let effect = match index.owner.clone() {
+        None => Effect::CreateIndex(index),
+        Some(name) => Effect::CreateConstraint {
+            constraint: ConstraintDefinition {
+                name,
+                kind: ConstraintKind::Unique,
+                entity,
+                keys: vec![KEY],
+                index: Some(INDEX),
+            },
+            index: Some(index),
+        },
+    };
+    draft.apply(&effect).unwrap();
+    draft
+}
+
+fn kinds() -> impl Strategy<Value = IndexKind> {
+    prop::sample::select(vec![
+        IndexKind::Range,
+        IndexKind::Text,
+        IndexKind::Fulltext { others: vec![EntityKind::Node(LabelId(1))], analyzer: "standard".into() },
+        IndexKind::Vector { dimensions: None, similarity: Similarity::Euclidean },
+    ])
+}
+
+fn effects() -> impl Strategy<Value = Effect> {
+    (0..6, prop_oneof![0..20_u64, 0..NODES, 70_000..70_010_u64], 0..20_u64).prop_map(|(kind, id, number)| {
+        let (id, label) = (NodeId(id), LabelId(number as u16 % 2));
+        match kind {
+            0 => create(id.0, number),
+            1 => Effect::DeleteNode { id },
+            2 => Effect::AddLabel { id, label },
+            3 => Effect::RemoveLabel { id, label },
+            4 => Effect::SetNodeProperty { id, key: KEY, value: Value::Null },
+            _ => Effect::SetNodeProperty { id, key: KEY, value: value(number) },
+        }
+    })
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(40))]
+
+    #[test]
+    fn a_build_follows_any_branch(kind in kinds(), branches in vec((0..9_usize, vec(effects(), 0..80), 0..9_usize), 1..6)) {
+        let mut versions = vec![populating(Some(kind))];
+        for (parent, effects, followed) in branches {
+            let mut draft = versions[parent % versions.len()].clone();
+            effects.iter().for_each(|effect| drop(draft.apply(effect)));
+            let round = draft.population(INDEX).unwrap().run_round(&versions[followed % versions.len()], &|| true);
+            prop_assert_eq!(round.unwrap(), BuildRound::Done);
+            let installed = draft.with_index(INDEX).into_owned();
+            prop_assert!(!installed.is_populating(INDEX) && installed.fingerprint() == draft.fingerprint());
+            installed.verify().map_err(TestCaseError::fail)?;
+            versions.push(draft);
+        }
+    }
+}
+
+#[test]
+fn an_interrupted_round_leaves_no_content() {
+    let (draft, calls) = (populating(Some(IndexKind::Text)), std::cell::Cell::new(0));
+    let build = draft.population(INDEX).unwrap();
+    let round = build.run_round(&draft, &|| calls.replace(calls.get() + 1) != 20);
+    assert_eq!((round.unwrap(), build.has_content()), (BuildRound::Interrupted, false));
+    assert!(build.progress() > 0.0);
+}
+
+#[test]
+fn a_new_leader_enforces_a_constraint_whose_index_is_populating() {
+    let mut follower = populating(None);
+    follower
+        .apply(&Effect::CreateNode { id: NodeId(NODES), labels: vec![], properties: vec![(KEY, value(7))] })
+        .unwrap();
+    for duplicate in [
+        create(NODES + 1, 7),
+        Effect::AddLabel { id: NodeId(NODES), label: LabelId(0) },
+        Effect::SetNodeProperty { id: NodeId(1), key: KEY, value: value(7) },
+    ] {
+        assert!(follower.is_populating(INDEX));
+        let refused = follower.clone().apply_uncommitted(&duplicate);
+        assert!(matches!(refused, Err(ApplyError::UniquenessViolated { existing: 7, .. })), "{refused:?}");
+    }
+}

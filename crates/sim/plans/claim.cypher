@@ -1,0 +1,1 @@
+CREATE (:Claim {key: $key})

@@ -1,0 +1,1 @@
+CREATE INDEX by_client IF NOT EXISTS FOR (w:Write) ON (w.client, w.serial)

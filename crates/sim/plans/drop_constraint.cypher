@@ -1,0 +1,1 @@
+DROP CONSTRAINT claim_key IF EXISTS

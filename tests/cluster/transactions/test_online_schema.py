@@ -1,0 +1,150 @@
+"""Indexes and constraints are built beside writes, and survive failover and restart."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
+from typing import Any
+
+import pytest
+from tests.cluster.retries import run_with_retries
+from tests.cluster.transactions.schedules import play
+
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+#: More nodes than an effect indexes itself.
+MANY = "auto: UNWIND range(100, 999) AS i CREATE (:T {id: i, v: i, s: 'word' + i, e: [i, 1.0]})"
+SCHEDULES = {
+    "an index waits for no small transaction": """
+        a: @x SET x.v = 11
+        auto: CREATE INDEX i FOR (n:T) ON n.v
+        auto: SHOW RANGE INDEXES YIELD state -> ['ONLINE']
+        a: commit
+        auto: MATCH (n:T {v: 11}) USING INDEX n:T(v) RETURN n.id -> [1]
+    """,
+    "an index waits for a large transaction": """
+        a: UNWIND range(1, 2000) AS i CREATE (:T {v: 0})
+        auto: CREATE INDEX FOR (n:T) ON n.v -> waits
+        auto2: CREATE (:T {v: 0})
+        a: commit
+        auto: ...
+        auto: RETURN COUNT { (:T {v: 0}) } -> [2001]
+    """,
+    "an uncommitted index is usable": """
+        a: CREATE FULLTEXT INDEX f FOR (n:T) ON EACH [n.s]
+        a: CREATE VECTOR INDEX v FOR (n:T) ON n.e
+        a: CALL db.awaitIndexes()
+        a: CALL db.index.fulltext.queryNodes('f', 'word123') YIELD node RETURN node.id -> [123]
+        a: CALL db.index.vector.queryNodes('v', 1000, [1, 1]) YIELD node RETURN count(*) -> [900]
+        a: rollback
+    """,
+    "a constraint catches up": """
+        a: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS UNIQUE
+        auto: @x @y @z SET x.v = 20, y.v = 10 DELETE z CREATE (:T {v: 40})
+        a: commit
+        auto: CREATE (:T {v: 30})
+        auto: CREATE (:T {v: 40}) -> !ConstraintValidationFailed
+        auto: MATCH (n:T {v: 10}) RETURN n.id -> [2]
+    """,
+    "a constraint sees an open transaction": """
+        a: @x REMOVE x.v
+        auto: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS NOT NULL -> waits
+        a: commit
+        auto: ... -> !ConstraintCreationFailed
+    """,
+    "two indexes cannot take one name": """
+        a: CREATE INDEX i FOR (n:T) ON n.v
+        auto: CREATE INDEX i FOR (n:T) ON n.id -> waits
+        a: commit
+        auto: ... -> !IndexWithNameAlreadyExists
+    """,
+}
+
+
+@pytest.mark.parametrize("name", SCHEDULES)
+def test_schedule(name: str) -> None:
+    play(MANY + SCHEDULES[name])
+
+
+@pytest.mark.parametrize(
+    ("rule", "value"),
+    [("UNIQUE", "20.0"), ("NODE KEY", "null"), ("NOT NULL", "null"), (":: INTEGER", "'a'")],
+)
+def test_a_violation_after_the_scan_fails_the_constraint(rule: str, value: str) -> None:
+    play(f"""{MANY}
+        a: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS {rule}
+        auto: @x SET x.v = {value}
+        a: commit -> !Outdated
+        auto: SHOW CONSTRAINTS -> []
+    """)
+
+
+def ask(node: Node, query: str) -> list[Any]:
+    with BoltConnection(node.bolt, timeout_s=120) as connection:
+        return [row[0] for row in run_with_retries(connection, query, {}).rows]
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3) as started:
+        ask(
+            started.leader(),
+            """UNWIND range(1, 60000) AS i CALL (i) {
+                CREATE (:Doc {id: i, text: 'doc' + i + ' ' + randomUUID() + ' ' + randomUUID()})
+            } IN TRANSACTIONS""",
+        )
+        yield started
+
+
+@contextmanager
+def populating(node: Node, create: str) -> Iterator[Future[list[Any]]]:
+    """Enter while the index ``i`` is populating and a write has passed it. A build that was missed is repeated."""
+    state = "SHOW INDEXES YIELD name, state WHERE name = 'i' RETURN state"
+    with ThreadPoolExecutor(1) as thread:
+        for attempt in itertools.count():
+            assert attempt < 20, "no write was acknowledged during a build"
+            ask(node, "DROP INDEX i IF EXISTS")
+            creating = thread.submit(ask, node, create)
+            wait_until("the index", lambda: ask(node, state))
+            ask(node, "MATCH (d:Doc) WITH d LIMIT 1 SET d.text = 'changed'")
+            if ask(node, state) == ["POPULATING"]:
+                break
+            creating.result()
+        yield creating
+
+
+@pytest.mark.cluster
+def test_a_build_survives_failover_and_restart(cluster: Cluster) -> None:
+    leader = cluster.leader()
+    with populating(leader, "CREATE FULLTEXT INDEX i IF NOT EXISTS FOR (d:Doc) ON EACH [d.text]"):
+        leader.kill()
+    leader.restart(120)
+    for node in cluster:
+        search = "CALL db.index.fulltext.queryNodes('i', 'changed doc7') YIELD node RETURN node.id"
+        assert sorted(ask(node, search)) == [1, 7]
+        ask(node, "CALL db.awaitIndexes()")
+        assert set(ask(node, "SHOW INDEXES YIELD state")) == {"ONLINE"}
+
+
+@pytest.mark.cluster
+def test_lookups_work_during_a_build_and_drop_cancels_it(cluster: Cluster) -> None:
+    leader = cluster.leader()
+    with populating(leader, "CREATE TEXT INDEX i IF NOT EXISTS FOR (d:Doc) ON d.text") as creating:
+        assert ask(leader, "MATCH (d:Doc) WHERE d.text CONTAINS 'hanged' RETURN d.id") == [1]
+        ask(leader, "DROP INDEX i")
+        creating.result()
+    assert ask(leader, "SHOW TEXT INDEXES") == []
+
+
+@pytest.mark.cluster
+def test_the_next_leader_enforces_a_new_constraint(cluster: Cluster) -> None:
+    leader, (survivor, _) = cluster.leader(), cluster.followers()
+    ask(leader, "CREATE CONSTRAINT IF NOT EXISTS FOR (d:Doc) REQUIRE d.id IS UNIQUE")
+    leader.kill()
+    with pytest.raises(BoltFailure, match="already exists"):
+        ask(survivor, "CREATE (:Doc {id: 60000})")
+    leader.restart(120)
+    cluster.wait_equal()
