@@ -16,31 +16,38 @@ import neo4j
 from tests.language.against_neo4j.neo4j import CURRENT, Neo4j
 from tests.paths import ROOT
 from tools.bench_live.chart import draw
-from tools.bench_live.jobs import JOBS, traffic
+from tools.bench_live.failover import failovers_s
+from tools.bench_live.jobs import JOBS, ORDERS, SIGNUPS, Job, graph
 from tools.bench_live.load import LiveLoad, Samples, execute, reset
 from tools.bench_live.patterns import PATTERNS
 from tools.bench_neo4j.servers import JAVA_OPTIONS, SETTINGS
 
 from samyama.testing import Cluster
 
-_SIZES = {"1-node": 1, "3-nodes": 3}
-_SYSTEMS = [*_SIZES, "neo4j"]
+_SIZES = {"1-node": 1, "3-nodes": 3, "failover": 3}
+_SYSTEMS = ["1-node", "3-nodes", "neo4j", "failover"]
 _PATTERN_COLUMNS = (
     "pattern | system | tx/s, 1 worker | tx/s | p99 ms | max ms | retries | failures | serializable"
 )
 _JOB_COLUMNS = "job | system | duration s | p99 ms | max ms | retries | failures"
+_FAILOVER_COLUMNS = "job | system | during it, s | right after it, s"
 #: The name of a workload, its samples in the open loop, and the cells of its row.
-_Measured = Iterator[tuple[str, Samples, list[object]]]
+_Measured = Iterator[tuple[str, Samples | None, list[object]]]
 
 
 @contextmanager
-def _serve(system: str, workers: int) -> Iterator[list[neo4j.Driver]]:
+def _serve(system: str, workers: int) -> Iterator[tuple[list[neo4j.Driver], Cluster | None]]:
     with ExitStack() as stack:
+        cluster = None
         if system in _SIZES:
-            uri = stack.enter_context(Cluster(_SIZES[system], settings=SETTINGS)).uri
+            cluster = stack.enter_context(Cluster(_SIZES[system], spares=1, settings=SETTINGS))
+            uri = cluster.uri
         else:
             uri = f"neo4j://{stack.enter_context(Neo4j(None, JAVA_OPTIONS, CURRENT)).address}"
-        yield [stack.enter_context(neo4j.GraphDatabase.driver(uri)) for _ in range(workers)]
+        yield (
+            [stack.enter_context(neo4j.GraphDatabase.driver(uri)) for _ in range(workers)],
+            cluster,
+        )
 
 
 def _waits(timed: Samples, phases: list[Samples]) -> list[object]:
@@ -52,12 +59,16 @@ def _waits(timed: Samples, phases: list[Samples]) -> list[object]:
     ]
 
 
-def _patterns(drivers: list[neo4j.Driver], system: str, options: argparse.Namespace) -> _Measured:
+def _patterns(
+    drivers: list[neo4j.Driver], cluster: Cluster | None, options: argparse.Namespace
+) -> _Measured:
     wait = partial(time.sleep, options.seconds)
     for pattern in (
         candidate for candidate in PATTERNS if re.search(options.patterns, candidate.name)
     ):
-        for level in ["serializable"] + ["snapshot"] * (pattern.has_conflict and system in _SIZES):
+        for level in ["serializable"] + ["snapshot"] * (
+            pattern.has_conflict and cluster is not None
+        ):
             load = LiveLoad(drivers, pattern, level)
             # The warm-up is not timed, but its retries count.
             load.during(wait, options.workers)
@@ -75,18 +86,45 @@ def _patterns(drivers: list[neo4j.Driver], system: str, options: argparse.Namesp
             reset(drivers[0])
 
 
-def _jobs(drivers: list[neo4j.Driver], _: str, options: argparse.Namespace) -> _Measured:
-    def run(statement: str) -> None:
+def _load_jobs(
+    driver: neo4j.Driver, cluster: Cluster | None, options: argparse.Namespace
+) -> list[Job]:
+    """Return the chosen jobs, after creating their graph."""
+    jobs = [job for job in JOBS if re.search(options.jobs, job.name) and (cluster or job.in_neo4j)]
+    if jobs:
+        execute(driver, *graph(options.nodes, options.degree))
+    return jobs
+
+
+def _jobs(
+    drivers: list[neo4j.Driver], cluster: Cluster | None, options: argparse.Namespace
+) -> _Measured:
+    def run(job: Job) -> None:
         time.sleep(0.5)
-        execute(drivers[0], statement, "CALL db.awaitIndexes(3600)")
+        job.run(drivers[0], cluster)
         time.sleep(0.5)
 
-    if names := [name for name in JOBS if re.search(options.jobs, name)]:
-        load = LiveLoad(drivers, pattern := traffic(options.nodes))
-        load.during(partial(time.sleep, options.seconds), options.workers)
-        for name in names:
-            timed = load.during(partial(run, JOBS[name]), options.workers, pattern.rate_per_s)
-            yield name, timed, [f"{timed.duration_s - 1:.1f}", *_waits(timed, [timed])]
+    if jobs := _load_jobs(drivers[0], cluster, options):
+        loads = {pattern: LiveLoad(drivers, pattern) for pattern in (ORDERS, SIGNUPS)}
+        for load in loads.values():
+            load.during(partial(time.sleep, options.seconds), options.workers)
+        for job in jobs:
+            timed = loads[job.traffic].during(
+                partial(run, job), options.workers, job.traffic.rate_per_s
+            )
+            yield job.name, timed, [f"{timed.duration_s - 1:.1f}", *_waits(timed, [timed])]
+
+
+def _failovers(
+    drivers: list[neo4j.Driver], cluster: Cluster | None, options: argparse.Namespace
+) -> _Measured:
+    assert cluster is not None, "Neo4j's Community Edition has no clusters"
+    for job in _load_jobs(drivers[0], cluster, options):
+        yield (
+            job.name,
+            None,
+            [f"{seconds:.2f}" for seconds in failovers_s(job, drivers[0], cluster)],
+        )
 
 
 def main() -> None:
@@ -97,24 +135,31 @@ def main() -> None:
     parser.add_argument("--seconds", type=float, default=10, help="of each phase of a pattern")
     parser.add_argument("--workers", type=int, default=16)
     parser.add_argument("--nodes", type=int, default=2_000_000, help="in the graph of the jobs")
+    parser.add_argument("--degree", type=int, default=5, help="relationships per node there")
     parser.add_argument("--to", type=Path, default=ROOT / "target" / "bench-live")
     options = parser.parse_args()
     logging.getLogger("neo4j").setLevel(logging.ERROR)
     results: dict[str, dict[str, Samples]] = defaultdict(dict)
     tables: dict[str, list[str]] = defaultdict(list)
     for system in options.systems:
-        with _serve(system, options.workers) as drivers:
-            for columns, measure in ((_PATTERN_COLUMNS, _patterns), (_JOB_COLUMNS, _jobs)):
-                for name, samples, cells in measure(drivers, system, options):
-                    results[name][system] = samples
+        parts = [(_PATTERN_COLUMNS, _patterns), (_JOB_COLUMNS, _jobs)]
+        with _serve(system, options.workers) as (drivers, cluster):
+            for columns, measure in (
+                [(_FAILOVER_COLUMNS, _failovers)] if system == "failover" else parts
+            ):
+                for name, samples, cells in measure(drivers, cluster, options):
+                    if samples:
+                        results[name][system] = samples
                     tables[columns].append(f"| {' | '.join(map(str, [name, system, *cells]))} |")
-                    print(tables[columns][-1], *set(samples.failures), flush=True)
+                    print(
+                        tables[columns][-1], *set(samples.failures if samples else ()), flush=True
+                    )
     lines = []
     for columns, rows in tables.items():
         lines += [f"| {columns} |", "|---" * (columns.count("|") + 1) + "|", *sorted(rows), ""]
     options.to.mkdir(parents=True, exist_ok=True)
     (options.to / "report.md").write_text("\n".join(lines))
-    (options.to / "latency.svg").write_text(draw(results, options.systems), encoding="utf-8")
+    (options.to / "latency.svg").write_text(draw(results), encoding="utf-8")
 
 
 if __name__ == "__main__":

@@ -16,8 +16,9 @@ _LEFT, _RIGHT, _BOTTOM, _DECADE = 48, 288, 126, 25
 _STEP = 3
 
 
-def draw(results: dict[str, dict[str, Samples]], systems: list[str]) -> str:
+def draw(results: dict[str, dict[str, Samples]]) -> str:
     """Return an SVG document. ``results`` is indexed by workload and then by system."""
+    systems = dict.fromkeys(system for runs in results.values() for system in runs)
     colours = dict(zip(systems, COLOURS, strict=False))
     height = 30 + _HEIGHT * math.ceil(len(results) / _COLUMNS)
     lines = [
