@@ -61,9 +61,5 @@ pub(crate) const READ_BOUND_BYTES_MAX: usize = 1_024;
 /// After this many reads, a query in a write transaction continues in the column runtime if its plan allows that.
 pub(crate) const READS_BEFORE_PROMOTION: usize = 1 << 17;
 
-/// A transaction that has written more than this conflicts with a new index on its labels, because the memory of the entries was
-/// not checked.
-pub const UNCHECKED_INDEX_INPUT_BYTES_MAX: usize = 256 << 10;
-
 /// More changes than this get a footprint.
 pub const UNSUMMARIZED_CHANGES_MAX: usize = 4_096;

@@ -93,7 +93,7 @@ impl ProcedureContext for CallContext<'_, '_> {
     }
 
     fn graph_with_index(&self, index: IndexId) -> Result<Cow<'_, Graph>, ExecError> {
-        self.context.await_index(index)?;
+        self.context.graph().population(index).map_or(Ok(()), |build| self.context.await_index(build))?;
         Ok(self.context.graph().with_index(index))
     }
 

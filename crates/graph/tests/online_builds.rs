@@ -103,7 +103,7 @@ fn an_interrupted_round_leaves_no_content() {
     let (draft, calls) = (populating(Some(IndexKind::Text)), std::cell::Cell::new(0));
     let build = draft.population(INDEX).unwrap();
     let round = build.run_round(&draft, &|| calls.replace(calls.get() + 1) != 20);
-    assert_eq!((round.unwrap(), build.has_content()), (BuildRound::Interrupted, false));
+    assert_eq!((round.unwrap(), build.is_close_to(&draft)), (BuildRound::Interrupted, false));
     assert!(build.progress() > 0.0);
 }
 

@@ -144,3 +144,6 @@ pub const HISTORY_SEGMENT_BYTES_TARGET: usize = 16 * 1024;
 
 /// The interval at which the end of an index build is polled.
 pub const BUILD_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// A transaction is rebased on the pool at most this often before the writer applies it.
+pub const REBASES_MAX: u32 = 16;

@@ -218,6 +218,16 @@ def test_the_idle_timeout_ends_only_a_holder_that_blocks() -> None:
     play(schedule, idle_in_transaction_timeout_ms=1)
 
 
+def test_a_read_set_without_room_for_a_predicate_covers_its_label() -> None:
+    schedule = """
+        a: MATCH (n:Other) RETURN n
+        a: MATCH (n:T {id: 4}) RETURN n
+        auto: CREATE (:T {id: 4}), ()
+        a: CREATE () -> !Outdated
+    """
+    play(schedule, read_set_entries_max=1)
+
+
 def test_a_commit_larger_than_the_history_aborts_only_overlapping_transactions() -> None:
     schedule = """
         a: @x SET x.v = 11

@@ -25,13 +25,39 @@ SCHEDULES = {
         a: commit
         auto: MATCH (n:T {v: 11}) USING INDEX n:T(v) RETURN n.id -> [1]
     """,
-    "an index waits for a large transaction": """
-        a: UNWIND range(1, 2000) AS i CREATE (:T {v: 0})
-        auto: CREATE INDEX FOR (n:T) ON n.v -> waits
-        auto2: CREATE (:T {v: 0})
+    "an index neither waits for an import nor aborts it": """
+        a: UNWIND range(1, 3000) AS i CREATE (:T {v: 0})
+        auto: CREATE INDEX FOR (n:T) ON n.v
+        a: UNWIND range(1, 3000) AS i CREATE (:T {v: 0})
+        auto: CREATE (:T {v: 0})
         a: commit
-        auto: ...
-        auto: RETURN COUNT { (:T {v: 0}) } -> [2001]
+        auto: RETURN COUNT { (:T {v: 0}) } -> [6001]
+    """,
+    "a search conflicts only with dropping its index": """
+        auto: CREATE FULLTEXT INDEX f FOR (n:T) ON EACH [n.s]
+        a: CALL db.index.fulltext.queryNodes('f', 'word123') YIELD node SET node.v = 0
+        auto: CREATE INDEX other FOR (n:T) ON n.v
+        auto: DROP INDEX other
+        auto: DROP INDEX f -> waits
+        a: commit
+    """,
+    "a schema summary conflicts with every write": """
+        a: CALL db.schema.visualization() YIELD nodes RETURN size(nodes) -> [1]
+        auto: CREATE (:Other)
+        a: CREATE () -> !Outdated
+    """,
+    "a temporary constraint holds in log order": """
+        auto: CREATE (:Few {v: 1})
+        a: CREATE CONSTRAINT temporary FOR (n:Few) REQUIRE n.v IS NOT NULL
+        a: DROP CONSTRAINT temporary
+        a: UNWIND range(1, 300) AS i CREATE (:T)
+        auto: CREATE (:Few)
+        a: commit -> !violated the new constraint
+    """,
+    "a constraint catches up with a large commit": """
+        a: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS UNIQUE
+        auto: UNWIND range(999, 6000) AS i CREATE (:T {v: i})
+        a: commit -> !Outdated
     """,
     "an uncommitted index is usable": """
         a: CREATE FULLTEXT INDEX f FOR (n:T) ON EACH [n.s]

@@ -85,7 +85,6 @@ impl Footprint {
             everything,
             schema: _,
             schema_of: _,
-            written_bytes: _,
             entries_max: _,
             rights: _,
         }) = reads.0.as_deref()

@@ -120,7 +120,8 @@ pub(crate) fn lookups_of<V>(
     let mut choices = None;
     let (mut keys, mut bounded, mut range) = (Vec::new(), None, IndexRange::default());
     for ScanCondition { key, kind, value } in conditions {
-        let Some(value) = evaluate(value).filter(|value| value_bytes(value) <= READ_BOUND_BYTES_MAX) else {
+        let bytes_max = READ_BOUND_BYTES_MAX * if *kind == ConditionKind::In { READ_LIST_MAX } else { 1 };
+        let Some(value) = evaluate(value).filter(|value| value_bytes(value) <= bytes_max) else {
             break;
         };
         let bound =

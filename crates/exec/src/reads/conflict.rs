@@ -10,7 +10,6 @@ use super::ids::hash_of;
 use super::predicates::{Coverage, Domain, PredicateGroup};
 use super::read::{Entity, ReadKind};
 use super::set::{ReadSet, Reads, kind_number, side_number};
-use crate::limits::UNCHECKED_INDEX_INPUT_BYTES_MAX;
 
 #[derive(Clone, Debug)]
 pub struct Conflict {
@@ -85,13 +84,9 @@ impl<'g> Validator<'g> {
     pub fn test(&self, change: GraphChange) -> Option<Conflict> {
         let reads = self.reads;
         let is_global = match change {
-            GraphChange::NewIndex(_) if reads.written_bytes <= UNCHECKED_INDEX_INPUT_BYTES_MAX => {
-                reads.schema
-            }
-            GraphChange::NewIndex(kind) | GraphChange::NewConstraint(kind) => {
-                reads.schema || reads.schema_of.contains(kind_number(kind))
-            }
-            GraphChange::Dropped => reads.schema,
+            GraphChange::NewIndex => reads.schema,
+            GraphChange::NewConstraint(kind) => reads.schema || reads.schema_of.contains(kind_number(kind)),
+            GraphChange::Dropped { name_hash } => reads.schema || reads.schema_of.contains(name_hash),
             GraphChange::Label(_, label) => [None, Some(self.after.label_name(label))]
                 .into_iter()
                 .any(|name| reads.label_changes.contains(hash_of(name))),

@@ -85,8 +85,10 @@ pub enum Read {
     Names,
     /// Which indexes and constraints exist.
     Schema,
-    /// That a label or type gets no new constraint and, if the transaction writes much, no new index.
+    /// That a label or type gets no new constraint.
     SchemaOf(EntityKind),
+    /// That an index is not dropped.
+    Index(Arc<str>),
     /// For a procedure that does not say what it reads.
     Everything,
 }

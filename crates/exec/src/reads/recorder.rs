@@ -68,10 +68,6 @@ impl ReadRecorder {
         self.validated.add(read);
     }
 
-    pub(crate) fn note_written(&mut self, bytes: usize) {
-        self.validated.written_bytes += bytes;
-    }
-
     pub(crate) fn is_large(&self) -> bool {
         self.count > READS_BEFORE_PROMOTION.min(self.validated.entries_max)
     }

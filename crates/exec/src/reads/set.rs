@@ -31,10 +31,8 @@ pub(super) struct Reads {
     /// The hashes of start and end nodes by relationship type.
     pub(super) pairs: ByName,
     pub(super) predicates: PredicateSet,
-    /// Holds [`kind_number`].
+    /// Holds [`kind_number`], and the hashes of the names of indexes.
     pub(super) schema_of: IdBitmap,
-    /// The size of the values that a new index could have to store.
-    pub(super) written_bytes: usize,
     /// The hashes of the names.
     pub(super) label_changes: IdBitmap,
     pub(super) schema: bool,
@@ -135,6 +133,7 @@ impl Reads {
             Read::Names => {}
             Read::Schema => self.schema = true,
             Read::SchemaOf(kind) => self.schema_of.insert(kind_number(*kind), max),
+            Read::Index(name) => self.schema_of.insert(hash_of(name), max),
             Read::Everything => self.everything = true,
         }
     }
@@ -152,7 +151,6 @@ impl Reads {
         self.predicates.extend(&other.predicates, max);
         self.schema_of.extend(&other.schema_of, max);
         self.label_changes.extend(&other.label_changes, max);
-        self.written_bytes += other.written_bytes;
         self.schema |= other.schema;
         self.everything |= other.everything;
     }

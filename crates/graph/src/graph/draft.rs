@@ -19,8 +19,8 @@ use crate::fingerprint::{Fact, FactHasher};
 use crate::limits::{KEYS_MAX, LABELS_MAX, TYPES_MAX};
 use crate::store::id_set::IdSet;
 use crate::{
-    ApplyError, ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexKind,
-    KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, Rights, TokenKind, Value,
+    ApplyError, ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexId,
+    IndexKind, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, Rights, TokenKind, Value,
 };
 
 /// An immutable graph. Cloning a view copies one pointer.
@@ -143,7 +143,9 @@ impl Draft {
     /// Those of [`Draft::apply`], and [`ApplyError::EntityTooLarge`].
     pub fn apply_uncommitted(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         self.graph.check_entity_growth(effect)?;
-        self.populations_needed_by(effect).into_iter().for_each(|index| self.graph.finish_population(index));
+        for index in self.populations_fed_by(effect).iter().filter_map(|build| build.unique_index()) {
+            self.graph.finish_population(index);
+        }
         let install = self.graph.validate(effect)?;
         self.apply(effect)?;
         install.into_iter().for_each(|install| install(&mut self.graph));
@@ -156,6 +158,11 @@ impl Draft {
         ready.into_iter().for_each(|index| self.graph.finish_population(index));
     }
 
+    /// Installs a populating index. That takes long unless its build is close to this graph.
+    pub fn install_index(&mut self, index: IndexId) {
+        self.graph.finish_population(index);
+    }
+
     /// Moves a validated transaction from `base` to `head` by applying the effects between those, rather than its own again.
     /// Returns None if the result, or the success of any effect, could depend on that order.
     pub fn rebased<'e>(
@@ -164,15 +171,23 @@ impl Draft {
         head: &Graph,
         mut between: impl Iterator<Item = &'e Effect>,
     ) -> Option<Draft> {
-        let schema = |graph: &Graph| (graph.schema_fingerprint, graph.next_index);
-        // A unique key that one side has held only briefly could collide in log order.
-        let both_insert = |index: &IndexDefinition| {
-            let [old, own, other] =
-                [base, &self, head].map(|graph| graph.index(index.id).map(|index| index.insertions));
-            own != old && other != old
+        // Counts the changes of indexes and constraints, also those that cancel out.
+        let schema = |graph: &Graph| {
+            let (labels, types, keys) = graph.token_counts();
+            graph.schema_epoch.wrapping_sub(u64::from(labels + types + keys))
+        };
+        // A unique key that this transaction has held only briefly could collide in log order.
+        let may_collide = |index: &IndexDefinition| {
+            let [Some(old), Some(own), Some(other)] = [base, &self, head].map(|graph| graph.index(index.id))
+            else {
+                return true;
+            };
+            own.insertions != old.insertions
+                && own.removals != old.removals
+                && other.insertions != old.insertions
         };
         let is_unsafe = |index: &IndexDefinition| {
-            index.owner.is_some() && (base.is_populating(index.id) || both_insert(index))
+            index.owner.is_some() && (base.is_populating(index.id) || may_collide(index))
         };
         if schema(&self) != schema(base) || schema(head) != schema(base) || base.indexes().any(is_unsafe) {
             return None;

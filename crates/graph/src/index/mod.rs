@@ -67,8 +67,9 @@ pub(crate) struct Index {
     /// Empty unless this is a text index.
     trigrams: Trigrams,
     points: PointSet,
-    /// Counts the calls of [`Index::insert`].
+    /// Count the calls of [`Index::insert`] and [`Index::remove`].
     pub(crate) insertions: u64,
+    pub(crate) removals: u64,
     /// Shared by all versions of the index.
     versions: Arc<()>,
 }
@@ -94,6 +95,7 @@ impl Index {
             trigrams: Trigrams::default(),
             points: PointSet::default(),
             insertions: 0,
+            removals: 0,
             versions: Arc::default(),
         }
     }
@@ -145,6 +147,7 @@ impl Index {
     }
 
     pub(crate) fn remove(&mut self, key: IndexKey, id: u64) {
+        self.removals += 1;
         if let Some((field, value)) = self.field_of(&key) {
             return field.update(id, value, false);
         }

@@ -59,7 +59,7 @@ fn graph_for_index<'c>(
     more_keys: &[Arc<str>],
     context: &'c dyn ProcedureContext,
 ) -> Result<Cow<'c, Graph>, ExecError> {
-    let graph = context.graph_for(Read::Schema);
+    let graph = context.graph_for(Read::Index(Arc::clone(&index.name)));
     for entity in index.entities() {
         for key in index.keys.iter().map(|key| graph.property_key_name(*key)).chain(more_keys) {
             let lookup = Lookup::of_key(Arc::clone(key));

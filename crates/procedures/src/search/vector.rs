@@ -48,7 +48,7 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
         return Err(ExecError::internal("a vector query has four arguments"));
     };
     let is_vector = |kind: &IndexKind| matches!(kind, IndexKind::Vector { .. });
-    let index = find(context.graph_for(Read::Schema), name, nodes, is_vector, "vector")?.clone();
+    let index = find(context.graph_for(Read::Names), name, nodes, is_vector, "vector")?.clone();
     let count = match count {
         Value::Integer(count) if *count > 0 => *count as usize,
         _ => return Err(invalid("the number of nearest neighbours is a positive integer")),
@@ -65,7 +65,7 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
     {
         return Err(invalid("the cosine similarity is not defined for a vector of zeros"));
     }
-    let options = Options::read(options, nodes, context.graph_for(Read::Schema))?;
+    let options = Options::read(options, nodes, context.graph_for(Read::Names))?;
     let graph = &*graph_for_index(&index, &options.filtered_keys, context)?;
     context.check()?;
     let failure = OnceCell::new();

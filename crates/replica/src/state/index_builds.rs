@@ -7,6 +7,8 @@ use samyama_graph::{BuildRound, SchemaBuild, View};
 use super::{Published, ReplicaState, vector_builds};
 use crate::limits::BUILD_POLL_INTERVAL;
 
+const ROUNDS_PER_TURN: usize = 4;
+
 /// Exists while a round is queued or running.
 pub(super) type RunningRound = Weak<()>;
 
@@ -22,9 +24,10 @@ impl ReplicaState {
         self.published.store(Arc::new(Published { view: view.clone(), ..next }));
         let ended = old.view.populations().filter(|(id, _)| !view.is_populating(*id));
         ended.for_each(|(_, build)| build.set_scheduled(false));
-        // After a failover, writes would wait for the index of a constraint.
-        let is_plain = |build: &&Arc<SchemaBuild>| build.index().is_none_or(|index| index.owner.is_none());
-        let first = view.populations().map(|(_, build)| build).min_by_key(is_plain).cloned();
+        // After a failover, writes would wait for the index of a constraint. A build that does not converge lets others pass.
+        let rank =
+            |build: &&Arc<SchemaBuild>| (build.rounds() / ROUNDS_PER_TURN, build.unique_index().is_none());
+        let first = view.populations().map(|(_, build)| build).min_by_key(rank).cloned();
         if let Some(build) = first.filter(|_| running.strong_count() == 0) {
             let (replica, token) = (Arc::downgrade(self), Arc::new(()));
             *running = Arc::downgrade(&token);
@@ -36,15 +39,6 @@ impl ReplicaState {
         }
         // Freeing the old view can take long.
         drop(running);
-    }
-
-    /// Brings the validation of a constraint close to the published view, so that little is left for the writer. A violation
-    /// only ends this; the commit reports it.
-    pub(crate) fn catch_up(&self, build: &SchemaBuild, proceed: &dyn Fn() -> bool) {
-        while let view = &self.published().view
-            && !build.is_close_to(view)
-            && matches!(build.run_round(view, proceed), Ok(BuildRound::Done))
-        {}
     }
 }
 

@@ -1,7 +1,5 @@
 //! Puts the effects of a transaction that has run on its own draft on the head.
 
-use std::sync::Arc;
-
 use super::core::Core;
 use super::epoch::{OpenEpoch, Waiter, keyed};
 use super::head::HeadError;
@@ -11,8 +9,8 @@ use super::keys::KeyStatus;
 use super::locks::LockRequest;
 use super::transaction::Transaction;
 use crate::engine::{Statement, WriteResult};
-use crate::keys::{Keyed, TransactionKeys};
-use crate::limits::SMALL_EFFECTS_MAX;
+use crate::keys::TransactionKeys;
+use crate::limits::LIGHT_EFFECTS_MAX;
 use crate::state::ReplicaState;
 
 impl OpenEpoch {
@@ -29,34 +27,13 @@ impl OpenEpoch {
             }
             KeyStatus::New => {
                 let mut all = transaction.authorizations.iter();
-                all.try_for_each(|one| one.check(Some(self.head.draft()))).map_err(Refusal::Unauthorized)
+                all.try_for_each(|one| one.check(Some(self.head.draft()))).map_err(Refusal::Failed)
             }
             // If the client runs the transaction again, it gets the answer of the one that has the key.
             KeyStatus::OnHead | KeyStatus::Applied(_) => Err(Refusal::Outdated(
                 "one with the same key was committed meanwhile; nothing of this one was".into(),
             )),
             KeyStatus::Refused(refusal) => Err(refusal),
-        }
-    }
-
-    /// Merges a validated transaction and the commits since its snapshot, by applying the side with fewer effects to the other.
-    fn merge(
-        &mut self,
-        transaction: &mut Transaction,
-        effects: &Effects,
-        keyed: Option<&Keyed>,
-    ) -> Result<u64, HeadError> {
-        let (draft, base) = (std::mem::take(&mut transaction.draft), transaction.base());
-        let merged = if base == self.head.number() {
-            Some(draft)
-        } else {
-            let is_large = effects.len() > SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max);
-            let between = self.history.effects_since(base, effects.len()).filter(|_| is_large);
-            between.and_then(|between| draft.rebased(&transaction.before, self.head.draft(), between))
-        };
-        match merged {
-            Some(draft) => self.head.adopt(draft, Arc::clone(effects), keyed, &transaction.origin),
-            None => self.head.apply(Arc::clone(effects), keyed, &transaction.origin),
         }
     }
 }
@@ -71,14 +48,19 @@ impl Core {
         if let Err(refusal) = open.check_commit(transaction, &keys, &self.replica) {
             return self.give_up(job, refusal);
         }
-        let mut result = WriteResult { builds: transaction.builds.clone(), ..WriteResult::default() };
+        if let Some(error) = transaction.rebuild_error.take() {
+            return self.give_up(job, Refusal::Failed(error));
+        }
+        if transaction.changes.is_none() && transaction.effects.len() > LIGHT_EFFECTS_MAX {
+            return self.preparing.push(job);
+        }
         if !transaction.effects.is_empty() {
             if let Err(cause) = open.validate(&transaction.before, &transaction.reads, &transaction.effects) {
                 let refusal = self.record_abort(transaction, &cause);
                 return self.give_up(job, refusal);
             }
             let changes = open.held_changes(
-                &mut result.changes,
+                &mut transaction.changes,
                 &transaction.effects,
                 &transaction.before,
                 &transaction.draft,
@@ -92,15 +74,25 @@ impl Core {
                 return self.wait(job, wait);
             }
         }
-        open.contention.review(transaction, self.host.now());
+        if transaction.rebases == 0 {
+            open.contention.review(transaction, self.host.now());
+        }
         if transaction.effects.is_empty() && !transaction.takes_key {
+            let result = WriteResult { builds: transaction.builds.clone(), ..WriteResult::default() };
             open.answer(Waiter::new(job, Ok(result)));
             return self.end(id);
         }
+        let count = transaction.effects.len();
+        let Some(merge) = open.plan_merge(transaction, count) else { return self.preparing.push(job) };
+        let result = WriteResult {
+            builds: transaction.builds.clone(),
+            changes: transaction.changes.take(),
+            ..WriteResult::default()
+        };
         let effects: Effects = std::mem::take(&mut transaction.effects).into();
         let answers = transaction.answers.as_slice().into();
         let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, answers, &*self.host));
-        match open.merge(transaction, &effects, keyed.as_ref()) {
+        match open.merge(merge, transaction, &effects, keyed.as_ref()) {
             Ok(number) => open.committed(job, result, number, &effects, keyed),
             Err(error) => refuse(job, Refusal::from_head(&error)),
         }
@@ -110,7 +102,7 @@ impl Core {
     /// Commits an auto-commit write that has run on the pool.
     pub(super) fn commit_pooled(
         &mut self,
-        job: Job,
+        mut job: Job,
         statement: &Statement,
         mut transaction: Box<Transaction>,
         mut result: WriteResult,
@@ -123,10 +115,19 @@ impl Core {
             open.answer(Waiter::new(job, Ok(result)));
         } else if self.replica.is_read_only() {
             refuse(job, Refusal::ReadOnly);
+        } else if transaction.rebuild_error.is_some() {
+            // The next run reports the cause.
+            return self.rerun(job, transaction);
         } else {
+            transaction.builds.append(&mut result.builds);
+            let Some(merge) = open.plan_merge(&mut transaction, result.effects.len()) else {
+                job.attempts.suspended = Some((transaction, Box::new(result)));
+                return self.preparing.push(job);
+            };
+            result.builds.clone_from(&transaction.builds);
             let effects: Effects = std::mem::take(&mut result.effects).into();
             let keyed = keyed(&open.keys, statement, &result, &*self.host);
-            match open.merge(&mut transaction, &effects, keyed.as_ref()) {
+            match open.merge(merge, &transaction, &effects, keyed.as_ref()) {
                 Ok(number) => open.committed(job, result, number, &effects, keyed),
                 Err(error @ HeadError::TooLarge(_)) => refuse(job, Refusal::from_head(&error)),
                 // A unique key was taken or a new constraint violated meanwhile, which the next run reports.

@@ -36,6 +36,8 @@ pub struct Core {
     pub queue: VecDeque<Job>,
     /// Jobs that have waited for a lock or have to run again. They run before the queue.
     pub(super) woken: VecDeque<Job>,
+    /// Jobs that have to prepare their commit on the pool.
+    pub(super) preparing: Vec<Job>,
     pub(super) metrics: Arc<WriterMetrics>,
     /// Whether the task has left its worker thread, and so would not notice a shutdown of the runtime until it yields.
     pub(super) must_yield: bool,
@@ -56,6 +58,7 @@ impl Core {
             open: None,
             queue: VecDeque::new(),
             woken: VecDeque::new(),
+            preparing: Vec::new(),
             metrics,
             must_yield: false,
             next_generation: 1,

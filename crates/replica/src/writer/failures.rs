@@ -38,7 +38,7 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
             "The transaction was rolled back, because it reached limits.idle_in_transaction_timeout_ms while \
              another one waited for its locks. Run it again, and do slow work outside of transactions.",
         ),
-        Refusal::Unauthorized(error) => Failure::new(error.code, error.gql_status, error.message.clone()),
+        Refusal::Failed(error) => Failure::new(error.code, error.gql_status, error.message.clone()),
         Refusal::TimedOut => timed_out_waiting(),
         Refusal::Cancelled => Failure::terminated(),
         Refusal::Overloaded => Failure::new(

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicBool;
 use std::time::Instant;
 
 use samyama_base::panics::{self, PanicId};
-use samyama_exec::{ExecError, Reservation};
+use samyama_exec::{ChangeSet, ExecError, Reservation};
 use samyama_graph::SchemaBuild;
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
@@ -35,7 +35,7 @@ pub(super) struct AttemptState {
     pub blocked_since: Option<Instant>,
     /// The key for which it has waited last.
     pub wanted: Option<LockKey>,
-    /// A result from the pool that waits for a lock.
+    /// A result from the pool that waits for a lock or for its rebase.
     pub suspended: Option<(Box<Transaction>, Box<WriteResult>)>,
     /// The memory of that result and of its pending lock.
     pub memory: Option<Reservation>,
@@ -177,6 +177,21 @@ impl Job {
         }
     }
 
+    /// Does the part of its commit that belongs on the pool.
+    pub(super) fn prepare_commit(&mut self, entries_max: usize) {
+        match (&mut self.kind, &mut self.attempts.suspended) {
+            (JobKind::Commit { transaction, .. }, _) => {
+                let Transaction { changes, effects, before, draft, .. } = &mut **transaction;
+                changes.get_or_insert_with(|| ChangeSet::new(effects, before, draft, entries_max));
+                transaction.rebuild_error = transaction.rebuild(&[]).err();
+            }
+            (_, Some((transaction, result))) => {
+                transaction.rebuild_error = transaction.rebuild(&result.effects).err()
+            }
+            _ => {}
+        }
+    }
+
     /// Returns how its session lists it.
     pub(super) fn listing(&self) -> Option<&TransactionListing> {
         self.statement().map(|statement| &statement.listing).or(self.transaction().map(|open| &open.listing))
@@ -242,8 +257,8 @@ pub enum Refusal {
     },
     /// The disk is full. The text says what to do.
     NoRoom(Arc<str>),
-    /// The user no longer has the rights with which the transaction has run.
-    Unauthorized(ExecError),
+    /// The user no longer has the rights with which the transaction has run, or its draft could not be rebuilt.
+    Failed(ExecError),
     /// An administrator has made the database read-only.
     ReadOnly,
     /// The job before it did not run to its end, or has to run again. Nothing of this one takes effect.

@@ -4,7 +4,7 @@
 //!   proposes it and goes on. It never waits for disk or network.
 //! - `outcomes.rs` answers the jobs of an entry when its outcome is known.
 //! - `core.rs` is the writer without its surroundings: jobs go in, entries and answers come out.
-//! - `steps.rs` runs the statements of explicit transactions, and `commit.rs` puts a draft on the head.
+//! - `steps.rs` runs the statements of explicit transactions, and `commit.rs` puts a draft on the head, as `merge.rs` chooses.
 //! - `pool.rs` moves statements that take too long for the writer to other threads.
 //! - `job.rs` defines what sessions hand in and what they get back.
 //! - `epoch.rs` is one epoch of the writer, with everything that is dropped when it ends.
@@ -29,6 +29,7 @@ mod in_flight;
 mod job;
 mod keys;
 mod locks;
+mod merge;
 mod metrics;
 mod outcomes;
 mod panicked;

@@ -270,6 +270,7 @@ impl Writer {
             }
         }
         self.start_pool_runs(todo);
+        self.start_preparations();
         self.propose();
         self.resolve_dependents();
         if self.core.open.is_some() && self.core.has_work() && self.has_room() {
@@ -332,17 +333,23 @@ impl Writer {
                 }
             };
             self.metrics.pool_runs.fetch_add(1, Ordering::Relaxed);
-            let replica = Arc::clone(&self.replica);
+            let host = Arc::clone(&self.host);
             self.host.on_pool(Box::new(move || {
-                let result =
-                    run.transaction.run(&**replica.host(), &run.statement, RunOn::Pool, &run.context);
-                let builds =
-                    result.iter().flat_map(|result| result.builds.iter().chain(&run.transaction.builds));
-                for build in builds.filter(|build| build.is_validation()) {
-                    replica.catch_up(build, &|| !run.statement.cancel.is_raised());
-                }
+                let result = run.transaction.run(&*host, &run.statement, RunOn::Pool, &run.context);
                 drop(thread);
                 drop(sender.send(Message::PoolDone(Box::new(run), result)));
+            }));
+        }
+    }
+
+    fn start_preparations(&mut self) {
+        for mut job in std::mem::take(&mut self.core.preparing) {
+            let Some(sender) = self.pool.upgrade() else { return };
+            let entries_max = self.bounds.locks.read_set_entries_max;
+            (job.queued_since, job.attempts.blocked_since) = (None, None);
+            self.host.on_pool(Box::new(move || {
+                job.prepare_commit(entries_max);
+                drop(sender.send(Message::Job(job)));
             }));
         }
     }

@@ -69,8 +69,9 @@ impl OpenEpoch {
         transaction.effects.extend(std::mem::take(&mut result.effects));
         transaction.builds.append(&mut result.builds);
         result.changes = None;
-        // Every statement would have to test the changes of a large transaction. Its COMMIT waits for readers instead.
-        let changes = (is_locking && !transaction.is_large()).then(|| {
+        // Every statement would have to test the changes of a large transaction. Its COMMIT waits for readers instead,
+        // and so does that of a schema change, which would block whole labels.
+        let changes = (is_locking && !transaction.is_large() && !transaction.changes_schema()).then(|| {
             self.held_changes(&mut None, &transaction.effects, &transaction.before, &transaction.draft)
         });
         let mut lock = is_locking.then(|| self.locks.grant(job, transaction));
@@ -129,7 +130,7 @@ impl Core {
         {
             return self.abort(job, &transaction, &cause);
         }
-        if job.attempts.is_long || transaction.is_large() || has_many_rows(&statement) {
+        if job.attempts.is_long || transaction.needs_pool() || has_many_rows(&statement) {
             return self.move_to_pool(job, statement, transaction, todo);
         }
         let run_on = RunOn::SharedThreadUntil(self.host.budget());
@@ -171,8 +172,13 @@ impl Core {
                 return self.end(transaction.id);
             }
         };
-        job.attempts.validations =
-            result.builds.iter().filter(|build| build.is_validation()).cloned().collect();
+        job.attempts.validations = result
+            .builds
+            .iter()
+            .chain(&transaction.builds)
+            .filter(|build| build.is_validation())
+            .cloned()
+            .collect();
         let (plan, now) = (statement.plan_hash(), self.host.now());
         let may_queue = matches!(job.kind, JobKind::Step { .. })
             && transaction.pinned_by.is_none()

@@ -7,9 +7,10 @@ use std::time::Duration;
 use samyama_base::allocator::measured;
 use samyama_base::panics;
 use samyama_exec::{
-    Authorization, ChangeSet, Conflict, Entity, ExecError, GraphChange, ReadSet, SecurityContext,
+    Authorization, ChangeSet, Conflict, Entity, ExecError, GraphChange, Growth, PlanKind, ReadSet,
+    Reservation, SecurityContext, SharedMemory, WaitLimits, reserve_for_builds,
 };
-use samyama_graph::{ApplyError, Draft, Effect, SchemaBuild, View};
+use samyama_graph::{ApplyError, BuildRound, Draft, Effect, IndexId, SchemaBuild, View};
 
 use crate::engine::contained::error_unchanged;
 use crate::engine::{self, Failed, RunOn, Statement, TransactionListing, WriteContext, WriteResult};
@@ -64,6 +65,17 @@ pub struct Transaction {
     pub(super) effects: Vec<Effect>,
     pub(super) builds: Vec<Arc<SchemaBuild>>,
     pub(super) is_explicit: bool,
+    has_schema_effects: bool,
+    /// Those of its last statement.
+    pub(super) wait_limits: Option<WaitLimits>,
+    /// Those of all its effects, from its COMMIT on.
+    pub(super) changes: Option<ChangeSet>,
+    /// How often its commit has moved it to a newer head, and why that has failed.
+    pub(super) rebases: u32,
+    pub(super) rebuild_error: Option<ExecError>,
+    /// The memory of its entries was checked for the indexes below this one.
+    unchecked_index: IndexId,
+    memory: Option<Arc<dyn SharedMemory>>,
     /// The reads that must still hold when it commits.
     pub(super) reads: ReadSet,
     /// The other reads, under snapshot isolation. They only keep the snapshot from advancing.
@@ -117,6 +129,13 @@ impl Transaction {
             effects: Vec::new(),
             builds: Vec::new(),
             is_explicit: false,
+            has_schema_effects: false,
+            wait_limits: None,
+            changes: None,
+            rebases: 0,
+            rebuild_error: None,
+            unchecked_index: head.next_index_id(),
+            memory: None,
             reads: ReadSet::default(),
             snapshot_reads: ReadSet::default(),
             changes_tested: 0,
@@ -146,6 +165,16 @@ impl Transaction {
         self.effects.len() > SMALL_EFFECTS_MAX
     }
 
+    /// Returns whether it has created or dropped an index or constraint, or waits for one.
+    pub(super) fn changes_schema(&self) -> bool {
+        self.has_schema_effects || !self.builds.is_empty()
+    }
+
+    /// Returns whether rebuilding its draft may take too long for the writer.
+    pub(super) fn needs_pool(&self) -> bool {
+        self.is_large() || self.changes_schema() || self.unchecked_index != self.before.next_index_id()
+    }
+
     /// Frees the draft. The next statement builds it again from the snapshot and the effects.
     pub(super) fn discard_draft(&mut self) {
         (self.needs_rebuild, self.last_view, self.draft) = (true, None, self.before.clone());
@@ -170,13 +199,18 @@ impl Transaction {
         context: &WriteContext,
     ) -> Result<WriteResult, Failed> {
         let began = host.now();
-        if std::mem::take(&mut self.needs_rebuild) {
-            let rebuilt = panics::contained(|| self.rebuild()).unwrap_or_else(|id| Err(error_unchanged(id)));
-            rebuilt.map_err(|error| Failed { error, dirty: true })?;
+        self.memory.clone_from(&statement.resources.memory);
+        self.rebuild(&[]).map_err(|error| Failed { error, dirty: true })?;
+        let limits =
+            WaitLimits { may_wait: false, until: statement.deadline, cancel: statement.cancel.clone() };
+        if statement.plan().is_some_and(|plan| plan.kind() != PlanKind::Schema) {
+            self.install_own_indexes(&limits);
         }
+        self.wait_limits = Some(limits);
         let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
         self.run_time += host.now() - began;
         let (mut result, entries_max) = (result?, context.read_set_entries_max);
+        self.has_schema_effects |= GraphChange::of(&result.effects).any(|change| change.entity().is_none());
         // Beyond this, the lock on its keys would soon cover their whole label.
         if self.is_explicit && self.effects.len() + result.effects.len() <= entries_max / 2 {
             result.reads.add_unique_keys(GraphChange::of(&result.effects), &self.draft);
@@ -187,14 +221,53 @@ impl Transaction {
         Ok(result)
     }
 
-    fn rebuild(&mut self) -> Result<(), ExecError> {
-        let (applied, bytes) =
-            measured(|| self.effects.iter().try_for_each(|effect| self.draft.apply_uncommitted(effect)));
+    /// Builds a discarded draft again from the snapshot, the effects, and those of a last statement.
+    pub(super) fn rebuild(&mut self, last: &[Effect]) -> Result<(), ExecError> {
+        if !std::mem::take(&mut self.needs_rebuild) {
+            return Ok(());
+        }
+        (self.last_view, self.draft) = (None, self.before.clone());
+        let effects = std::mem::take(&mut self.effects);
+        let apply_all = || effects.iter().chain(last).try_for_each(|effect| self.reapply(effect));
+        let (applied, bytes) = measured(|| panics::contained(apply_all));
+        (self.effects, self.unchecked_index) = (effects, self.before.next_index_id());
         self.draft_bytes = bytes;
-        applied.map_err(|error| {
+        applied.unwrap_or_else(|id| Err(error_unchanged(id)))
+    }
+
+    /// Applies an effect to a newer snapshot, where it may need more memory in indexes than was checked.
+    fn reapply(&mut self, effect: &Effect) -> Result<(), ExecError> {
+        let unbuilt = self.draft.build_for(effect).filter(|build| build.rounds() == 0);
+        if let Some(memory) = &self.memory
+            && (unbuilt.is_some() || self.unchecked_index != self.before.next_index_id())
+            && let bytes @ 1.. = self.draft.index_growth_bytes(effect)
+        {
+            unbuilt.iter().for_each(|build| build.release_memory());
+            memory.check_growth(Growth { graph: &self.draft, statement_bytes: bytes, next_bytes: bytes })?;
+            match &unbuilt {
+                Some(build) => build.reserve(bytes, |bytes| Reservation::new(Arc::clone(memory), bytes))?,
+                None => reserve_for_builds(&self.draft, effect, memory)?,
+            }
+        }
+        self.builds
+            .extend(unbuilt.filter(|build| !self.builds.iter().any(|known| Arc::ptr_eq(known, build))));
+        self.draft.apply_uncommitted(effect).map_err(|error| {
             let message = format!("Run the transaction again: {}.", why_inapplicable(&error));
             ExecError::database_error(OUTDATED, "25N11", message)
         })
+    }
+
+    /// Builds the indexes that earlier statements have created, because no builder runs before the commit.
+    fn install_own_indexes(&mut self, limits: &WaitLimits) {
+        for index in (self.before.next_index_id().0..self.draft.next_index_id().0).map(IndexId) {
+            let round = self
+                .draft
+                .population(index)
+                .map(|build| build.run_private_round(&self.draft, &|| limits.check().is_ok()));
+            if matches!(round, Some(Ok(BuildRound::Done))) {
+                self.draft.install_index(index);
+            }
+        }
     }
 
     /// Explains an invalidation, as far as the user may see its cause.
@@ -237,7 +310,7 @@ impl Transaction {
     /// Returns whether validating it and applying its effects again may take too long for a serving thread.
     pub(super) fn is_heavy(&self) -> bool {
         self.run_time > LIGHT_RUN_TIME_MAX
-            || !self.builds.is_empty()
+            || self.changes_schema()
             || self.effects.len() > LIGHT_EFFECTS_MAX
             || self.reads.memory_bytes() > LIGHT_READS_BYTES_MAX
     }

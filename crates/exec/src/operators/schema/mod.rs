@@ -95,6 +95,12 @@ fn conflict_of_index(graph: &Graph, new: &IndexDefinition) -> Option<ExecError> 
     })
 }
 
+/// Lets the client of IF NOT EXISTS wait for an existing index, as its creator does.
+fn join_build(context: &mut Context<'_>, is_meant: impl Fn(&IndexDefinition) -> bool) {
+    let builds = context.access.graph().populations().map(|(_, build)| build);
+    context.statement.builds.extend(builds.filter(|build| build.index().is_some_and(&is_meant)).cloned());
+}
+
 /// Creates an index. Generates a name if there is none.
 fn create_index(
     create: &plan::CreateIndex,
@@ -104,6 +110,7 @@ fn create_index(
 ) -> Result<(), ExecError> {
     let taken = name.as_ref().and_then(|name| name_taken(name, context.graph()));
     if create.if_not_exists && (taken.is_some() || create.kind == IndexType::Lookup) {
+        join_build(context, |index| name.as_ref() == Some(&index.name));
         return Ok(());
     }
     if create.kind == IndexType::Lookup {
@@ -128,6 +135,7 @@ fn create_index(
     let name = name.unwrap_or_else(|| generated_name("index", &create.label, &create.keys, is_free));
     let new = IndexDefinition { id: graph.next_index_id(), name, kind, entity, keys, owner: None };
     if let Some(conflict) = conflict_of_index(graph, &new) {
+        join_build(context, |index| index.entity == new.entity && index.keys == new.keys);
         return if create.if_not_exists { Ok(()) } else { Err(conflict) };
     }
     context.apply(Effect::CreateIndex(new))?;

@@ -5,13 +5,30 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{ApplyError, BuildRound, Effect, IndexId, SchemaBuild};
+use samyama_graph::{ApplyError, BuildRound, Effect, Graph, SchemaBuild};
 
 use crate::expression::Context;
 use crate::operators::schema::errors;
-use crate::{ExecError, Reservation};
+use crate::{ExecError, Reservation, SharedMemory};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// Writes do not pay for a populating index, so they can outrun its build. After this many rounds, bulk writes have to help it.
+const UNAIDED_ROUNDS: usize = 2;
+const BULK_EFFECTS_MIN: usize = 32;
+
+/// Reserves the memory that an effect will need in indexes that are still populating.
+///
+/// # Errors
+/// That much is not left.
+pub fn reserve_for_builds(
+    graph: &Graph,
+    effect: &Effect,
+    memory: &Arc<dyn SharedMemory>,
+) -> Result<(), ExecError> {
+    // The estimate covers all indexes, so it stays with the one that is built last.
+    let Some(build) = graph.populations_fed_by(effect).pop() else { return Ok(()) };
+    build.reserve(graph.index_growth_bytes(effect), |bytes| Reservation::new(Arc::clone(memory), bytes))
+}
 
 impl Context<'_> {
     /// Validates a new constraint. An index is only built after the commit, so it takes the statement's memory for it along.
@@ -19,32 +36,50 @@ impl Context<'_> {
         if build.is_validation() {
             self.await_content(&build, |error| errors::refused(self.graph(), effect, error))?;
         } else if let Some(memory) = &self.caller.resources.memory {
-            let reservation = Reservation::new(Arc::clone(memory), self.memory.release_growth())?;
-            build.reserve(Some(Box::new(reservation)));
+            build
+                .reserve(self.memory.release_growth(), |bytes| Reservation::new(Arc::clone(memory), bytes))?;
         }
         self.statement.builds.push(build);
         Ok(())
     }
 
-    /// Waits until installing an index needs no more than a catch-up.
-    pub(crate) fn await_index(&self, index: IndexId) -> Result<(), ExecError> {
-        let Some(build) = self.graph().population(index) else { return Ok(()) };
+    /// Comes before an effect that may add entries to populating indexes.
+    pub(super) fn feed_builds(&self, effect: &Effect) -> Result<(), ExecError> {
+        let is_due = (self.statement.effects.len() + 1).is_multiple_of(BULK_EFFECTS_MIN);
+        for build in self.graph().populations_fed_by(effect) {
+            if build.unique_index().is_some()
+                || is_due && build.is_scheduled() && build.rounds() >= UNAIDED_ROUNDS
+            {
+                self.await_index(&build)?;
+            }
+        }
+        self.caller
+            .resources
+            .memory
+            .iter()
+            .try_for_each(|memory| reserve_for_builds(self.graph(), effect, memory))
+    }
+
+    /// Waits until installing an index in the statement's graph is a short step.
+    pub(crate) fn await_index(&self, build: &SchemaBuild) -> Result<(), ExecError> {
         self.move_to_pool_if(|| true)?;
         self.await_content(build, |error| ExecError::internal(error.to_string()))
     }
 
-    /// Runs the first round of a build, unless another thread does.
+    /// Brings a build close to the statement's graph, unless another thread does.
     fn await_content(
         &self,
         build: &SchemaBuild,
         describe: impl Fn(ApplyError) -> ExecError,
     ) -> Result<(), ExecError> {
-        while !build.has_content() {
+        while !build.is_close_to(self.graph()) {
             let failure = OnceCell::new();
             // The memory belongs to the graph, and was checked when the index was created.
             let proceed =
                 || !self.has_ticked() || self.check_time().map_err(|error| failure.set(error)).is_ok();
-            if untracked(|| build.run_round(self.graph(), &proceed)).map_err(&describe)? == BuildRound::Busy {
+            if untracked(|| build.run_private_round(self.graph(), &proceed)).map_err(&describe)?
+                == BuildRound::Busy
+            {
                 self.wait_limits().wait(POLL_INTERVAL)?;
             }
             failure.into_inner().map_or(Ok(()), Err)?;

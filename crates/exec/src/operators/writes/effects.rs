@@ -81,16 +81,14 @@ impl Context<'_> {
     pub(crate) fn apply(&mut self, mut effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
-        let (touched_bytes, build) = (self.graph().touched_bytes(&effect), self.graph().build_for(&effect));
-        self.move_to_pool_if(|| touched_bytes > QUICK_EFFECT_BYTES_MAX || build.is_some())?;
+        let build = self.graph().build_for(&effect);
+        self.move_to_pool_if(|| {
+            self.graph().touched_bytes(&effect) > QUICK_EFFECT_BYTES_MAX || build.is_some()
+        })?;
         self.check_growth(&effect, growth)?;
         build.map_or(Ok(()), |build| self.start_build(build, &effect))?;
-        self.graph()
-            .populations_needed_by(&effect)
-            .into_iter()
-            .try_for_each(|index| self.await_index(index))?;
+        self.feed_builds(&effect)?;
         self.require_for(&effect);
-        self.with_recorder(|recorder| recorder.note_written(growth + touched_bytes as usize));
         unshare_values(&mut effect);
         let builds_index = matches!(effect, Effect::CreateIndex(_) | Effect::CreateConstraint { .. });
         let (applied, bytes) = measured(|| self.apply_to_draft(effect));

@@ -1,6 +1,6 @@
 //! The operators that change nodes and relationships.
 
-mod builds;
+pub(crate) mod builds;
 pub(crate) mod create;
 pub(crate) mod delete;
 pub(crate) mod effects;

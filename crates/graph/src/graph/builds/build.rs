@@ -5,24 +5,45 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
 
 use super::content::{BuildTarget, BuiltContent};
-use crate::{ApplyError, Graph, IndexDefinition};
+use crate::{ApplyError, Graph, IndexDefinition, IndexId};
 
 /// A build has caught up when it lacks this many changed entities for each round so far. The allowance grows, so that a stream
 /// of large transactions cannot starve it.
 const LAG_ENTITIES_PER_ROUND: usize = 512;
+const RESERVATION_BYTES_MIN: usize = 256 << 10;
 
 /// The population of an index, or the validation of a constraint.
 pub struct SchemaBuild {
     pub(super) target: BuildTarget,
-    content: Mutex<Option<Arc<BuiltContent>>>,
-    /// Held by the thread that runs a round.
-    worker: Mutex<()>,
+    /// Follows the committed graph.
+    shared: ContentSlot,
+    /// The last result for any other version, such as an old snapshot or a draft.
+    private: ContentSlot,
     rounds: AtomicUsize,
     percent: AtomicU8,
     /// The transaction number at which it had caught up.
     pub(super) ready_at: OnceLock<u64>,
     is_scheduled: AtomicBool,
-    reservation: Mutex<Option<Box<dyn Send>>>,
+    /// The memory for entries that no round has allocated yet, oldest first.
+    reservations: Mutex<Vec<Box<dyn Send>>>,
+    unreserved_bytes: AtomicUsize,
+}
+
+#[derive(Default)]
+struct ContentSlot {
+    content: Mutex<Option<Arc<BuiltContent>>>,
+    /// Held by the thread that runs a round.
+    worker: Mutex<()>,
+}
+
+impl ContentSlot {
+    fn get(&self) -> Option<Arc<BuiltContent>> {
+        lock(&self.content).clone()
+    }
+
+    fn set(&self, content: BuiltContent) {
+        let _freed_without_lock = lock(&self.content).replace(Arc::new(content));
+    }
 }
 
 /// The outcome of [`SchemaBuild::run_round`].
@@ -41,12 +62,28 @@ pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 impl SchemaBuild {
     pub(super) fn new(target: BuildTarget) -> Self {
-        let (content, worker, rounds, percent, ready_at, is_scheduled, reservation) = Default::default();
-        Self { target, content, worker, rounds, percent, ready_at, is_scheduled, reservation }
+        let (shared, private, rounds, percent, ready_at, is_scheduled, reservations, unreserved_bytes) =
+            Default::default();
+        Self {
+            target,
+            shared,
+            private,
+            rounds,
+            percent,
+            ready_at,
+            is_scheduled,
+            reservations,
+            unreserved_bytes,
+        }
     }
 
     pub fn index(&self) -> Option<&IndexDefinition> {
         self.target.index.as_ref()
+    }
+
+    /// Returns its index if that enforces a constraint.
+    pub fn unique_index(&self) -> Option<IndexId> {
+        self.index().filter(|index| index.owner.is_some()).map(|index| index.id)
     }
 
     /// Returns whether it validates a constraint, which has to happen before the commit.
@@ -59,11 +96,41 @@ impl SchemaBuild {
     /// # Errors
     /// That version violates the constraint. The content stays as it was.
     pub fn run_round(&self, graph: &Graph, proceed: &dyn Fn() -> bool) -> Result<BuildRound, ApplyError> {
-        let worker = self.worker.try_lock();
+        let reserved = lock(&self.reservations).len();
+        let round = self.run_in(&self.shared, graph, proceed)?;
+        if round == BuildRound::Done {
+            self.rounds.fetch_add(1, Ordering::Relaxed);
+            let mut reservations = lock(&self.reservations);
+            let allocated = reserved.min(reservations.len());
+            reservations.drain(..allocated);
+        }
+        Ok(round)
+    }
+
+    /// Like [`SchemaBuild::run_round`], for a statement. It does not set the build back if its version is old.
+    pub fn run_private_round(
+        &self,
+        graph: &Graph,
+        proceed: &dyn Fn() -> bool,
+    ) -> Result<BuildRound, ApplyError> {
+        if self.rounds() == 0 {
+            self.run_round(graph, proceed)
+        } else {
+            self.run_in(&self.private, graph, proceed)
+        }
+    }
+
+    fn run_in(
+        &self,
+        slot: &ContentSlot,
+        graph: &Graph,
+        proceed: &dyn Fn() -> bool,
+    ) -> Result<BuildRound, ApplyError> {
+        let worker = slot.worker.try_lock();
         if matches!(worker, Err(TryLockError::WouldBlock)) {
             return Ok(BuildRound::Busy);
         }
-        let (earlier, is_running) = (self.content(), Cell::new(true));
+        let (earlier, is_running) = (self.nearest(graph).map(|(_, content)| content), Cell::new(true));
         let built = self.target.build(graph, earlier.as_deref(), &|done| {
             self.percent.fetch_max((done * 99.0) as u8, Ordering::Relaxed);
             is_running.set(is_running.get() && proceed());
@@ -72,21 +139,30 @@ impl SchemaBuild {
         if !is_running.get() {
             return Ok(BuildRound::Interrupted);
         }
-        *lock(&self.content) = Some(Arc::new(built?));
-        self.rounds.fetch_add(1, Ordering::Relaxed);
-        self.reserve(None);
+        slot.set(built?);
         Ok(BuildRound::Done)
     }
 
-    pub fn has_content(&self) -> bool {
-        self.content().is_some()
+    /// Returns how often [`SchemaBuild::run_round`] has succeeded.
+    pub fn rounds(&self) -> usize {
+        self.rounds.load(Ordering::Relaxed)
     }
 
     /// Returns whether bringing the content to this version is a short step.
     pub fn is_close_to(&self, graph: &Graph) -> bool {
-        let lag_max = LAG_ENTITIES_PER_ROUND * self.rounds.load(Ordering::Relaxed);
-        self.content()
-            .is_some_and(|content| content.source.changed_in(&self.target.source_in(graph)).len() <= lag_max)
+        self.nearest(graph).is_some_and(|(lag, _)| lag <= LAG_ENTITIES_PER_ROUND * self.rounds())
+    }
+
+    /// Returns the content that is closest to a version, with the number of entities in which they differ.
+    fn nearest(&self, graph: &Graph) -> Option<(usize, Arc<BuiltContent>)> {
+        let source = self.target.source_in(graph);
+        let with_lag = |slot: &ContentSlot| {
+            slot.get().map(|content| (content.source.changed_in(&source).len(), content))
+        };
+        match with_lag(&self.private) {
+            Some(close @ (..=LAG_ENTITIES_PER_ROUND, _)) => Some(close),
+            private => with_lag(&self.shared).into_iter().chain(private).min_by_key(|(lag, _)| *lag),
+        }
     }
 
     /// Lets [`Draft::install_ready_indexes`](crate::Draft::install_ready_indexes) install it.
@@ -101,14 +177,28 @@ impl SchemaBuild {
 
     pub fn set_scheduled(&self, is_scheduled: bool) {
         if !is_scheduled {
-            self.reserve(None);
+            self.release_memory();
         }
         self.is_scheduled.store(is_scheduled, Ordering::Release);
     }
 
-    /// Keeps a memory reservation until the index has allocated its memory or is dropped.
-    pub fn reserve(&self, reservation: Option<Box<dyn Send>>) {
-        *lock(&self.reservation) = reservation;
+    /// Reserves memory until a round has allocated it or the index is dropped. Small amounts add up before `take` is called.
+    pub fn reserve<R: Send + 'static, E>(
+        &self,
+        bytes: usize,
+        take: impl FnOnce(usize) -> Result<R, E>,
+    ) -> Result<(), E> {
+        let before = self.unreserved_bytes.fetch_add(bytes, Ordering::Relaxed);
+        if before + bytes >= RESERVATION_BYTES_MIN {
+            let reservation = take(self.unreserved_bytes.swap(0, Ordering::Relaxed))
+                .inspect_err(|_| self.unreserved_bytes.store(before, Ordering::Relaxed))?;
+            lock(&self.reservations).push(Box::new(reservation));
+        }
+        Ok(())
+    }
+
+    pub fn release_memory(&self) {
+        lock(&self.reservations).clear();
     }
 
     /// Returns a fraction below 1.
@@ -117,15 +207,18 @@ impl SchemaBuild {
     }
 
     pub(super) fn is_running(&self) -> bool {
-        matches!(self.worker.try_lock(), Err(TryLockError::WouldBlock))
+        matches!(self.shared.worker.try_lock(), Err(TryLockError::WouldBlock))
     }
 
     pub(super) fn content(&self) -> Option<Arc<BuiltContent>> {
-        lock(&self.content).clone()
+        self.shared.get()
     }
 
-    /// Returns a private copy of the content for a version of the graph.
+    /// Returns the content for a version of the graph.
     pub(super) fn content_for(&self, graph: &Graph) -> Result<BuiltContent, ApplyError> {
-        self.target.build(graph, self.content().as_deref(), &|_| true)
+        let earlier = self.nearest(graph).map(|(_, content)| content);
+        self.target
+            .build(graph, earlier.as_deref(), &|_| true)
+            .inspect(|content| self.private.set(content.clone()))
     }
 }

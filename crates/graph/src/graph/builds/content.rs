@@ -7,9 +7,6 @@ use crate::index::Index;
 use crate::index::source::{IndexSource, Report};
 use crate::{ApplyError, ConstraintDefinition, ConstraintKind, Graph, IndexDefinition};
 
-/// Updating an entity takes about as long as building this many.
-const BUILDS_PER_UPDATE: usize = 4;
-
 /// An index, a constraint, or a constraint with its index.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct BuildTarget {
@@ -46,11 +43,9 @@ impl BuildTarget {
         report: Report<'_>,
     ) -> Result<BuiltContent, ApplyError> {
         let source = self.source_in(graph);
-        match earlier.map(|earlier| (earlier, earlier.source.changed_in(&source))) {
-            Some((earlier, changed)) if changed.len() * BUILDS_PER_UPDATE <= source.len() => {
-                self.update(earlier, source, &changed, &|| report(1.0))
-            }
-            _ => self.fill(source, report),
+        match earlier {
+            Some(earlier) => self.update(earlier, source, &|| report(1.0)),
+            None => self.fill(source, report),
         }
     }
 
@@ -66,9 +61,9 @@ impl BuildTarget {
         &self,
         earlier: &BuiltContent,
         source: IndexSource,
-        changed: &[u64],
         proceed: &dyn Fn() -> bool,
     ) -> Result<BuiltContent, ApplyError> {
+        let changed = &earlier.source.changed_in(&source);
         let ids = || changed.iter().copied().take_while(|_| proceed());
         let BuiltContent { source: old, mut index, mut vectors } = earlier.clone();
         self.check_rule(&source, ids().filter(|id| source.contains(*id)))?;

@@ -104,20 +104,24 @@ impl Graph {
         self.defers(&target).then(|| self.builds.find_or_add(target))?
     }
 
-    /// Returns the populating indexes that are needed to check an effect for uniqueness.
+    /// Returns the builds of the populating indexes to which an effect may add an entry.
     #[inline]
-    pub fn populations_needed_by(&self, effect: &Effect) -> Vec<IndexId> {
+    pub fn populations_fed_by(&self, effect: &Effect) -> Vec<Arc<SchemaBuild>> {
         if self.builds.populating.is_empty() {
             return Vec::new();
         }
-        let indexes = self.populations().filter_map(|(_, build)| build.index());
-        indexes
-            .filter(|index| index.owner.is_some() && self.may_insert(effect, index))
-            .map(|index| index.id)
-            .collect()
+        let is_fed = |index: &IndexDefinition| {
+            index.entities().any(|entity| self.may_insert(effect, entity, &index.keys))
+        };
+        self.builds.populating.values().filter(|build| build.index().is_some_and(is_fed)).cloned().collect()
     }
 
-    /// Returns this graph with an index installed. That takes long unless its build has content.
+    /// Returns whether an index is still populating here that another version has installed.
+    pub fn lacks_index_of(&self, other: &Graph) -> bool {
+        self.populations().any(|(id, _)| other.index(id).is_some() && !other.is_populating(id))
+    }
+
+    /// Returns this graph with an index installed. That takes long unless its build is close to it.
     pub fn with_index(&self, index: IndexId) -> Cow<'_, Graph> {
         let mut graph = Cow::Borrowed(self);
         if self.is_populating(index) {
@@ -131,8 +135,8 @@ impl Graph {
         self.populations().filter(|(_, build)| build.ready_at.get().is_some()).map(|(id, _)| id)
     }
 
-    fn may_insert(&self, effect: &Effect, index: &IndexDefinition) -> bool {
-        match (effect, index.entity) {
+    fn may_insert(&self, effect: &Effect, entity: EntityKind, keys: &[KeyId]) -> bool {
+        match (effect, entity) {
             (Effect::CreateNode { labels, .. }, EntityKind::Node(own)) => labels.contains(&own),
             (Effect::AddLabel { label, .. }, EntityKind::Node(own)) => *label == own,
             (Effect::CreateRelationship { type_id, .. }, EntityKind::Relationship(own)) => *type_id == own,
@@ -140,7 +144,7 @@ impl Graph {
             | (
                 Effect::SetRelationshipProperty { id: RelationshipId(id), key, .. },
                 EntityKind::Relationship(_),
-            ) => index.keys.contains(key) && self.members(index.entity).is_some_and(|set| set.contains(*id)),
+            ) => keys.contains(key) && self.members(entity).is_some_and(|set| set.contains(*id)),
             _ => false,
         }
     }

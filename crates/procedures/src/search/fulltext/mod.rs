@@ -50,7 +50,7 @@ fn search(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) 
         return Err(ExecError::internal("a full-text query has three arguments"));
     };
     let is_fulltext = |kind: &IndexKind| matches!(kind, IndexKind::Fulltext { .. });
-    let index = find(context.graph_for(Read::Schema), name, nodes, is_fulltext, "full-text")?.clone();
+    let index = find(context.graph_for(Read::Names), name, nodes, is_fulltext, "full-text")?.clone();
     let Value::String(text) = text else {
         let got = text.type_name();
         let what = format!("A full-text query is a String, got {got}");

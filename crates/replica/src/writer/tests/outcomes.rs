@@ -196,7 +196,7 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
         Refusal::KeyStale,
         Refusal::KeysFull,
         Refusal::ReadOnly,
-        Refusal::Unauthorized(samyama_exec::ExecError::forbidden("it")),
+        Refusal::Failed(samyama_exec::ExecError::forbidden("it")),
         Refusal::TooLarge { what: "it".into() },
         Refusal::NoRoom("it".into()),
         Refusal::Behind,
@@ -226,7 +226,7 @@ fn no_refusal_that_is_retried_leaves_a_doubt() {
             | Refusal::TooLarge { .. }
             | Refusal::KeyStale
             | Refusal::ReadOnly
-            | Refusal::Unauthorized(_)
+            | Refusal::Failed(_)
             | Refusal::Panicked(_) => (false, false),
         };
         let code = of_refusal(refusal).code;
