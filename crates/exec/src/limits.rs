@@ -62,4 +62,4 @@ pub(crate) const READ_BOUND_BYTES_MAX: usize = 1_024;
 pub(crate) const READS_BEFORE_PROMOTION: usize = 1 << 17;
 
 /// More changes than this get a footprint.
-pub const UNSUMMARIZED_CHANGES_MAX: usize = 4_096;
+pub const UNSUMMARIZED_CHANGES_MAX: usize = 256;

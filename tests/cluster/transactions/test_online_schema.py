@@ -59,7 +59,7 @@ SCHEDULES = {
         auto: UNWIND range(999, 6000) AS i CREATE (:T {v: i})
         a: commit -> !Outdated
     """,
-    "an uncommitted index is usable": """
+    "an uncommitted index can be searched": """
         a: CREATE FULLTEXT INDEX f FOR (n:T) ON EACH [n.s]
         a: CREATE VECTOR INDEX v FOR (n:T) ON n.e
         a: CALL db.awaitIndexes()

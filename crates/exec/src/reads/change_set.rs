@@ -26,6 +26,9 @@ pub struct Footprint {
     /// The hashes of their domains, before and after the changes.
     domains: IdBitmap,
     types: Vec<Arc<str>>,
+    /// The hashes of the property keys that were set or removed.
+    keys: IdBitmap,
+    changes_existence: bool,
     changes_labels: bool,
     changes_schema: bool,
 }
@@ -48,10 +51,14 @@ impl ChangeSet {
 impl Footprint {
     fn new(changes: &[GraphChange], before: &Graph, after: &Graph, entries_max: usize) -> Self {
         let (mut footprint, mut kinds, mut has_nodes) = (Self::default(), FxHashSet::default(), false);
-        let mut previous = None;
+        let (mut keys, mut previous) = (FxHashSet::default(), None);
         for change in changes {
-            footprint.changes_labels |= matches!(change, GraphChange::Label(..));
-            footprint.changes_schema |= change.entity().is_none();
+            match change {
+                GraphChange::Existence(_) => footprint.changes_existence = true,
+                GraphChange::Label(..) => footprint.changes_labels = true,
+                GraphChange::Property(_, key) => _ = keys.insert(*key),
+                _ => footprint.changes_schema = true,
+            }
             if let Some(entity) = change.entity().filter(|entity| previous.replace(*entity) != Some(*entity))
             {
                 footprint.entities.insert(entity.number(), entries_max);
@@ -59,6 +66,8 @@ impl Footprint {
                 kinds.extend(entity.kinds(before).chain(entity.kinds(after)));
             }
         }
+        keys.into_iter()
+            .for_each(|key| footprint.keys.insert(hash_of(after.property_key_name(key)), usize::MAX));
         let named = kinds.into_iter().map(|kind| Domain::of(kind, after));
         for domain in named.chain(has_nodes.then_some(Domain::Nodes(None))) {
             footprint.domains.insert(hash_of(&domain), usize::MAX);
@@ -108,14 +117,20 @@ impl Footprint {
     fn overlaps_group(&self, PredicateGroup { shape, .. }: &PredicateGroup) -> bool {
         let covers_ends =
             matches!((&shape.domain, &shape.coverage), (Domain::Relationships(_), Coverage::Keys(_)));
-        self.domains.contains(hash_of(&shape.domain))
-            || covers_ends && self.domains.contains(hash_of(Domain::Nodes(None)))
+        let is_in_domain = self.domains.contains(hash_of(&shape.domain))
+            || covers_ends && self.domains.contains(hash_of(Domain::Nodes(None)));
+        is_in_domain
+            && (self.changes_existence
+                || self.changes_labels
+                || shape.coverage != Coverage::Nothing
+                || shape.keys.iter().any(|key| self.keys.contains(hash_of(key))))
     }
 
     pub fn memory_bytes(&self) -> usize {
         size_of::<Self>()
             + self.entities.memory_bytes()
             + self.domains.memory_bytes()
+            + self.keys.memory_bytes()
             + size_of_val(&self.types[..])
     }
 }

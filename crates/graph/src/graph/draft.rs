@@ -19,8 +19,8 @@ use crate::fingerprint::{Fact, FactHasher};
 use crate::limits::{KEYS_MAX, LABELS_MAX, TYPES_MAX};
 use crate::store::id_set::IdSet;
 use crate::{
-    ApplyError, ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexId,
-    IndexKind, KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, Rights, TokenKind, Value,
+    ApplyError, ConstraintDefinition, ConstraintKind, Effect, EntityKind, Graph, IndexDefinition, IndexKind,
+    KeyId, LabelId, NodeId, RelationshipEnds, RelationshipId, Rights, TokenKind, Value,
 };
 
 /// An immutable graph. Cloning a view copies one pointer.
@@ -156,11 +156,6 @@ impl Draft {
     pub fn install_ready_indexes(&mut self) {
         let ready: Vec<_> = self.ready_indexes().collect();
         ready.into_iter().for_each(|index| self.graph.finish_population(index));
-    }
-
-    /// Installs a populating index. That takes long unless its build is close to this graph.
-    pub fn install_index(&mut self, index: IndexId) {
-        self.graph.finish_population(index);
     }
 
     /// Moves a validated transaction from `base` to `head` by applying the effects between those, rather than its own again.

@@ -1,16 +1,18 @@
-//! Populates the indexes of the published view in the background, one at a time (decision 0915).
+//! Populates the indexes of the published view in the background (decision 0915).
 
 use std::sync::{Arc, Weak};
 
-use samyama_graph::{BuildRound, SchemaBuild, View};
+use samyama_graph::{BuildRound, IndexId, SchemaBuild, View};
 
 use super::{Published, ReplicaState, vector_builds};
-use crate::limits::BUILD_POLL_INTERVAL;
 
+/// The index of a constraint may exceed this by one, because writes would wait for it after a failover.
+const CONCURRENT_BUILDS_MAX: usize = 2;
+/// A build that does not converge lets others pass.
 const ROUNDS_PER_TURN: usize = 4;
 
-/// Exists while a round is queued or running.
-pub(super) type RunningRound = Weak<()>;
+/// Each token exists while a round for its index is queued or running.
+pub(super) type RunningRounds = Vec<(IndexId, Weak<()>)>;
 
 impl ReplicaState {
     /// Replaces the published view. Installs the indexes that are ready, and starts or cancels the builds of the others.
@@ -24,21 +26,28 @@ impl ReplicaState {
         self.published.store(Arc::new(Published { view: view.clone(), ..next }));
         let ended = old.view.populations().filter(|(id, _)| !view.is_populating(*id));
         ended.for_each(|(_, build)| build.set_scheduled(false));
-        // After a failover, writes would wait for the index of a constraint. A build that does not converge lets others pass.
-        let rank =
-            |build: &&Arc<SchemaBuild>| (build.rounds() / ROUNDS_PER_TURN, build.unique_index().is_none());
-        let first = view.populations().map(|(_, build)| build).min_by_key(rank).cloned();
-        if let Some(build) = first.filter(|_| running.strong_count() == 0) {
-            let (replica, token) = (Arc::downgrade(self), Arc::new(()));
-            *running = Arc::downgrade(&token);
-            self.host.in_background(Box::new(move || {
-                run_round(&build, view, &replica);
-                drop(token);
-                replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
-            }));
-        }
+        self.start_rounds(&view, &mut running);
         // Freeing the old view can take long.
         drop(running);
+    }
+
+    fn start_rounds(self: &Arc<Self>, view: &View, running: &mut RunningRounds) {
+        running.retain(|(_, token)| token.strong_count() > 0);
+        let mut idle: Vec<_> =
+            view.populations().filter(|(id, _)| running.iter().all(|(other, _)| other != id)).collect();
+        idle.sort_by_cached_key(|(_, build)| build.rounds() / ROUNDS_PER_TURN);
+        for (id, build) in idle {
+            if running.len() < CONCURRENT_BUILDS_MAX + usize::from(build.unique_index().is_some()) {
+                let (build, view, replica, token) =
+                    (Arc::clone(build), view.clone(), Arc::downgrade(self), Arc::new(()));
+                running.push((id, Arc::downgrade(&token)));
+                self.host.in_background(Box::new(move || {
+                    run_round(&build, view, &replica);
+                    drop(token);
+                    replica.upgrade().inspect(|replica| replica.replace_published(Published::clone));
+                }));
+            }
+        }
     }
 }
 
@@ -51,8 +60,7 @@ fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
                 build.set_ready(newest.view.transaction_number());
             }
         }
-        Ok(BuildRound::Busy) => std::thread::sleep(BUILD_POLL_INTERVAL),
-        Ok(BuildRound::Interrupted) => {}
+        Ok(BuildRound::Busy | BuildRound::Interrupted) => {}
         Err(error) => panic!("a committed constraint does not hold: {error}"),
     }
 }

@@ -160,7 +160,7 @@ pub struct PreparedView {
 pub struct ReplicaState {
     published: ArcSwap<Published>,
     /// Held while `published` is replaced, which the index builder does too.
-    publishing: Mutex<index_builds::RunningRound>,
+    publishing: Mutex<index_builds::RunningRounds>,
     outcomes: Mutex<Outcomes>,
     /// Replicated state. Only the state machine changes it, immediately before it publishes the view that
     /// belongs to it.

@@ -68,7 +68,7 @@ impl Core {
             // A transaction that has read the old state of these changes has to commit first.
             let request = LockRequest { changes: Some(&changes), ..LockRequest::default() };
             if let Some(wait) = open.locks.required_wait(id, &request) {
-                if job.attempts.waits > 0 && open.locks.is_granted(id) {
+                if job.is_overtaken_by(wait.holder) && open.locks.is_granted(id) {
                     open.locks.enqueue(&mut job).changes = Some(changes);
                 }
                 return self.wait(job, wait);

@@ -249,7 +249,7 @@ impl Core {
             Ok(mut result) if let Some((wait, changes)) = blocker => {
                 open.head.rollback(mark);
                 open.keys.note_running(&statement);
-                self.keep_place(&mut job, &mut result, changes);
+                self.keep_place(&mut job, &mut result, changes, &wait);
                 self.wait(job, wait);
                 return false;
             }

@@ -89,7 +89,8 @@ impl History {
             self.changes.extend(GraphChange::of(effects).map(|change| (number, change)));
         }
         while self.large_bytes + self.changes.len() * size_of::<(u64, GraphChange)>() > self.bytes_max {
-            if let Some(changes) = self.large.iter_mut().find_map(|commit| commit.changes.take()) {
+            let oldest = self.large.partition_point(|commit| commit.changes.is_none());
+            if let Some(changes) = self.large.get_mut(oldest).and_then(|commit| commit.changes.take()) {
                 self.large_bytes -= size_of_val(&changes[..]);
             } else {
                 self.drop_until(self.from + 1);

@@ -177,6 +177,11 @@ impl Job {
         }
     }
 
+    /// Returns whether it has to wait again, for a younger transaction. There are only finitely many older ones.
+    pub(super) fn is_overtaken_by(&self, holder: u64) -> bool {
+        self.attempts.waits > 0 && holder > self.id
+    }
+
     /// Does the part of its commit that belongs on the pool.
     pub(super) fn prepare_commit(&mut self, entries_max: usize) {
         match (&mut self.kind, &mut self.attempts.suspended) {

@@ -210,7 +210,7 @@ impl Core {
             transaction.is_writing = true;
             return self.accept(job, &statement, transaction, result, update_locks);
         };
-        if self.keep_place(&mut job, &mut result, changes) && job.attempts.is_long {
+        if self.keep_place(&mut job, &mut result, changes, &wait) && job.attempts.is_long {
             job.attempts.suspended = Some((transaction, Box::new(result)));
         } else {
             job.put_back(transaction);

@@ -7,10 +7,10 @@ use std::time::Duration;
 use samyama_base::allocator::measured;
 use samyama_base::panics;
 use samyama_exec::{
-    Authorization, ChangeSet, Conflict, Entity, ExecError, GraphChange, Growth, PlanKind, ReadSet,
-    Reservation, SecurityContext, SharedMemory, WaitLimits, reserve_for_builds,
+    Authorization, ChangeSet, Conflict, Entity, ExecError, GraphChange, Growth, ReadSet, Reservation,
+    SecurityContext, SharedMemory, WaitLimits, reserve_for_builds,
 };
-use samyama_graph::{ApplyError, BuildRound, Draft, Effect, IndexId, SchemaBuild, View};
+use samyama_graph::{ApplyError, Draft, Effect, IndexId, SchemaBuild, View};
 
 use crate::engine::contained::error_unchanged;
 use crate::engine::{self, Failed, RunOn, Statement, TransactionListing, WriteContext, WriteResult};
@@ -201,12 +201,8 @@ impl Transaction {
         let began = host.now();
         self.memory.clone_from(&statement.resources.memory);
         self.rebuild(&[]).map_err(|error| Failed { error, dirty: true })?;
-        let limits =
-            WaitLimits { may_wait: false, until: statement.deadline, cancel: statement.cancel.clone() };
-        if statement.plan().is_some_and(|plan| plan.kind() != PlanKind::Schema) {
-            self.install_own_indexes(&limits);
-        }
-        self.wait_limits = Some(limits);
+        self.wait_limits =
+            Some(WaitLimits { may_wait: false, until: statement.deadline, cancel: statement.cancel.clone() });
         let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
         self.run_time += host.now() - began;
         let (mut result, entries_max) = (result?, context.read_set_entries_max);
@@ -255,19 +251,6 @@ impl Transaction {
             let message = format!("Run the transaction again: {}.", why_inapplicable(&error));
             ExecError::database_error(OUTDATED, "25N11", message)
         })
-    }
-
-    /// Builds the indexes that earlier statements have created, because no builder runs before the commit.
-    fn install_own_indexes(&mut self, limits: &WaitLimits) {
-        for index in (self.before.next_index_id().0..self.draft.next_index_id().0).map(IndexId) {
-            let round = self
-                .draft
-                .population(index)
-                .map(|build| build.run_private_round(&self.draft, &|| limits.check().is_ok()));
-            if matches!(round, Some(Ok(BuildRound::Done))) {
-                self.draft.install_index(index);
-            }
-        }
     }
 
     /// Explains an invalidation, as far as the user may see its cause.

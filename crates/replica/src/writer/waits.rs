@@ -98,9 +98,10 @@ impl Core {
         job: &mut Job,
         result: &mut WriteResult,
         changes: HeldChanges,
+        wait: &LockWait,
     ) -> bool {
-        let is_overtaken = job.attempts.waits > 0;
-        if (is_overtaken || job.attempts.is_long)
+        let is_overtaken = job.is_overtaken_by(wait.holder);
+        if (job.attempts.waits > 0 || job.attempts.is_long)
             && let Some(lock) = self.enqueue(job, result, true)
         {
             lock.changes = is_overtaken.then_some(changes);

@@ -45,10 +45,12 @@ impl Context<'_> {
 
     /// Comes before an effect that may add entries to populating indexes.
     pub(super) fn feed_builds(&self, effect: &Effect) -> Result<(), ExecError> {
-        let is_due = (self.statement.effects.len() + 1).is_multiple_of(BULK_EFFECTS_MIN);
+        let is_due = || {
+            (self.statement.effects.len() + 1).is_multiple_of(BULK_EFFECTS_MIN) || effect.stores_large_value()
+        };
         for build in self.graph().populations_fed_by(effect) {
             if build.unique_index().is_some()
-                || is_due && build.is_scheduled() && build.rounds() >= UNAIDED_ROUNDS
+                || is_due() && build.is_scheduled() && build.rounds() >= UNAIDED_ROUNDS
             {
                 self.await_index(&build)?;
             }

@@ -5,11 +5,14 @@ use std::sync::atomic::{AtomicBool, AtomicU8, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, TryLockError};
 
 use super::content::{BuildTarget, BuiltContent};
+use crate::graph::size::property_bytes;
 use crate::{ApplyError, Graph, IndexDefinition, IndexId};
 
 /// A build has caught up when it lacks this many changed entities for each round so far. The allowance grows, so that a stream
 /// of large transactions cannot starve it.
 const LAG_ENTITIES_PER_ROUND: usize = 512;
+/// An entity counts once more for each this many bytes of its old and new values.
+const LAG_BYTES_PER_ENTITY: u64 = 128;
 const RESERVATION_BYTES_MIN: usize = 256 << 10;
 
 /// The population of an index, or the validation of a constraint.
@@ -96,27 +99,20 @@ impl SchemaBuild {
     /// # Errors
     /// That version violates the constraint. The content stays as it was.
     pub fn run_round(&self, graph: &Graph, proceed: &dyn Fn() -> bool) -> Result<BuildRound, ApplyError> {
-        let reserved = lock(&self.reservations).len();
-        let round = self.run_in(&self.shared, graph, proceed)?;
-        if round == BuildRound::Done {
-            self.rounds.fetch_add(1, Ordering::Relaxed);
-            let mut reservations = lock(&self.reservations);
-            let allocated = reserved.min(reservations.len());
-            reservations.drain(..allocated);
-        }
-        Ok(round)
+        let _worker = lock(&self.shared.worker);
+        self.run_in(&self.shared, graph, proceed)
     }
 
-    /// Like [`SchemaBuild::run_round`], for a statement. It does not set the build back if its version is old.
+    /// Like [`SchemaBuild::run_round`], for a statement. It never blocks, and does not set the build back if its version is old.
     pub fn run_private_round(
         &self,
         graph: &Graph,
         proceed: &dyn Fn() -> bool,
     ) -> Result<BuildRound, ApplyError> {
-        if self.rounds() == 0 {
-            self.run_round(graph, proceed)
-        } else {
-            self.run_in(&self.private, graph, proceed)
+        let slot = if self.rounds() == 0 { &self.shared } else { &self.private };
+        match slot.worker.try_lock() {
+            Err(TryLockError::WouldBlock) => Ok(BuildRound::Busy),
+            _worker => self.run_in(slot, graph, proceed),
         }
     }
 
@@ -126,10 +122,7 @@ impl SchemaBuild {
         graph: &Graph,
         proceed: &dyn Fn() -> bool,
     ) -> Result<BuildRound, ApplyError> {
-        let worker = slot.worker.try_lock();
-        if matches!(worker, Err(TryLockError::WouldBlock)) {
-            return Ok(BuildRound::Busy);
-        }
+        let reserved = lock(&self.reservations).len();
         let (earlier, is_running) = (self.nearest(graph).map(|(_, content)| content), Cell::new(true));
         let built = self.target.build(graph, earlier.as_deref(), &|done| {
             self.percent.fetch_max((done * 99.0) as u8, Ordering::Relaxed);
@@ -140,10 +133,16 @@ impl SchemaBuild {
             return Ok(BuildRound::Interrupted);
         }
         slot.set(built?);
+        if std::ptr::eq(slot, &self.shared) {
+            self.rounds.fetch_add(1, Ordering::Relaxed);
+            let mut reservations = lock(&self.reservations);
+            let allocated = reserved.min(reservations.len());
+            reservations.drain(..allocated);
+        }
         Ok(BuildRound::Done)
     }
 
-    /// Returns how often [`SchemaBuild::run_round`] has succeeded.
+    /// Returns the number of completed rounds, without private ones after the first.
     pub fn rounds(&self) -> usize {
         self.rounds.load(Ordering::Relaxed)
     }
@@ -157,7 +156,16 @@ impl SchemaBuild {
     fn nearest(&self, graph: &Graph) -> Option<(usize, Arc<BuiltContent>)> {
         let source = self.target.source_in(graph);
         let with_lag = |slot: &ContentSlot| {
-            slot.get().map(|content| (content.source.changed_in(&source).len(), content))
+            let content = slot.get()?;
+            let bytes =
+                |id| content.source.values(id).chain(source.values(id)).map(property_bytes).sum::<u64>();
+            let lag: u64 = content
+                .source
+                .changed_in(&source)
+                .into_iter()
+                .map(|id| 1 + bytes(id) / LAG_BYTES_PER_ENTITY)
+                .sum();
+            Some((lag as usize, content))
         };
         match with_lag(&self.private) {
             Some(close @ (..=LAG_ENTITIES_PER_ROUND, _)) => Some(close),
