@@ -149,3 +149,16 @@ pub fn growth_of(effect: &Effect) -> usize {
         _ => 0,
     }
 }
+
+/// If an effect sets a property, returns one that sets its current value.
+pub(crate) fn overwritten_by(effect: &Effect, graph: &Graph) -> Option<Effect> {
+    match *effect {
+        Effect::SetNodeProperty { id, key, .. } => {
+            Some(Effect::SetNodeProperty { id, key, value: graph.node_property(id, key) })
+        }
+        Effect::SetRelationshipProperty { id, key, .. } => {
+            Some(Effect::SetRelationshipProperty { id, key, value: graph.relationship_property(id, key) })
+        }
+        _ => None,
+    }
+}

@@ -200,7 +200,9 @@ mod tests {
                 index.update(id, model.entry(id).or_insert(Value::from(text)), true);
             }
         }
-        assert!(index == InvertedIndex::build(analyzer, model.iter().map(|(id, value)| (*id, value))));
+        assert!(
+            index == InvertedIndex::build(analyzer, model.iter().map(|(id, value)| (*id, value.clone())))
+        );
         model.iter().for_each(|(id, value)| index.update(*id, value, false));
         assert_eq!((index.memory_bytes, index.statistics), (0, FieldStatistics::default()));
     }

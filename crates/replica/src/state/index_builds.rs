@@ -57,7 +57,7 @@ fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
             drop(view);
             let newest = replica.upgrade().map(|replica| replica.published());
             if let Some(newest) = newest.filter(|newest| build.is_close_to(&newest.view)) {
-                build.set_ready(newest.view.transaction_number());
+                build.set_ready(&newest.view);
             }
         }
         Ok(BuildRound::Busy | BuildRound::Interrupted) => {}

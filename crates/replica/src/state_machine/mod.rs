@@ -426,7 +426,7 @@ impl StateMachine for Machine {
         self.is_recovering = is_recovering;
         // A starting node builds the indexes that the log has left, like those of its snapshot. They may have been online for days.
         let view = std::mem::take(&mut self.state.view);
-        view.populations().for_each(|(_, build)| build.set_ready(view.transaction_number()));
+        view.populations().for_each(|(_, build)| build.set_ready(&view));
         self.state.view = view.with_ready_indexes();
         self.publish();
     }

@@ -8,6 +8,7 @@ use samyama_base::allocator::untracked;
 use samyama_graph::{ApplyError, BuildRound, Effect, Graph, SchemaBuild};
 
 use crate::expression::Context;
+use crate::expression::shared_memory::overwritten_by;
 use crate::operators::schema::errors;
 use crate::{ExecError, Reservation, SharedMemory};
 
@@ -27,7 +28,10 @@ pub fn reserve_for_builds(
 ) -> Result<(), ExecError> {
     // The estimate covers all indexes, so it stays with the one that is built last.
     let Some(build) = graph.populations_fed_by(effect).pop() else { return Ok(()) };
-    build.reserve(graph.index_growth_bytes(effect), |bytes| Reservation::new(Arc::clone(memory), bytes))
+    let freed_bytes = overwritten_by(effect, graph).map_or(0, |old| graph.index_growth_bytes(&old));
+    build.reserve(graph.index_growth_bytes(effect).saturating_sub(freed_bytes), |bytes| {
+        Reservation::new(Arc::clone(memory), bytes)
+    })
 }
 
 impl Context<'_> {

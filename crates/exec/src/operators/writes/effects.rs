@@ -6,7 +6,7 @@ use samyama_base::allocator::{add_to_balance, measured, untracked};
 use samyama_graph::{Effect, KeyId, LabelId, TokenKind, TypeId, Value};
 
 use super::unshare::unshare_values;
-use crate::expression::shared_memory::{BYTES_FREE, growth_of};
+use crate::expression::shared_memory::{BYTES_FREE, growth_of, overwritten_by};
 use crate::expression::statement::is_simple;
 use crate::expression::{Context, value_bytes};
 use crate::limits::{NAME_BYTES_MAX, QUICK_EFFECT_BYTES_MAX};
@@ -59,19 +59,8 @@ impl Context<'_> {
             return Ok(());
         };
         // A value that takes the place of one of the same size does not count as growth.
-        let (before, value, undo) = match *effect {
-            Effect::SetNodeProperty { id, key, ref value } => {
-                let before = self.graph().node_property(id, key);
-                (before.clone(), value, Effect::SetNodeProperty { id, key, value: before })
-            }
-            Effect::SetRelationshipProperty { id, key, ref value } => {
-                let before = self.graph().relationship_property(id, key);
-                (before.clone(), value, Effect::SetRelationshipProperty { id, key, value: before })
-            }
-            _ => return Err(refusal),
-        };
-        let fits = !before.is_null()
-            && value_bytes(value) <= value_bytes(&before)
+        let Some(undo) = overwritten_by(effect, self.graph()) else { return Err(refusal) };
+        let fits = growth <= growth_of(&undo)
             && index_growth <= self.graph().index_growth_bytes(&undo)
             && self.memory.may_overwrite(self.graph());
         if fits { Ok(()) } else { Err(refusal) }

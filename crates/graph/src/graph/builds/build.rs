@@ -174,8 +174,12 @@ impl SchemaBuild {
     }
 
     /// Lets [`Draft::install_ready_indexes`](crate::Draft::install_ready_indexes) install it.
-    pub fn set_ready(&self, transaction: u64) {
-        self.ready_at.get_or_init(|| transaction);
+    pub fn set_ready(&self, graph: &Graph) {
+        // Any old snapshot may replace the private content.
+        self.nearest(graph)
+            .into_iter()
+            .for_each(|(_, content)| self.shared.set(BuiltContent::clone(&content)));
+        self.ready_at.get_or_init(|| graph.transaction_number());
     }
 
     /// Returns whether the index is populating in the newest committed graph of this node.
