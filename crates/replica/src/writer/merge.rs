@@ -13,7 +13,7 @@ use crate::limits::{LIGHT_EFFECTS_MAX, REBASES_MAX, SMALL_EFFECTS_MAX};
 
 const UNESTIMATED_BYTES_MAX: u64 = 1 << 20;
 
-pub(super) enum Merge {
+pub(super) enum CommitPath {
     /// This draft has both sides, and becomes the head.
     Adopt(Box<Draft>),
     /// The effects are applied to the head.
@@ -23,12 +23,12 @@ pub(super) enum Merge {
 impl OpenEpoch {
     /// Chooses how to merge a transaction with `count` effects. Returns None if it has moved the snapshot to the head instead, and
     /// the draft has to be rebuilt on the pool.
-    pub(super) fn plan_merge(&mut self, transaction: &mut Transaction, count: usize) -> Option<Merge> {
+    pub(super) fn plan_merge(&mut self, transaction: &mut Transaction, count: usize) -> Option<CommitPath> {
         if let Some(draft) = self.merged_draft(transaction, count) {
-            return Some(Merge::Adopt(Box::new(draft)));
+            return Some(CommitPath::Adopt(Box::new(draft)));
         }
         if !self.needs_rebase(transaction, count) {
-            return Some(Merge::Reapply);
+            return Some(CommitPath::Reapply);
         }
         transaction.rebases += 1;
         (transaction.before, transaction.needs_rebuild) = (self.head.draft().clone(), true);
@@ -38,14 +38,16 @@ impl OpenEpoch {
 
     pub(super) fn merge(
         &mut self,
-        merge: Merge,
+        merge: CommitPath,
         transaction: &Transaction,
         effects: &Effects,
         keyed: Option<&Keyed>,
     ) -> Result<u64, HeadError> {
         match merge {
-            Merge::Adopt(draft) => self.head.adopt(*draft, Arc::clone(effects), keyed, &transaction.origin),
-            Merge::Reapply => self.head.apply(Arc::clone(effects), keyed, &transaction.origin),
+            CommitPath::Adopt(draft) => {
+                self.head.adopt(*draft, Arc::clone(effects), keyed, &transaction.origin)
+            }
+            CommitPath::Reapply => self.head.apply(Arc::clone(effects), keyed, &transaction.origin),
         }
     }
 

@@ -13,8 +13,8 @@ use crate::operators::schema::errors;
 use crate::{ExecError, Reservation, SharedMemory};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// Writes do not pay for a populating index, so they can outrun its build. After this many rounds, bulk writes have to help it.
-const UNAIDED_ROUNDS: usize = 2;
+/// Writes do not pay for a populating index, so they can outrun its build. After this many rounds, bulk writes wait for it.
+const UNTHROTTLED_ROUNDS: usize = 2;
 const BULK_EFFECTS_MIN: usize = 32;
 
 /// Reserves the memory that an effect will need in indexes that are still populating.
@@ -53,10 +53,11 @@ impl Context<'_> {
             (self.statement.effects.len() + 1).is_multiple_of(BULK_EFFECTS_MIN) || effect.stores_large_value()
         };
         for build in self.graph().populations_fed_by(effect) {
-            if build.unique_index().is_some()
-                || is_due() && build.is_scheduled() && build.rounds() >= UNAIDED_ROUNDS
-            {
+            if build.unique_index().is_some() {
                 self.await_index(&build)?;
+            }
+            while is_due() && build.rounds() >= UNTHROTTLED_ROUNDS && build.is_running() {
+                self.wait_limits().wait(POLL_INTERVAL)?;
             }
         }
         self.caller

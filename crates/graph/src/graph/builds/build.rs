@@ -13,6 +13,8 @@ use crate::{ApplyError, Graph, IndexDefinition, IndexId};
 const LAG_ENTITIES_PER_ROUND: usize = 512;
 /// An entity counts once more for each this many bytes of its old and new values.
 const LAG_BYTES_PER_ENTITY: u64 = 128;
+/// Updating an entity takes about as long as indexing this many in a scan.
+const SCANS_PER_UPDATE: usize = 8;
 const RESERVATION_BYTES_MIN: usize = 256 << 10;
 
 /// The population of an index, or the validation of a constraint.
@@ -94,12 +96,20 @@ impl SchemaBuild {
         self.target.constraint.is_some()
     }
 
-    /// Brings the content to a version of the graph. The first round scans; later ones only read what has changed.
+    /// Brings the content to a version of the graph. The first round scans; later ones only read what has changed, if that is little.
     ///
     /// # Errors
     /// That version violates the constraint. The content stays as it was.
     pub fn run_round(&self, graph: &Graph, proceed: &dyn Fn() -> bool) -> Result<BuildRound, ApplyError> {
         let _worker = lock(&self.shared.worker);
+        let source = self.target.source_in(graph);
+        if self
+            .content()
+            .is_some_and(|old| old.source.changed_in(&source).len() * SCANS_PER_UPDATE > source.len())
+        {
+            // Freed first, so that the new scan has their memory.
+            drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
+        }
         self.run_in(&self.shared, graph, proceed)
     }
 
@@ -218,7 +228,8 @@ impl SchemaBuild {
         f64::from(self.percent.load(Ordering::Relaxed)) / 100.0
     }
 
-    pub(super) fn is_running(&self) -> bool {
+    /// Returns whether a thread is in a round that is not private.
+    pub fn is_running(&self) -> bool {
         matches!(self.shared.worker.try_lock(), Err(TryLockError::WouldBlock))
     }
 
