@@ -109,7 +109,8 @@ JOBS = (
         "MATCH (p:Person)-[:KNOWS]->() WITH p.score AS score, count(*) AS n CREATE (:Summary {score: score, n: n})",
     ),
     Job("backfill in batches", f"MATCH (p:Person) CALL (p) {{ SET p.version = 1 }} {_BATCHES}"),
-    Job("atomic backfill", "MATCH (p:Person) SET p.version = 2"),
+    # A transaction has at most 4,000,000 changes.
+    Job("atomic backfill", "MATCH (p:Person) WHERE p.id < 2000000 SET p.version = 2"),
     Job(
         "algorithm write-back",
         "CALL gds.graph.drop('people', false); CALL gds.graph.project('people', 'Person', 'KNOWS');"

@@ -44,7 +44,7 @@ pub use interface::waits::{CompletedWaits, Downloads};
 pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, WaitLimits};
 pub use operators::csv::Reader as CsvReader;
 pub use operators::schema::{analyzer_named, names as schema_names};
-pub use operators::writes::builds::reserve_for_builds;
+pub use operators::writes::builds::recheck_index_memory;
 pub use parameters::Parameters;
 pub use plan::{Batched, NameKind, NamePiece, Notification, OnError, Plan, PlanKind, PlanMode};
 pub use reads::{

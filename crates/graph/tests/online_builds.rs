@@ -98,6 +98,49 @@ proptest! {
     }
 }
 
+/// Applies those changes to every second node that succeed. The last key stands for a constraint that is dropped again.
+fn change(draft: &mut Draft, parity: u64, steps: &[(u64, u64)]) -> Vec<Effect> {
+    let effects_of = |&(node, key): &(u64, u64)| {
+        let (id, entity, name) =
+            (NodeId(2 * node + parity), EntityKind::Node(LabelId(1)), "temporary".into());
+        let constraint =
+            ConstraintDefinition { name, kind: ConstraintKind::Exists, entity, keys: vec![KEY], index: None };
+        match key {
+            0 => vec![Effect::DeleteNode { id }],
+            1 => vec![
+                Effect::AddLabel { id, label: LabelId(1) },
+                Effect::SetNodeProperty { id, key: KEY, value: Value::Null },
+            ],
+            2..6 => vec![Effect::SetNodeProperty { id, key: KEY, value: value(NODES + key) }],
+            _ => vec![
+                Effect::CreateConstraint { constraint, index: None },
+                Effect::DropConstraint { name: "temporary".into() },
+            ],
+        }
+    };
+    steps.iter().flat_map(effects_of).filter(|effect| draft.apply_uncommitted(effect).is_ok()).collect()
+}
+
+#[test]
+fn a_rebased_draft_equals_the_log_order() {
+    let (mut start, rebased) = (populating(None), std::cell::Cell::new(0));
+    start.apply_uncommitted(&create(NODES, NODES)).unwrap();
+    let steps = || vec((0..2_u64, 0..7_u64), 0..4);
+    proptest!(ProptestConfig::with_cases(3_000), |(own in steps(), others in steps(), rewrites in 0..3)| {
+        // The head need not descend from the base: it may have been built from other effects.
+        let (mut base, mut head) = (start.clone(), start.clone());
+        (0..rewrites).for_each(|_| base.apply(&Effect::SetNodeProperty { id: NodeId(9), key: KEY, value: value(9) }).unwrap());
+        let mut draft = base.clone();
+        let (own, between) = (change(&mut draft, 0, &own), change(&mut head, 1, &others));
+        if let Some(merged) = draft.rebased(&base, &head, between.iter()) {
+            rebased.set(rebased.get() + 1);
+            own.iter().try_for_each(|effect| head.apply(effect))?;
+            prop_assert_eq!(merged.fingerprint(), head.fingerprint());
+        }
+    });
+    assert!(rebased.get() > 500);
+}
+
 #[test]
 fn an_interrupted_round_leaves_no_content() {
     let (draft, calls) = (populating(Some(IndexKind::Text)), std::cell::Cell::new(0));

@@ -2,7 +2,7 @@
 
 Each line is ``name: statement``, optionally followed by ``-> expectation``. A name that begins with ``auto`` has no
 explicit transaction. The statement ``...`` resumes the one that waits. An expectation is ``waits``, ``ends``
-(perhaps after a wait), the values of the first column, or ``!`` and a part of an error.
+(perhaps after a wait), the values of the first column, or ``!`` and a part of an error. ``terminate a`` ends ``a``.
 """
 
 from __future__ import annotations
@@ -18,6 +18,7 @@ __all__ = ["play"]
 
 _SETUP = "CREATE (:T {id: 1, v: 10}), (:T {id: 2, v: 20}), (:T {id: 3, v: 30})"
 _SHORTHANDS = {f"@{name}": f"MATCH ({name}:T {{id: {id}}})" for id, name in enumerate("xyz", 1)}
+_NAMED = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.name = $name RETURN transactionId"
 _BLOCKED = "SHOW TRANSACTIONS YIELD metaData, status WHERE status STARTS WITH 'Blocked by' RETURN metaData.name"
 
 
@@ -30,6 +31,11 @@ class _Client:
 
     def run(self, text: str) -> str:
         try:
+            if text.startswith("terminate "):
+                ids = self._database.execute(_NAMED, {"name": text.split()[1]}).value()
+                return str(
+                    self._database.execute("TERMINATE TRANSACTIONS $ids", {"ids": ids}).value()
+                )
             if self._name.startswith("auto"):
                 return str(self._database.execute(samyama.Query(text, self._metadata)).value())
             self._transaction = self._transaction or self._database.session().begin_transaction(

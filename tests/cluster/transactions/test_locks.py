@@ -101,6 +101,25 @@ SCHEDULES = {
         a: ...
         auto: @x @y RETURN [x.v, y.v] -> [[11, 10]]
     """,
+    "waiting commit is terminated": """
+        a: @x SET x.v = 11 WITH x UNWIND range(1, 300) AS i CREATE (:Many)
+        b: @x @y SET y.v = x.v
+        a: commit -> waits
+        auto: terminate a
+        a: ... -> !Terminated
+    """,
+    "failed rebase beside a lock": """
+        auto: CREATE CONSTRAINT FOR (n:T) REQUIRE n.id IS UNIQUE
+        a: @x SET x.v = 11
+        b: @y SET y.v = 21
+        c: @z CREATE ({v: z.v})
+        auto: @z UNWIND range(100, 30000) AS i CREATE (n:T {id: i}) WITH z, max(n) AS n SET n.new = 1, z.v = 0 -> waits
+        b: CREATE (:T {id: 200})
+        b: commit
+        c: commit
+        auto: ... -> !ConstraintValidationFailed
+        a: commit
+    """,
     "smaller transaction is the victim": """
         a: @x SET x.v = 1
         b: @y @z SET y.v = 2, z.v = 2

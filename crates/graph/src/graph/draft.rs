@@ -160,6 +160,9 @@ impl Draft {
 
     /// Moves a validated transaction from `base` to `head` by applying the effects between those, rather than its own again.
     /// Returns None if the result, or the success of any effect, could depend on that order.
+    ///
+    /// Followers apply the log order, so each reason for which an effect can fail must be excluded. Validation excludes those that
+    /// concern its entities and their relationships, a token collision fails here, and the rest are schema changes and unique keys.
     pub fn rebased<'e>(
         mut self,
         base: &Graph,
@@ -171,26 +174,27 @@ impl Draft {
             let (labels, types, keys) = graph.token_counts();
             graph.schema_epoch.wrapping_sub(u64::from(labels + types + keys))
         };
-        // A unique key that this transaction has held only briefly could collide in log order.
-        let may_collide = |index: &IndexDefinition| {
-            let [Some(old), Some(own), Some(other)] = [base, &self, head].map(|graph| graph.index(index.id))
+        let unique = || base.indexes.iter().filter(|index| index.definition.owner.is_some());
+        let is_enforced = unique().all(|index| !base.is_populating(index.definition.id));
+        if schema(&self) != schema(base) || schema(head) != schema(base) || !is_enforced {
+            return None;
+        }
+        let own = self.graph.clone();
+        between.try_for_each(|effect| self.graph.change(effect)).ok()?;
+        self.graph.transaction_number = head.transaction_number;
+        // A key that this transaction has inserted and removed again could collide in log order. The counters are only
+        // comparable along the versions of one draft, and so not with those of `head`.
+        let may_collide = unique().any(|old| {
+            let [Some(own), Some(both)] = [&own, &self.graph].map(|graph| graph.index(old.definition.id))
             else {
                 return true;
             };
             own.insertions != old.insertions
                 && own.removals != old.removals
-                && other.insertions != old.insertions
-        };
-        let is_unsafe = |index: &IndexDefinition| {
-            index.owner.is_some() && (base.is_populating(index.id) || may_collide(index))
-        };
-        if schema(&self) != schema(base) || schema(head) != schema(base) || base.indexes().any(is_unsafe) {
-            return None;
-        }
-        let expected = self.fingerprint.wrapping_add(head.fingerprint).wrapping_sub(base.fingerprint);
-        between.try_for_each(|effect| self.graph.change(effect)).ok()?;
-        self.graph.transaction_number = head.transaction_number;
-        (self.fingerprint == expected).then_some(self)
+                && both.insertions != own.insertions
+        });
+        let expected = own.fingerprint.wrapping_add(head.fingerprint).wrapping_sub(base.fingerprint);
+        (!may_collide && self.fingerprint == expected).then_some(self)
     }
 
     fn apply_for_actor(&mut self, effect: &Effect) -> Result<(), ApplyError> {

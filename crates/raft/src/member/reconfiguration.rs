@@ -40,6 +40,7 @@ use crate::{MemberId, NodeAddress};
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a node that is to be added may take to answer.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+const PROBE_RETRIES: usize = 2;
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often the leader checks whether a change was left unfinished.
 const FINISH_EVERY: Duration = Duration::from_millis(500);
@@ -343,7 +344,14 @@ async fn probe<T: Runtime>(
     address: &NodeAddress,
 ) -> ChangeOutcome {
     inner.transport.meet(id, address);
-    if let Err(error) = ask(inner, id).await {
+    let mut answer = ask(inner, id).await;
+    // The refusal is final, and a busy machine can miss the short timeout for connecting.
+    for _ in 0..PROBE_RETRIES {
+        if matches!(answer, Err(CallError::Timeout)) {
+            answer = ask(inner, id).await;
+        }
+    }
+    if let Err(error) = answer {
         inner.transport.keep(inner.group, &addresses_of(&metrics(inner)));
         return refused(format!(
             "node {id} does not let this one in at {}: {error}. It has to run, started with --join and members of this \

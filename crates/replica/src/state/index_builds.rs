@@ -35,6 +35,8 @@ impl ReplicaState {
         running.retain(|(_, token)| token.strong_count() > 0);
         let mut idle: Vec<_> =
             view.populations().filter(|(id, _)| running.iter().all(|(other, _)| other != id)).collect();
+        // The round that has made one ready is about to publish it.
+        idle.retain(|(id, _)| view.ready_indexes().all(|ready| ready != *id));
         idle.sort_by_cached_key(|(_, build)| build.rounds() / ROUNDS_PER_TURN);
         for (id, build) in idle {
             if running.len() < CONCURRENT_BUILDS_MAX + usize::from(build.unique_index().is_some()) {

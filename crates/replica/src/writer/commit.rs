@@ -51,6 +51,7 @@ impl Core {
         if let Some(error) = transaction.rebuild_error.take() {
             return self.give_up(job, Refusal::Failed(error));
         }
+        open.keys.note_running(keys.forward, &transaction.is_expired);
         if transaction.changes.is_none() && transaction.effects.len() > LIGHT_EFFECTS_MAX {
             return self.preparing.push(job);
         }
@@ -82,8 +83,7 @@ impl Core {
             open.answer(Waiter::new(job, Ok(result)));
             return self.end(id);
         }
-        let count = transaction.effects.len();
-        let Some(merge) = open.plan_merge(transaction, count) else { return self.preparing.push(job) };
+        let Some(path) = open.plan_merge(transaction, &[]) else { return self.preparing.push(job) };
         let result = WriteResult {
             builds: transaction.builds.clone(),
             changes: transaction.changes.take(),
@@ -92,7 +92,7 @@ impl Core {
         let effects: Effects = std::mem::take(&mut transaction.effects).into();
         let answers = transaction.answers.as_slice().into();
         let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, answers, &*self.host));
-        match open.merge(merge, transaction, &effects, keyed.as_ref()) {
+        match open.merge(path, transaction, &effects, keyed.as_ref()) {
             Ok(number) => open.committed(job, result, number, &effects, keyed),
             Err(error) => refuse(job, Refusal::from_head(&error)),
         }
@@ -115,19 +115,16 @@ impl Core {
             open.answer(Waiter::new(job, Ok(result)));
         } else if self.replica.is_read_only() {
             refuse(job, Refusal::ReadOnly);
-        } else if transaction.rebuild_error.is_some() {
-            // The next run reports the cause.
-            return self.rerun(job, transaction);
         } else {
             transaction.builds.append(&mut result.builds);
-            let Some(merge) = open.plan_merge(&mut transaction, result.effects.len()) else {
+            let Some(path) = open.plan_merge(&mut transaction, &result.effects) else {
                 job.attempts.suspended = Some((transaction, Box::new(result)));
                 return self.preparing.push(job);
             };
             result.builds.clone_from(&transaction.builds);
             let effects: Effects = std::mem::take(&mut result.effects).into();
             let keyed = keyed(&open.keys, statement, &result, &*self.host);
-            match open.merge(merge, &transaction, &effects, keyed.as_ref()) {
+            match open.merge(path, &transaction, &effects, keyed.as_ref()) {
                 Ok(number) => open.committed(job, result, number, &effects, keyed),
                 Err(error @ HeadError::TooLarge(_)) => refuse(job, Refusal::from_head(&error)),
                 // A unique key was taken or a new constraint violated meanwhile, which the next run reports.

@@ -210,8 +210,8 @@ impl Core {
         if !is_heavy {
             return work(self);
         }
-        in_place(&*Arc::clone(&self.host), || work(self));
         self.must_yield = true;
+        in_place(&*Arc::clone(&self.host), || work(self));
         if let Some(open) = &mut self.open {
             open.head.avoid_rebuild();
         }
@@ -224,21 +224,25 @@ impl Core {
             return false;
         };
         let Some(statement) = job.statement().cloned() else { return false };
+        let id = job.id;
         // The session may still fail a write that is repeated, for example because its key was used for another statement. So
         // the jobs behind it do not run yet.
-        let Some(mut job) = open.admit(job, &statement.keys, &self.replica) else { return false };
+        let Some(mut job) = open.admit(job, &statement.keys, &self.replica) else {
+            self.end(id);
+            return false;
+        };
         if self.replica.is_read_only() {
             self.give_up(job, Refusal::ReadOnly);
             return false;
         }
         if job.attempts.is_long || has_many_rows(&statement) {
-            open.keys.note_running(&statement);
+            open.keys.note_running(statement.keys.forward, &statement);
             let transaction = open.begin(job.id, None);
             open.history.set_base(transaction.id, transaction.base());
             self.move_to_pool(job, statement, transaction, todo);
             return false;
         }
-        let (id, mark) = (job.id, open.head.mark(!open.locks.is_empty()));
+        let mark = open.head.mark(!open.locks.is_empty());
         let run_on = RunOn::SharedThreadUntil(self.host.budget());
         let mut outcome =
             engine::run_write(&*self.host, &statement, open.head.draft_mut(), run_on, &open.context);
@@ -248,7 +252,7 @@ impl Core {
         let is_done = match outcome {
             Ok(mut result) if let Some((wait, changes)) = blocker => {
                 open.head.rollback(mark);
-                open.keys.note_running(&statement);
+                open.keys.note_running(statement.keys.forward, &statement);
                 self.keep_place(&mut job, &mut result, changes, &wait);
                 self.wait(job, wait);
                 return false;
@@ -354,9 +358,12 @@ pub(super) fn over(job: &Job, host: &dyn Host) -> Option<Refusal> {
     if job.attempts.is_expired.as_ref().is_some_and(|flag| flag.load(Ordering::Relaxed)) {
         return Some(Refusal::IdleTimeout);
     }
-    let statement = job.statement()?;
-    if statement.cancel.is_raised() {
+    let (cancel, deadline) = match job.statement() {
+        Some(statement) => (&statement.cancel, statement.deadline),
+        None => job.transaction()?.interrupts.as_ref().map(|(cancel, deadline)| (cancel, *deadline))?,
+    };
+    if cancel.is_raised() {
         return Some(Refusal::Cancelled);
     }
-    statement.deadline.is_some_and(|deadline| deadline <= host.now()).then_some(Refusal::TimedOut)
+    deadline.is_some_and(|deadline| deadline <= host.now()).then_some(Refusal::TimedOut)
 }

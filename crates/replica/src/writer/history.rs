@@ -90,7 +90,10 @@ impl History {
         }
         while self.large_bytes + self.changes.len() * size_of::<(u64, GraphChange)>() > self.bytes_max {
             let oldest = self.large.partition_point(|commit| commit.changes.is_none());
-            if let Some(changes) = self.large.get_mut(oldest).and_then(|commit| commit.changes.take()) {
+            // One old transaction must not cost the young ones their large commits.
+            if self.large_bytes > self.bytes_max / 2
+                && let Some(changes) = self.large.get_mut(oldest).and_then(|commit| commit.changes.take())
+            {
                 self.large_bytes -= size_of_val(&changes[..]);
             } else {
                 self.drop_until(self.from + 1);
@@ -106,10 +109,10 @@ impl History {
         (base >= self.from).then(|| small.chain(large.into_iter().flatten().copied()))
     }
 
-    /// Yields the effects after transaction number `base`, if they are kept and fewer than `count_max`.
-    pub fn effects_since(&self, base: u64, count_max: usize) -> Option<impl Iterator<Item = &Effect>> {
+    /// Yields the effects after transaction number `base`, if they are kept and take at most `bytes_max`.
+    pub fn effects_since(&self, base: u64, bytes_max: usize) -> Option<impl Iterator<Item = &Effect>> {
         let later = self.effects.range(self.effects.len().checked_sub((self.last - base) as usize)?..);
-        later.clone().try_fold(count_max, |left, (effects, _)| left.checked_sub(effects.len().max(1)))?;
+        later.clone().try_fold(bytes_max, |left, (_, bytes)| left.checked_sub(*bytes))?;
         Some(later.flat_map(|(effects, _)| effects.iter()))
     }
 
@@ -163,5 +166,29 @@ impl History {
             self.changes.shrink_to_fit();
             self.effects.shrink_to_fit();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use samyama_exec::Read;
+    use samyama_graph::{Graph, NodeId};
+
+    use super::*;
+
+    #[test]
+    fn an_old_transaction_does_not_evict_the_changes_that_a_young_one_needs() {
+        let (mut history, graph) = (History::new(0, 100_000), Graph::default());
+        history.set_base(1, 0);
+        for number in 1..=10_000 {
+            let count = if number == 10_000 { 300 } else { 1 };
+            let effects = Arc::new(vec![Effect::DeleteNode { id: NodeId(0) }; count]);
+            history.push(number, &effects, Some(ChangeSet::new(&effects, &graph, &graph, usize::MAX)));
+        }
+        let reads = ReadSet::from_iter([Read::AllNodes]);
+        assert_eq!(
+            [0, 9_999].map(|base| history.since(base, &reads).map(Iterator::count)),
+            [None, Some(300)]
+        );
     }
 }

@@ -7,9 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
 use super::job::Refusal;
-use crate::engine::Statement;
 use crate::host::Host;
-use crate::keys::{AppliedTransaction, ForwardId, ForwardKeyStatus, Keyed, TransactionKeys};
+use crate::keys::{AppliedTransaction, ForwardId, ForwardKey, ForwardKeyStatus, Keyed, TransactionKeys};
 use crate::limits::CLIENT_KEYS_BYTES_MAX;
 use crate::state::ReplicaState;
 
@@ -25,7 +24,7 @@ pub struct KeysOnHead {
     /// The forwarding keys of statements that were admitted and have not ended yet. No transaction has taken any of them:
     /// each was new when it came here, and `add` removes it. That stays known if the table loses track of the key,
     /// because many later writes of the same node have passed the statement.
-    running: BTreeMap<ForwardId, Weak<Statement>>,
+    running: BTreeMap<ForwardId, Weak<dyn Send + Sync>>,
 }
 
 /// What is known of the keys of a job.
@@ -85,17 +84,17 @@ impl KeysOnHead {
         KeyStatus::New
     }
 
-    /// Notes that a statement whose keys are new at this moment will take effect only later, because it moves to the
-    /// pool or waits for a lock.
-    pub fn note_running(&mut self, statement: &Arc<Statement>) {
-        if let Some(key) = statement.keys.forward {
-            self.running.retain(|_, statement| statement.strong_count() > 0);
-            self.running.insert(key.id(), Arc::downgrade(statement));
+    /// Notes that a job whose key is new at this moment will take effect only later, because it moves to the
+    /// pool or waits for a lock. That holds as long as `owner` exists.
+    pub fn note_running(&mut self, key: Option<ForwardKey>, owner: &Arc<impl Send + Sync + 'static>) {
+        if let Some(key) = key {
+            self.running.retain(|_, owner| owner.strong_count() > 0);
+            self.running.insert(key.id(), Arc::downgrade(owner) as _);
         }
     }
 
     fn is_running(&self, id: &ForwardId) -> bool {
-        self.running.get(id).is_some_and(|statement| statement.strong_count() > 0)
+        self.running.get(id).is_some_and(|owner| owner.strong_count() > 0)
     }
 
     /// Adds the keys of a transaction that was put on the head.

@@ -2,16 +2,21 @@
 
 use std::sync::Arc;
 
-use samyama_graph::Draft;
+use samyama_graph::{Draft, Effect};
 
 use super::epoch::OpenEpoch;
 use super::head::HeadError;
-use super::history::Effects;
+use super::history::{Effects, effects_bytes};
 use super::transaction::Transaction;
 use crate::keys::Keyed;
 use crate::limits::{LIGHT_EFFECTS_MAX, REBASES_MAX, SMALL_EFFECTS_MAX};
 
+/// The memory of a new index is estimated again if the graph has grown by more than this. It doubles with each rebase.
 const UNESTIMATED_BYTES_MAX: u64 = 1 << 20;
+/// This many effects are about as large as all that the history keeps.
+const MEASURED_EFFECTS_MAX: usize = 1 << 18;
+/// If a draft cannot be adopted after this many rebases, it probably never can.
+const REBASES_FOR_SIZE_MAX: u32 = 2;
 
 pub(super) enum CommitPath {
     /// This draft has both sides, and becomes the head.
@@ -21,29 +26,38 @@ pub(super) enum CommitPath {
 }
 
 impl OpenEpoch {
-    /// Chooses how to merge a transaction with `count` effects. Returns None if it has moved the snapshot to the head instead, and
+    /// Chooses how to merge a transaction, whose effects are `last` if it is an auto-commit write.
+    /// Returns None if it has moved the snapshot to the head instead, and
     /// the draft has to be rebuilt on the pool.
-    pub(super) fn plan_merge(&mut self, transaction: &mut Transaction, count: usize) -> Option<CommitPath> {
-        if let Some(draft) = self.merged_draft(transaction, count) {
+    pub(super) fn plan_merge(
+        &mut self,
+        transaction: &mut Transaction,
+        last: &[Effect],
+    ) -> Option<CommitPath> {
+        let (effects, size_bytes) =
+            (if last.is_empty() { &transaction.effects } else { last }, self.head.draft().size_bytes());
+        let allowed_bytes = UNESTIMATED_BYTES_MAX << transaction.rebases;
+        if transaction.estimated_at_bytes.is_some_and(|then| size_bytes > then + allowed_bytes) {
+            (transaction.estimated_at_bytes, transaction.needs_memory_check) = (Some(size_bytes), true);
+        } else if let Some(draft) = self.merged_draft(transaction, effects) {
             return Some(CommitPath::Adopt(Box::new(draft)));
-        }
-        if !self.needs_rebase(transaction, count) {
+        } else if !self.needs_rebase(transaction, effects.len()) {
             return Some(CommitPath::Reapply);
         }
         transaction.rebases += 1;
-        (transaction.before, transaction.needs_rebuild) = (self.head.draft().clone(), true);
+        transaction.move_to(self.head.draft());
         self.history.set_base(transaction.id, transaction.base());
         None
     }
 
     pub(super) fn merge(
         &mut self,
-        merge: CommitPath,
+        path: CommitPath,
         transaction: &Transaction,
         effects: &Effects,
         keyed: Option<&Keyed>,
     ) -> Result<u64, HeadError> {
-        match merge {
+        match path {
             CommitPath::Adopt(draft) => {
                 self.head.adopt(*draft, Arc::clone(effects), keyed, &transaction.origin)
             }
@@ -51,8 +65,8 @@ impl OpenEpoch {
         }
     }
 
-    /// Applies the later commits to the transaction's draft, if they have fewer effects.
-    fn merged_draft(&self, transaction: &Transaction, count: usize) -> Option<Draft> {
+    /// Applies the later commits to the transaction's draft, if they are smaller.
+    fn merged_draft(&self, transaction: &Transaction, effects: &[Effect]) -> Option<Draft> {
         let (Transaction { before, draft, .. }, head) = (transaction, self.head.draft());
         if draft.lacks_index_of(head) {
             return None;
@@ -60,25 +74,26 @@ impl OpenEpoch {
         if transaction.base() == self.head.number() {
             return Some(draft.clone());
         }
-        let is_large = count > SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max);
-        let between = self.history.effects_since(transaction.base(), count).filter(|_| is_large)?;
+        if effects.len() <= SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max) {
+            return None;
+        }
+        let own_bytes = effects_bytes(&effects[..effects.len().min(MEASURED_EFFECTS_MAX)]);
+        let between = self.history.effects_since(transaction.base(), own_bytes)?;
         draft.clone().rebased(before, head, between)
     }
 
     fn needs_rebase(&self, transaction: &Transaction, count: usize) -> bool {
         let light_max = LIGHT_EFFECTS_MAX.min(self.context.read_set_entries_max);
         let lag = self.history.safe_lag(transaction.base());
-        // The memory of its entries in a new index has not been checked.
-        let has_new_index = self.head.draft().next_index_id() != transaction.before.next_index_id();
-        let is_worthwhile = if !transaction.changes_schema() {
-            // Among transactions of the same size, it would be as far behind afterwards.
-            count > light_max && transaction.rebases < 2 && lag.is_none_or(|lag| lag < count)
+        let is_worthwhile = if transaction.changes_schema() {
+            // A new constraint has to catch up.
+            lag.is_none_or(|lag| lag > count + (light_max << transaction.rebases))
         } else {
-            // A new constraint has to catch up, and the memory of a new index has to be estimated again.
-            let growth_bytes = self.head.draft().size_bytes().saturating_sub(transaction.before.size_bytes());
-            growth_bytes > UNESTIMATED_BYTES_MAX << transaction.rebases
-                || lag.is_none_or(|lag| lag > count + (light_max << transaction.rebases))
+            // Among transactions of the same size, it would be as far behind afterwards.
+            count > light_max
+                && transaction.rebases < REBASES_FOR_SIZE_MAX
+                && lag.is_none_or(|lag| lag < count)
         };
-        (has_new_index || is_worthwhile) && transaction.rebases < REBASES_MAX
+        (transaction.misses_index_of(self.head.draft()) || is_worthwhile) && transaction.rebases < REBASES_MAX
     }
 }

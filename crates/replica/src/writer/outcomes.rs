@@ -187,11 +187,7 @@ fn answer(
         // The client's next statement should find its new indexes online. They are committed, so a timeout only ends the wait.
         let (builds, clock) = (std::mem::take(&mut result.builds), Arc::clone(host));
         host.spawn(Box::pin(async move {
-            let limits = waiter.job.transaction().and_then(|transaction| transaction.wait_limits.clone());
-            while builds.iter().any(|build| build.is_scheduled())
-                && over(&waiter.job, &*clock).is_none()
-                && limits.iter().all(|limits| limits.check().is_ok())
-            {
+            while builds.iter().any(|build| build.is_scheduled()) && over(&waiter.job, &*clock).is_none() {
                 clock.sleep_until(clock.now() + BUILD_POLL_INTERVAL).await;
             }
             // A committed transaction is not open.

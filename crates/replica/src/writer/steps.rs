@@ -104,7 +104,8 @@ impl Core {
             Some(transaction) => transaction,
             None => {
                 let keys = TransactionKeys { forward: None, client: statement.keys.client.clone() };
-                let Some(admitted) = open.admit(job, &keys, &self.replica) else { return };
+                let id = job.id;
+                let Some(admitted) = open.admit(job, &keys, &self.replica) else { return self.end(id) };
                 job = admitted;
                 open.begin(job.id, keys.client)
             }
@@ -160,6 +161,10 @@ impl Core {
         let (Some(open), Some(statement)) = (open, job.statement().cloned()) else {
             return self.restore(job, transaction);
         };
+        if transaction.rebuild_error.is_some() {
+            // Its draft is incomplete. The next run reports the cause.
+            return self.rerun(job, transaction);
+        }
         let authorized = statement
             .security
             .authorization

@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use samyama_base::allocator::measured;
 use samyama_base::panics;
 use samyama_exec::{
-    Authorization, ChangeSet, Conflict, Entity, ExecError, GraphChange, Growth, ReadSet, Reservation,
-    SecurityContext, SharedMemory, WaitLimits, reserve_for_builds,
+    Authorization, CancelFlag, ChangeSet, Conflict, Entity, ExecError, GraphChange, ReadSet, SecurityContext,
+    SharedMemory, recheck_index_memory,
 };
-use samyama_graph::{ApplyError, Draft, Effect, IndexId, SchemaBuild, View};
+use samyama_graph::{ApplyError, Draft, Effect, SchemaBuild, View};
 
 use crate::engine::contained::error_unchanged;
 use crate::engine::{self, Failed, RunOn, Statement, TransactionListing, WriteContext, WriteResult};
@@ -65,16 +65,17 @@ pub struct Transaction {
     pub(super) effects: Vec<Effect>,
     pub(super) builds: Vec<Arc<SchemaBuild>>,
     pub(super) is_explicit: bool,
-    has_schema_effects: bool,
-    /// Those of its last statement.
-    pub(super) wait_limits: Option<WaitLimits>,
+    /// If it has changed the schema: the size of the snapshot on which the memory for that was estimated.
+    pub(super) estimated_at_bytes: Option<u64>,
+    /// The cancel flag and the deadline of its last statement, which also apply to COMMIT.
+    pub(super) interrupts: Option<(CancelFlag, Option<Instant>)>,
     /// Those of all its effects, from its COMMIT on.
     pub(super) changes: Option<ChangeSet>,
     /// How often its commit has moved it to a newer head, and why that has failed.
     pub(super) rebases: u32,
     pub(super) rebuild_error: Option<ExecError>,
-    /// The memory of its entries was checked for the indexes below this one.
-    unchecked_index: IndexId,
+    /// Whether the next rebuild has to check the memory of its index entries.
+    pub(super) needs_memory_check: bool,
     memory: Option<Arc<dyn SharedMemory>>,
     /// The reads that must still hold when it commits.
     pub(super) reads: ReadSet,
@@ -129,12 +130,12 @@ impl Transaction {
             effects: Vec::new(),
             builds: Vec::new(),
             is_explicit: false,
-            has_schema_effects: false,
-            wait_limits: None,
+            estimated_at_bytes: None,
+            interrupts: None,
             changes: None,
             rebases: 0,
             rebuild_error: None,
-            unchecked_index: head.next_index_id(),
+            needs_memory_check: false,
             memory: None,
             reads: ReadSet::default(),
             snapshot_reads: ReadSet::default(),
@@ -167,12 +168,23 @@ impl Transaction {
 
     /// Returns whether it has created or dropped an index or constraint, or waits for one.
     pub(super) fn changes_schema(&self) -> bool {
-        self.has_schema_effects || !self.builds.is_empty()
+        self.estimated_at_bytes.is_some() || !self.builds.is_empty()
     }
 
     /// Returns whether rebuilding its draft may take too long for the writer.
     pub(super) fn needs_pool(&self) -> bool {
-        self.is_large() || self.changes_schema() || self.unchecked_index != self.before.next_index_id()
+        self.is_large() || self.changes_schema() || self.needs_memory_check
+    }
+
+    /// Returns whether the head has an index in which the memory of its entries is not accounted for.
+    pub(super) fn misses_index_of(&self, head: &Draft) -> bool {
+        head.next_index_id() != self.before.next_index_id() || self.draft.lacks_index_of(head)
+    }
+
+    /// Moves its snapshot. The caller has validated it up to there.
+    pub(super) fn move_to(&mut self, head: &Draft) {
+        self.needs_memory_check |= self.misses_index_of(head);
+        (self.before, self.changes_tested, self.needs_rebuild) = (head.clone(), 0, true);
     }
 
     /// Frees the draft. The next statement builds it again from the snapshot and the effects.
@@ -201,12 +213,13 @@ impl Transaction {
         let began = host.now();
         self.memory.clone_from(&statement.resources.memory);
         self.rebuild(&[]).map_err(|error| Failed { error, dirty: true })?;
-        self.wait_limits =
-            Some(WaitLimits { may_wait: false, until: statement.deadline, cancel: statement.cancel.clone() });
+        self.interrupts = Some((statement.cancel.clone(), statement.deadline));
         let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
         self.run_time += host.now() - began;
         let (mut result, entries_max) = (result?, context.read_set_entries_max);
-        self.has_schema_effects |= GraphChange::of(&result.effects).any(|change| change.entity().is_none());
+        if GraphChange::of(&result.effects).any(|change| change.entity().is_none()) {
+            self.estimated_at_bytes.get_or_insert(self.before.size_bytes());
+        }
         // Beyond this, the lock on its keys would soon cover their whole label.
         if self.is_explicit && self.effects.len() + result.effects.len() <= entries_max / 2 {
             result.reads.add_unique_keys(GraphChange::of(&result.effects), &self.draft);
@@ -226,27 +239,19 @@ impl Transaction {
         let effects = std::mem::take(&mut self.effects);
         let apply_all = || effects.iter().chain(last).try_for_each(|effect| self.reapply(effect));
         let (applied, bytes) = measured(|| panics::contained(apply_all));
-        (self.effects, self.unchecked_index) = (effects, self.before.next_index_id());
+        (self.effects, self.needs_memory_check) = (effects, false);
         self.draft_bytes = bytes;
         applied.unwrap_or_else(|id| Err(error_unchanged(id)))
     }
 
     /// Applies an effect to a newer snapshot, where it may need more memory in indexes than was checked.
     fn reapply(&mut self, effect: &Effect) -> Result<(), ExecError> {
-        let unbuilt = self.draft.build_for(effect).filter(|build| build.rounds() == 0);
-        if let Some(memory) = &self.memory
-            && (unbuilt.is_some() || self.unchecked_index != self.before.next_index_id())
-            && let bytes @ 1.. = self.draft.index_growth_bytes(effect)
-        {
-            unbuilt.iter().for_each(|build| build.release_memory());
-            memory.check_growth(Growth { graph: &self.draft, statement_bytes: bytes, next_bytes: bytes })?;
-            match &unbuilt {
-                Some(build) => build.reserve(bytes, |bytes| Reservation::new(Arc::clone(memory), bytes))?,
-                None => reserve_for_builds(&self.draft, effect, memory)?,
-            }
-        }
+        let created = self.draft.build_for(effect);
         self.builds
-            .extend(unbuilt.filter(|build| !self.builds.iter().any(|known| Arc::ptr_eq(known, build))));
+            .extend(created.filter(|build| !self.builds.iter().any(|known| Arc::ptr_eq(known, build))));
+        if let Some(memory) = self.memory.as_ref().filter(|_| self.needs_memory_check) {
+            recheck_index_memory(&self.draft, effect, memory)?;
+        }
         self.draft.apply_uncommitted(effect).map_err(|error| {
             let message = format!("Run the transaction again: {}.", why_inapplicable(&error));
             ExecError::database_error(OUTDATED, "25N11", message)

@@ -63,9 +63,7 @@ impl OpenEpoch {
                 .and_then(|()| self.validate(before, reads, effects));
             transaction.pinned_by = valid.err();
             if transaction.pinned_by.is_none() {
-                transaction.before = self.head.draft().clone();
-                transaction.changes_tested = 0;
-                transaction.discard_draft();
+                transaction.move_to(self.head.draft());
             }
         }
     }

@@ -5,33 +5,62 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{ApplyError, BuildRound, Effect, Graph, SchemaBuild};
+use samyama_graph::{ApplyError, BuildRound, Effect, Graph, IndexDefinition, IndexKind, SchemaBuild};
 
 use crate::expression::Context;
 use crate::expression::shared_memory::overwritten_by;
 use crate::operators::schema::errors;
-use crate::{ExecError, Reservation, SharedMemory};
+use crate::{ExecError, Growth, Reservation, SharedMemory};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Writes do not pay for a populating index, so they can outrun its build. After this many rounds, bulk writes wait for it.
 const UNTHROTTLED_ROUNDS: usize = 2;
 const BULK_EFFECTS_MIN: usize = 32;
 
-/// Reserves the memory that an effect will need in indexes that are still populating.
+/// Checks and reserves the index memory of an effect again, on a newer graph than that of its statement.
 ///
 /// # Errors
 /// That much is not left.
-pub fn reserve_for_builds(
+pub fn recheck_index_memory(
     graph: &Graph,
     effect: &Effect,
     memory: &Arc<dyn SharedMemory>,
 ) -> Result<(), ExecError> {
-    // The estimate covers all indexes, so it stays with the one that is built last.
-    let Some(build) = graph.populations_fed_by(effect).pop() else { return Ok(()) };
+    let created = graph.build_for(effect);
+    if created.as_ref().is_some_and(|build| build.rounds() > 0) {
+        return Ok(());
+    }
+    created.iter().for_each(|build| build.release_memory());
+    let bytes = net_growth_bytes(graph, effect);
+    if bytes > 0 {
+        memory.check_growth(Growth { graph, statement_bytes: bytes, next_bytes: bytes })?;
+    }
+    created.map_or_else(|| reserve_for_builds(graph, effect, memory), |build| reserve(&build, bytes, memory))
+}
+
+fn net_growth_bytes(graph: &Graph, effect: &Effect) -> usize {
     let freed_bytes = overwritten_by(effect, graph).map_or(0, |old| graph.index_growth_bytes(&old));
-    build.reserve(graph.index_growth_bytes(effect).saturating_sub(freed_bytes), |bytes| {
-        Reservation::new(Arc::clone(memory), bytes)
-    })
+    graph.index_growth_bytes(effect).saturating_sub(freed_bytes)
+}
+
+fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) -> Result<(), ExecError> {
+    build.reserve(bytes, |bytes| Reservation::new(Arc::clone(memory), bytes))
+}
+
+/// Reserves the memory that an effect will need in indexes that are still populating.
+fn reserve_for_builds(
+    graph: &Graph,
+    effect: &Effect,
+    memory: &Arc<dyn SharedMemory>,
+) -> Result<(), ExecError> {
+    // The estimate covers all indexes, so it stays with one that is large and slow to build.
+    let has_terms =
+        |index: &IndexDefinition| matches!(index.kind, IndexKind::Text | IndexKind::Fulltext { .. });
+    let fed = graph.populations_fed_by(effect);
+    let Some(build) = fed.iter().max_by_key(|build| build.index().is_some_and(has_terms)) else {
+        return Ok(());
+    };
+    reserve(build, net_growth_bytes(graph, effect), memory)
 }
 
 impl Context<'_> {
@@ -40,8 +69,7 @@ impl Context<'_> {
         if build.is_validation() {
             self.await_content(&build, |error| errors::refused(self.graph(), effect, error))?;
         } else if let Some(memory) = &self.caller.resources.memory {
-            build
-                .reserve(self.memory.release_growth(), |bytes| Reservation::new(Arc::clone(memory), bytes))?;
+            reserve(&build, self.memory.release_growth(), memory)?;
         }
         self.statement.builds.push(build);
         Ok(())
@@ -49,9 +77,7 @@ impl Context<'_> {
 
     /// Comes before an effect that may add entries to populating indexes.
     pub(super) fn feed_builds(&self, effect: &Effect) -> Result<(), ExecError> {
-        let is_due = || {
-            (self.statement.effects.len() + 1).is_multiple_of(BULK_EFFECTS_MIN) || effect.stores_large_value()
-        };
+        let is_due = || self.statement.effects.len() >= BULK_EFFECTS_MIN || effect.stores_large_value();
         for build in self.graph().populations_fed_by(effect) {
             if build.unique_index().is_some() {
                 self.await_index(&build)?;

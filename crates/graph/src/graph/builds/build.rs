@@ -119,7 +119,7 @@ impl SchemaBuild {
         graph: &Graph,
         proceed: &dyn Fn() -> bool,
     ) -> Result<BuildRound, ApplyError> {
-        let slot = if self.rounds() == 0 { &self.shared } else { &self.private };
+        let slot = if self.content().is_none() { &self.shared } else { &self.private };
         match slot.worker.try_lock() {
             Err(TryLockError::WouldBlock) => Ok(BuildRound::Busy),
             _worker => self.run_in(slot, graph, proceed),
@@ -162,7 +162,7 @@ impl SchemaBuild {
         self.nearest(graph).is_some_and(|(lag, _)| lag <= LAG_ENTITIES_PER_ROUND * self.rounds())
     }
 
-    /// Returns the content that is closest to a version, with the number of entities in which they differ.
+    /// Returns the content that is closest to a version, with its lag.
     fn nearest(&self, graph: &Graph) -> Option<(usize, Arc<BuiltContent>)> {
         let source = self.target.source_in(graph);
         let with_lag = |slot: &ContentSlot| {
