@@ -1,7 +1,8 @@
 """Who waits for whom, and that every transaction makes progress."""
 
+import multiprocessing
 import threading
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 
 import pytest
 from tests.cluster.transactions.schedules import play
@@ -255,7 +256,9 @@ def test_a_commit_larger_than_the_history_aborts_only_overlapping_transactions()
         a: commit
         b: CREATE () -> !too many changes
     """
-    play(schedule, memory_bytes_max=1 << 30)
+    # The limit covers the whole process, including what earlier tests have allocated.
+    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
+        process.submit(play, schedule, memory_bytes_max=1 << 30).result()
 
 
 def test_long_statements_commit_under_conflicting_traffic() -> None:
