@@ -17,11 +17,14 @@ from samyama.testing.bolt import BoltConnection
 __all__ = ["failovers_s"]
 
 _FIRST_FAILURE_AT_S = 0.5
+#: Repeated elections back off. The second failover of a short job is still affected by that.
+_SETTLE_S = 6
 
 
 def failovers_s(job: Job, driver: neo4j.Driver, cluster: Cluster) -> tuple[float, float]:
     """Return the time until the next acknowledged write for both failovers. The job is repeated if it fails."""
     cluster.wait_equal(600)
+    time.sleep(_SETTLE_S)
     with ThreadPoolExecutor(1) as thread:
         running = thread.submit(job.run, driver, cluster)
         wait([running], _FIRST_FAILURE_AT_S)
