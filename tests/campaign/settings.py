@@ -52,6 +52,7 @@ DRAWN: dict[str, tuple[int, int] | list[Any] | None] = {
     "limits.idle_in_transaction_timeout_ms": WHOLE,
     "limits.update_lock_window_ms": WHOLE,
     "limits.read_set_entries_max": WHOLE,
+    "limits.validation_log_bytes_max": WHOLE,
     # Below these bounds the checks of the campaign could not read the databases.
     "reads.timeout_ms": (200, 3_600_000),
     "limits.connections_max": (32, NUMBER_MAX),

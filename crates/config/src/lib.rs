@@ -232,6 +232,7 @@ pub struct LimitsSection {
     pub idle_in_transaction_timeout_ms: u64,
     pub update_lock_window_ms: u64,
     pub read_set_entries_max: usize,
+    pub validation_log_bytes_max: usize,
     pub transactions_max: usize,
     pub plan_cache_bytes_max: usize,
     pub uncommitted_bytes_max: usize,

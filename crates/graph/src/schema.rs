@@ -39,6 +39,11 @@ impl IndexKind {
     pub fn is_ordered(&self) -> bool {
         matches!(self, IndexKind::Range | IndexKind::Text | IndexKind::Point)
     }
+
+    /// Returns true if the index has an entry for each word or trigram of a string.
+    pub fn has_terms(&self) -> bool {
+        matches!(self, IndexKind::Text | IndexKind::Fulltext { .. })
+    }
 }
 
 /// An index. Names are unique among all indexes and constraints, except that an index may have the name of

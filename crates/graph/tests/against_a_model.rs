@@ -230,6 +230,7 @@ proptest! {
             view.verify().map_err(TestCaseError::fail)?;
             prop_assert_eq!(read_back(&view), model);
             prop_assert_eq!(view.fingerprint(), fingerprint);
+            differences_are_those_of_the_models(&view, &draft)?;
         }
         let view = draft.view();
         the_undo_log_leads_back(draft, &empty)?;
@@ -242,6 +243,46 @@ proptest! {
         let _ = decode_effect(&mut &bytes[..]);
         let _ = read_snapshot(&mut &bytes[..]);
     }
+}
+
+fn differences_are_those_of_the_models(old: &Graph, new: &Graph) -> Result<(), TestCaseError> {
+    let mut expected = BTreeSet::new();
+    for (one, other) in [(read_back(old), read_back(new)), (read_back(new), read_back(old))] {
+        let changed_keys = |own: &BTreeMap<u32, Value>, others: &BTreeMap<u32, Value>| -> Vec<KeyId> {
+            let is_same = |key| others.get(key).is_some_and(|value| compare::identical(value, &own[key]));
+            own.keys().filter(|key| !is_same(*key)).map(|key| KeyId(*key)).collect()
+        };
+        for (id, (labels, properties)) in one.nodes.iter().map(|(id, node)| (NodeId(*id), node)) {
+            let Some((other_labels, others)) = other.nodes.get(&id.0) else {
+                expected.insert(Difference::Node(id));
+                continue;
+            };
+            expected
+                .extend(labels.difference(other_labels).map(|label| Difference::Label(id, LabelId(*label))));
+            expected.extend(
+                changed_keys(properties, others).into_iter().map(|key| Difference::NodeProperty(id, key)),
+            );
+        }
+        for (id, (.., properties)) in one.relationships.iter().map(|(id, own)| (RelationshipId(*id), own)) {
+            let Some((.., others)) = other.relationships.get(&id.0) else {
+                expected.insert(Difference::Relationship(id));
+                continue;
+            };
+            let keys = changed_keys(properties, others).into_iter();
+            expected.extend(keys.map(|key| Difference::RelationshipProperty(id, key)));
+        }
+    }
+    let found = BTreeSet::from_iter(old.differences(new));
+    prop_assert!(found.is_superset(&expected), "{found:?} lacks some of {expected:?}");
+    for extra in found.difference(&expected) {
+        let value = match *extra {
+            Difference::NodeProperty(id, key) => new.node_property(id, key),
+            Difference::RelationshipProperty(id, key) => new.relationship_property(id, key),
+            _ => Value::Null,
+        };
+        prop_assert!(matches!(value, Value::String(_) | Value::List(_)), "{extra:?} has not changed");
+    }
+    Ok(())
 }
 
 fn the_undo_log_leads_back(mut draft: Draft, before: &Draft) -> Result<(), TestCaseError> {

@@ -16,7 +16,7 @@ use samyama_base::panics;
 use samyama_base::ticks::TimeSlice;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-use crate::limits::WRITER_BUDGET_MS;
+use crate::limits::WRITER_BUDGET;
 
 pub type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
@@ -101,15 +101,22 @@ impl Host for Tokio {
     }
 
     fn budget(&self) -> Instant {
-        Instant::now() + Duration::from_millis(WRITER_BUDGET_MS)
+        Instant::now() + WRITER_BUDGET
     }
 }
 
 /// Puts this thread behind statements and heartbeats. On other systems than Linux, that would affect the whole process.
-pub(crate) fn lower_priority() {
+fn lower_priority() {
     #[cfg(target_os = "linux")]
-    if let Err(error) = rustix::process::nice(5) {
-        tracing::debug!(%error, "a background thread keeps its normal priority");
+    {
+        const BACKGROUND_NICENESS: i32 = 5;
+        use rustix::process::{getpid, getpriority_process, setpriority_process};
+        // Relative to the main thread, because a thread inherits the priority of the one that has started it.
+        let lowered = getpriority_process(Some(getpid()))
+            .and_then(|normal| setpriority_process(None, normal + BACKGROUND_NICENESS));
+        if let Err(error) = lowered {
+            tracing::debug!(%error, "a background thread keeps its priority");
+        }
     }
 }
 
@@ -140,5 +147,23 @@ pub async fn within<T>(host: &dyn Host, limit: Duration, work: impl Future<Outpu
     match select(work, host.sleep_until(host.now() + limit)).await {
         Either::Left((done, _)) => Some(done),
         Either::Right(((), _)) => None,
+    }
+}
+
+#[cfg(all(test, target_os = "linux"))]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+
+    #[test]
+    fn background_work_that_starts_more_keeps_its_priority() {
+        let (sender, priorities) = mpsc::channel();
+        let report = move || sender.send(rustix::process::getpriority_process(None)).expect("the test waits");
+        Tokio.in_background(Box::new(move || {
+            report();
+            Tokio.in_background(Box::new(report));
+        }));
+        assert_eq!(priorities.recv(), priorities.recv());
     }
 }

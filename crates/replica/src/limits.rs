@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// A statement that still runs on the writer after this time is rolled back, and runs on the pool instead.
-pub const WRITER_BUDGET_MS: u64 = 5;
+pub const WRITER_BUDGET: Duration = Duration::from_millis(5);
 
 /// Beyond any of these, the other tasks of the writer's thread are moved away before the writer handles a transaction.
 pub const LIGHT_RUN_TIME_MAX: Duration = Duration::from_millis(50);
@@ -144,6 +144,9 @@ pub const HISTORY_SEGMENT_BYTES_TARGET: usize = 16 * 1024;
 
 /// The interval at which the end of an index build is polled.
 pub const BUILD_POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Reads are validated on the pool at most this often. If commits still outrun the history, the writer does the last round.
+pub const CHECKPOINT_ROUNDS_MAX: u32 = 4;
 
 /// A transaction is rebased on the pool at most this often before the writer applies it.
 pub const REBASES_MAX: u32 = 16;

@@ -120,7 +120,7 @@ pub const CLOSE_GRACE: Duration = Duration::from_secs(2);
 /// of the limit on memory, so that the few databases of one tenant cannot fill a small node.
 pub const RETAINED_PARTS: u64 = 64;
 
-/// The upper bound of that part for keys and effects.
+/// The upper bound of that part for keys.
 pub const RETAINED_BYTES_MAX: u64 = 128 * 1024 * 1024;
 
 /// What a statement takes in an open transaction besides its text, its parameters and its plan.

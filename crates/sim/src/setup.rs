@@ -150,6 +150,7 @@ impl Setup {
                     )),
                     update_lock_window: Duration::from_secs(world.between(0, 2)),
                     read_set_entries_max: [1, 2, 1_000][world.between(0, 2) as usize],
+                    validation_log_bytes_max: [0, 2 << 10, 128 << 20][world.between(0, 2) as usize],
                 },
             },
             clients: world.between(2, 8),

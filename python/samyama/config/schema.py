@@ -375,6 +375,16 @@ class Limits(_Section, frozen=True):
             " entities. Beyond this, conflicts are detected less precisely.",
         ),
     ] = 400_000
+    validation_log_bytes_max: Annotated[
+        int,
+        Meta(
+            ge=0,
+            le=1 << 40,
+            description="Memory of each database for the recent changes against which open transactions are validated,"
+            " at most 1/32 of `memory_bytes_max`. An older transaction compares its snapshot with the current graph"
+            " instead, which is slower.",
+        ),
+    ] = 256 << 20
     transactions_max: Annotated[
         int, Meta(ge=1, description="Open explicit transactions on one node.")
     ] = 1_000

@@ -125,6 +125,7 @@ def _final(cluster: Cluster, spec: AppenderSpecification) -> dict[int, list[int]
 @click.option("--faults", default=2, show_default=True)
 @click.option("--seed", default=0, show_default=True)
 @click.option("--read-set-entries-max", default=Limits().read_set_entries_max, show_default=True)
+@click.option("--validation-log-bytes-max", default=Limits().validation_log_bytes_max)
 def main(count: int, nodes: int, classes: str, faults: int, seed: int, **limits: int) -> None:
     """Record list-append histories under faults and search them for cycles. Ends with 1 if there is an anomaly."""
     console = Console()

@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+import msgspec
 from tests.language.differential.answers import ENDED, Answer, GraphForm, graph_form
 from tests.language.differential.canonical import from_engine
 from tests.language.differential.compare import compare
@@ -93,11 +94,11 @@ class IsolationBench:
 
     schema: Sequence[str]
     counts: Counter[str] = field(default_factory=Counter)
-    read_set_entries_max: int = Limits().read_set_entries_max
+    limits: Limits = field(default_factory=Limits)
 
     def __post_init__(self) -> None:
         # One thread plays the readers and the writer, so a read must not take an update lock.
-        limits = Limits(update_lock_window_ms=0, read_set_entries_max=self.read_set_entries_max)
+        limits = msgspec.structs.replace(self.limits, update_lock_window_ms=0)
         self.database = samyama.open(settings=Settings(limits=limits, log=Log(level="error")))
         for statement in self.schema:
             self._set_up(statement)

@@ -20,6 +20,13 @@ def test_no_read_is_changed_unseen_and_few_transactions_are_refused_for_nothing(
     assert found == PICTURE.read_text(encoding="utf-8")
 
 
+def test_comparing_snapshots_finds_the_conflicts_of_the_validation_log() -> None:
+    compared = table(Limits(validation_log_bytes_max=0))
+    precise = PICTURE.read_text(encoding="utf-8")
+    assert compared.replace("~", ".") == precise.replace("~", ".")
+    assert compared.count("~") <= precise.count("~")
+
+
 def test_promoted_read_sets_miss_no_conflict_and_do_not_cover_everything() -> None:
     coarse = table(Limits(read_set_entries_max=2), "CYPHER runtime=pipelined ")
     precise = PICTURE.read_text(encoding="utf-8")

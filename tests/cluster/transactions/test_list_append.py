@@ -28,7 +28,8 @@ def test_three_nodes_under_faults_are_strictly_serializable(
 
 @pytest.mark.parametrize("shape", ["property", "chain"])
 def test_one_node_that_dies_and_hangs_is_strictly_serializable(shape: str) -> None:
-    with Cluster(1, settings={"limits": {"read_set_entries_max": 2}}) as cluster:
+    limits = {"read_set_entries_max": 2, "validation_log_bytes_max": 200}
+    with Cluster(1, settings={"limits": limits}) as cluster:
         verdict = run_history(cluster, 0, shape, [], seed=0)
         print(verdict)
         assert verdict.anomalies == []

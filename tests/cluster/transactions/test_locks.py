@@ -1,8 +1,7 @@
 """Who waits for whom, and that every transaction makes progress."""
 
-import multiprocessing
 import threading
-from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from tests.cluster.transactions.schedules import play
@@ -248,17 +247,29 @@ def test_a_read_set_without_room_for_a_predicate_covers_its_label() -> None:
     play(schedule, read_set_entries_max=1)
 
 
-def test_a_commit_larger_than_the_history_aborts_only_overlapping_transactions() -> None:
-    schedule = """
-        a: @x SET x.v = 11
-        b: MATCH (n:Many) RETURN count(n) -> [0]
-        auto: CREATE (n:Many) WITH n UNWIND range(1, 1500000) AS i SET n.v = i -> ends
-        a: commit
-        b: CREATE () -> !too many changes
+@pytest.mark.parametrize("isolation", ["serializable", "snapshot"])
+@pytest.mark.parametrize("rows_per_commit", [1, 2_000])
+def test_a_transaction_older_than_the_validation_log_aborts_only_for_a_true_conflict(
+    isolation: str, rows_per_commit: int
+) -> None:
+    traffic = (
+        "UNWIND range(4, 2003) AS id CALL (id) { CREATE (:T {id: id}) }"
+        f" IN TRANSACTIONS OF {rows_per_commit} ROWS -> ends"
+    )
+    schedule = f"""
+        holder: @x SET x.v = 11
+        reader: @y RETURN y.v -> [20]
+        stale: @z RETURN z.v -> [30]
+        auto: @z SET z.v = 31
+        auto: {traffic}
+        reader: @y SET y.v = 21
+        stale: @z SET z.v = 32 -> !changed the property `v` of node 2
+        auto: {traffic}
+        holder: commit
+        reader: commit
+        auto: MATCH (n:T) WHERE n.id < 4 RETURN n.v ORDER BY n.id -> [11, 21, 31]
     """
-    # The limit covers the whole process, including what earlier tests have allocated.
-    with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as process:
-        process.submit(play, schedule, memory_bytes_max=1 << 30).result()
+    play(schedule, isolation, validation_log_bytes_max=10_000)
 
 
 def test_long_statements_commit_under_conflicting_traffic() -> None:

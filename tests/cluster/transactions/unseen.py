@@ -16,7 +16,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 import click
 from tests.cluster.transactions import looks
@@ -35,6 +35,7 @@ from tests.language.generators.writes import generate_write
 from tests.language.metamorphic.other_plans import other_plans
 from tests.language.metamorphic.relations.replanned import shaped
 
+from samyama.config.schema import Limits
 from samyama.cypher.planner.rules import RULES
 
 __all__ = ["Campaign", "IsolationFinding"]
@@ -51,7 +52,7 @@ class Plans:
 
     without: frozenset[str] = frozenset()
     lies: int = 0
-    read_set_entries_max: int = 1_000
+    limits: Limits = field(default_factory=Limits)
 
     def in_force(self) -> AbstractContextManager[None]:
         return other_plans(self.without, self.lies) if self.lies else nullcontext()
@@ -70,8 +71,7 @@ class IsolationFinding:
 
     @property
     def script(self) -> str:
-        limits = f"Limits(read_set_entries_max={self.plans.read_set_entries_max})"
-        opened = f"samyama.open(settings=Settings(limits={limits})) as database"
+        opened = f"samyama.open(settings=Settings(limits={self.plans.limits!r})) as database"
         lines = [
             "import samyama",
             "from samyama.config.schema import Limits, Settings",
@@ -143,13 +143,16 @@ class Campaign:
 
     def round(self, number: int) -> None:
         choices = Choices(Seeded(self.seed * 1_000_003 + number))
-        entries_max = choices.weighted((60, 1_000), (10, 1), (15, 2), (15, 5))
-        self._plans = dataclasses.replace(_plans(choices), read_set_entries_max=entries_max)
+        limits = Limits(
+            read_set_entries_max=choices.weighted((60, 1_000), (10, 1), (15, 2), (15, 5)),
+            validation_log_bytes_max=choices.weighted((70, 1 << 20), (30, 0)),
+        )
+        self._plans = dataclasses.replace(_plans(choices), limits=limits)
         with self._plans.in_force():
             self._round(number, choices)
 
     def _round(self, number: int, choices: Choices) -> None:
-        bench = IsolationBench(looks.schema(choices), self.counts, self._plans.read_set_entries_max)
+        bench = IsolationBench(looks.schema(choices), self.counts, self._plans.limits)
         reads = [self._read(choices) for _ in range(READS)]
         writes = [self._writes(choices) for _ in range(WRITES)]
         if choices.chance(15):
@@ -245,7 +248,7 @@ def _plans(choices: Choices) -> Plans:
 def again(finding: IsolationFinding) -> IsolationFinding | None:
     """The same case on a database of its own; None if all is well."""
     try:
-        bench = IsolationBench(finding.schema, Counter(), finding.plans.read_set_entries_max)
+        bench = IsolationBench(finding.schema, Counter(), finding.plans.limits)
     except Exception:
         return None
     try:
@@ -272,7 +275,7 @@ def again(finding: IsolationFinding) -> IsolationFinding | None:
 
 def _changes(finding: IsolationFinding, at: int) -> bool:
     assert isinstance(finding.case, Skew)
-    bench = IsolationBench(finding.schema, Counter(), finding.plans.read_set_entries_max)
+    bench = IsolationBench(finding.schema, Counter(), finding.plans.limits)
     changed: set[int] = set()
     try:
         bench.load(finding.graph)

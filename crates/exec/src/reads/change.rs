@@ -1,6 +1,6 @@
 //! Where effects have changed a graph. The values are looked up in the graphs before and after them.
 
-use samyama_graph::{Effect, EntityKind, KeyId, LabelId, NodeId};
+use samyama_graph::{Difference, Effect, EntityKind, Graph, KeyId, LabelId, NodeId};
 
 use super::ids::hash_of;
 use super::read::Entity;
@@ -45,6 +45,31 @@ impl GraphChange {
                 Some(GraphChange::Dropped { name_hash: hash_of(name) })
             }
         })
+    }
+
+    /// Yields the net changes between two versions, without their effects. That is slower than [`GraphChange::of`].
+    pub fn between<'g>(before: &'g Graph, after: &'g Graph) -> impl Iterator<Item = GraphChange> {
+        let indexes = |one: &'g Graph, other: &'g Graph| {
+            one.indexes().filter(move |index| other.index_named(&index.name) != Some(index))
+        };
+        let constraints = |one: &'g Graph, other: &'g Graph| {
+            one.constraints()
+                .filter(move |constraint| other.constraint_named(&constraint.name) != Some(constraint))
+        };
+        let dropped = indexes(before, after).map(|index| &index.name);
+        let dropped = dropped.chain(constraints(before, after).map(|constraint| &constraint.name));
+        let content = before.differences(after).map(|difference| match difference {
+            Difference::Node(id) => GraphChange::Existence(Entity::Node(id)),
+            Difference::Relationship(id) => GraphChange::Existence(Entity::Relationship(id)),
+            Difference::Label(id, label) => GraphChange::Label(id, label),
+            Difference::NodeProperty(id, key) => GraphChange::Property(Entity::Node(id), key),
+            Difference::RelationshipProperty(id, key) => GraphChange::Property(Entity::Relationship(id), key),
+        });
+        dropped
+            .map(|name| GraphChange::Dropped { name_hash: hash_of(name) })
+            .chain(indexes(after, before).map(|_| GraphChange::NewIndex))
+            .chain(constraints(after, before).map(|constraint| GraphChange::NewConstraint(constraint.entity)))
+            .chain(content)
     }
 
     pub fn entity(self) -> Option<Entity> {

@@ -182,6 +182,15 @@ impl ReadSet {
         }
     }
 
+    pub fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// Returns whether one is a clone of the other, and neither was extended since.
+    pub fn is_clone_of(&self, other: &ReadSet) -> bool {
+        self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
+    }
+
     pub fn memory_bytes(&self) -> usize {
         self.0.as_ref().map_or(0, |reads| reads.memory_bytes())
     }

@@ -11,6 +11,7 @@
 pub(crate) mod access_filter;
 pub(crate) mod builds;
 pub(crate) mod constraints;
+pub(crate) mod diff;
 pub(crate) mod draft;
 pub(crate) mod entities;
 pub(crate) mod fulltext_reader;

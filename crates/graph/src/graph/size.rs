@@ -2,7 +2,7 @@
 
 use crate::limits::ENTITY_BYTES_MAX;
 use crate::store::slots::place;
-use crate::{ApplyError, Effect, Graph, IndexDefinition, IndexKind, KeyId, NodeId, Value, ValueRef};
+use crate::{ApplyError, Effect, Graph, KeyId, NodeId, Value, ValueRef};
 
 /// What a node or relationship counts without its properties, and a name without its bytes.
 pub(super) const ENTITY_BYTES: u64 = 64;
@@ -120,13 +120,11 @@ impl Graph {
 
     /// Returns whether a small effect takes little time. An effect of a few bytes can index, hash or free stored values of any size.
     pub fn has_cheap_effects(&self) -> bool {
-        let has_terms =
-            |index: &IndexDefinition| matches!(index.kind, IndexKind::Fulltext { .. } | IndexKind::Text);
         self.large_values == 0
             && !self.has_many_names()
             && self.token_counts().2 as usize <= FEW_KEYS_MAX
             && self.indexes().nth(FEW_INDEXES_MAX).is_none()
-            && !self.indexes().any(has_terms)
+            && !self.indexes().any(|index| index.kind.has_terms())
     }
 
     /// Returns how many columns beyond the usual number have to be searched to list the properties of a node or relationship.

@@ -3,7 +3,7 @@
 use crate::store::id_set::IdSet;
 use crate::store::properties::PropertyStore;
 use crate::store::record::PropertyList;
-use crate::store::slots::slots_of;
+use crate::store::slots::ids_in;
 use crate::{KeyId, ValueRef};
 
 /// A scan reports its progress each time that it has read this many entities.
@@ -64,10 +64,4 @@ impl IndexSource {
     fn word(&self, page: u64) -> u64 {
         self.members.iter().fold(0, |word, set| word | set.word(page))
     }
-}
-
-fn ids_in(mut pages: Vec<u64>, slots: impl Fn(u64) -> u64) -> impl Iterator<Item = u64> {
-    pages.sort_unstable();
-    pages.dedup();
-    pages.into_iter().flat_map(move |page| slots_of(slots(page)).map(move |slot| page * 64 + slot as u64))
 }

@@ -26,6 +26,13 @@ pub(crate) fn slots_of(mut mask: u64) -> impl Iterator<Item = usize> {
     })
 }
 
+/// Yields the ids of the chosen slots in ascending order. `pages` may have any order, and repetitions.
+pub(crate) fn ids_in(mut pages: Vec<u64>, slots: impl Fn(u64) -> u64) -> impl Iterator<Item = u64> {
+    pages.sort_unstable();
+    pages.dedup();
+    pages.into_iter().flat_map(move |page| slots_of(slots(page)).map(move |slot| page * 64 + slot as u64))
+}
+
 /// Counts the bits that are set below the bit `slot`.
 #[inline]
 pub(crate) fn rank(mask: u64, slot: usize) -> usize {

@@ -7,14 +7,14 @@ pub mod cores;
 use std::borrow::Cow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
 use samyama_exec::{
     Access, Batch, Caller, CancelFlag, ChangeSet, ClockAndSeed, CompletedWaits, Concurrency, Counters,
     ErrorKind, ExecError, Execution, IdAllocator, IdLease, IsolationLevel, Limits, Parameters, Plan,
-    PlanMode, ReadSet, Reservation, Resources, SecurityContext,
+    PlanKind, PlanMode, ReadSet, Reservation, Resources, SecurityContext,
 };
 use samyama_graph::{Draft, Effect, Graph, Map, ReadScope, SchemaBuild, Value, View};
 
@@ -24,7 +24,7 @@ use crate::entry::encoding_bytes;
 use crate::history::record::Origin;
 use crate::host::{self, Host};
 use crate::keys::TransactionKeys;
-use crate::limits::{ENTRY_BYTES_TARGET, INLINE_READ_BUDGET, WRITE_ROWS_BYTES_FREE};
+use crate::limits::{ENTRY_BYTES_TARGET, INLINE_READ_BUDGET, WRITE_ROWS_BYTES_FREE, WRITER_BUDGET};
 
 /// What a statement executes.
 pub enum Program {
@@ -145,11 +145,24 @@ impl Statement {
         origin
     }
 
-    /// Returns the flag that says whether the last run was long, if the plan is one that may read much.
+    /// Returns the flag that says whether the last run was long, if the plan is one that may write, or read much.
     fn was_long(&self) -> Option<&AtomicBool> {
-        match &self.program {
-            Program::Cached(cached) if cached.plan().chunks().is_some() => Some(cached.was_long()),
-            _ => None,
+        let Program::Cached(cached) = &self.program else { return None };
+        (cached.plan().kind() != PlanKind::Read || cached.plan().chunks().is_some())
+            .then(|| cached.was_long())
+    }
+
+    /// Runs `work`, and remembers whether a run on the pool has exceeded `long_after`. If the last one has, this returns None on a
+    /// shared thread, where the work would be thrown away again.
+    fn unless_long<T>(&self, run_on: RunOn, long_after: Duration, work: impl FnOnce() -> T) -> Option<T> {
+        match (self.was_long(), run_on) {
+            (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => None,
+            (Some(was_long), RunOn::Pool) => {
+                let (began, result) = (Instant::now(), work());
+                was_long.store(began.elapsed() > long_after, Ordering::Relaxed);
+                Some(result)
+            }
+            _ => Some(work()),
         }
     }
 
@@ -261,7 +274,9 @@ pub fn run_write(
     let result = panics::contained(|| {
         failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::WriteOnPool } else { Place::Write });
         failpoints::pass(Place::StackOverflow);
-        let result = statement.metered(|| execute_write(host, statement, draft, run_on, concurrency))?;
+        let run = || statement.metered(|| execute_write(host, statement, draft, run_on, concurrency));
+        let skipped = || Err(Failed { error: ExecError::budget_spent(), dirty: false });
+        let result = statement.unless_long(run_on, WRITER_BUDGET, run).unwrap_or_else(skipped)?;
         check(true).map(|()| result)
     });
     // Whatever has happened, the next statement on this draft may be that of another user.
@@ -367,21 +382,14 @@ pub fn run_read(
 ) -> Result<ReadDone, ExecError> {
     require_loaded(view)?;
     statement.security.check_current()?;
-    let timed = match (statement.was_long(), run_on) {
-        // The work on a serving thread would be thrown away again.
-        (Some(was_long), RunOn::SharedThreadUntil(_)) if was_long.load(Ordering::Relaxed) => {
-            return Err(ExecError::budget_spent());
-        }
-        (Some(was_long), RunOn::Pool) => Some((was_long, Instant::now())),
-        _ => None,
-    };
     let result = panics::contained(|| {
         failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::ReadOnPool } else { Place::Read });
-        statement.metered(|| execute_read(statement, &statement.security.sees(view), run_on, sink))
+        let run =
+            || statement.metered(|| execute_read(statement, &statement.security.sees(view), run_on, sink));
+        statement
+            .unless_long(run_on, INLINE_READ_BUDGET / 2, run)
+            .unwrap_or_else(|| Err(ExecError::budget_spent()))
     });
-    if let Some((was_long, began)) = timed {
-        was_long.store(began.elapsed() > INLINE_READ_BUDGET / 2, Ordering::Relaxed);
-    }
     result.unwrap_or_else(|id| Err(error_unchanged(id)))
 }
 

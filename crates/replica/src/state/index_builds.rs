@@ -21,7 +21,7 @@ impl ReplicaState {
         let old = self.published();
         let next = next(&old);
         let view = next.view.with_ready_indexes();
-        vector_builds::follow(&view, self.vector_files.get().filter(|_| !next.is_closed));
+        vector_builds::follow(&*self.host, &view, self.vector_files.get().filter(|_| !next.is_closed));
         view.populations().for_each(|(_, build)| build.set_scheduled(true));
         self.published.store(Arc::new(Published { view: view.clone(), ..next }));
         let ended = old.view.populations().filter(|(id, _)| !view.is_populating(*id));

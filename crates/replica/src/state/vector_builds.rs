@@ -8,29 +8,23 @@ use samyama_graph::View;
 use samyama_graph::vector::{BuildProgress, HnswBuilder};
 
 use super::vector_files::VectorFiles;
-use crate::host::lower_priority;
+use crate::host::Host;
 
 /// How long a builder that has caught up waits for further writes, so that it takes many of them in one step.
 const PAUSE: Duration = Duration::from_millis(50);
 
 /// Makes the HNSW graphs follow a committed view. Does not wait for them.
-pub(super) fn follow(view: &View, files: Option<&Arc<VectorFiles>>) {
+pub(super) fn follow(host: &dyn Host, view: &View, files: Option<&Arc<VectorFiles>>) {
     files.inspect(|files| files.remove_dropped(view));
     for builder in view.request_vector_builds() {
         let files = files.cloned();
-        // A builder changes only its own copy, so after a panic searches go on with the last complete one.
-        let spawned = panics::spawn_thread("samyama-vectors", move || {
-            panics::contained(|| run(builder, files.as_deref()))
-        });
-        if let Err(error) = spawned {
-            tracing::warn!(%error, "a vector index got no thread; searches are slower until its next change");
-        }
+        // A builder changes only its own copy, so after a panic searches continue with the last complete one.
+        host.in_background(Box::new(move || _ = panics::contained(|| run(builder, files.as_deref()))));
     }
 }
 
 fn run(mut builder: HnswBuilder, files: Option<&VectorFiles>) {
     files.inspect(|files| files.load(&mut builder));
-    lower_priority();
     loop {
         let progress = builder.step();
         files.inspect(|files| files.save(&mut builder));

@@ -1,5 +1,7 @@
 //! Puts the effects of a transaction that has run on its own draft on the head.
 
+use samyama_exec::ReadSet;
+
 use super::core::Core;
 use super::epoch::{OpenEpoch, Waiter, keyed};
 use super::head::HeadError;
@@ -52,14 +54,18 @@ impl Core {
             return self.give_up(job, Refusal::Failed(error));
         }
         open.keys.note_running(keys.forward, &transaction.is_expired);
-        if transaction.changes.is_none() && transaction.effects.len() > LIGHT_EFFECTS_MAX {
-            return self.preparing.push(job);
-        }
         if !transaction.effects.is_empty() {
-            if let Err(cause) = open.validate(&transaction.before, &transaction.reads, &transaction.effects) {
+            if open.needs_checkpoint(transaction, &ReadSet::default())
+                || transaction.changes.is_none() && transaction.effects.len() > LIGHT_EFFECTS_MAX
+            {
+                return self.preparing.push(job);
+            }
+            if let Err(cause) = open.validate(transaction, &transaction.reads, &transaction.effects) {
                 let refusal = self.record_abort(transaction, &cause);
                 return self.give_up(job, refusal);
             }
+        }
+        if !transaction.effects.is_empty() && open.locks.has_others(id) {
             let changes = open.held_changes(
                 &mut transaction.changes,
                 &transaction.effects,

@@ -36,7 +36,7 @@ pub struct Core {
     pub queue: VecDeque<Job>,
     /// Jobs that have waited for a lock or have to run again. They run before the queue.
     pub(super) woken: VecDeque<Job>,
-    /// Jobs that have to prepare their commit on the pool.
+    /// Jobs that have to prepare their validation or their commit on the pool.
     pub(super) preparing: Vec<Job>,
     pub(super) metrics: Arc<WriterMetrics>,
     /// Whether the task has left its worker thread, and so would not notice a shutdown of the runtime until it yields.
@@ -125,6 +125,11 @@ impl Core {
             open.locks.mark_active(&mut job);
         }
         self.queue.push_back(job);
+    }
+
+    /// Takes back a job from the pool. It has waited for its turn before, and would only fall behind again.
+    pub(super) fn resume(&mut self, job: Job) {
+        if self.open.is_some() { self.woken.push_back(job) } else { self.requeue(job) }
     }
 
     /// Returns true if there is a job that could run.

@@ -142,7 +142,7 @@ impl OpenEpoch {
         settings: LockSettings,
     ) -> Self {
         Self {
-            history: History::new(head.number(), 2 * retained_bytes_max),
+            history: History::new(head.number(), settings.validation_log_bytes_max),
             context: WriteContext {
                 ids: IdAllocator::after(head.draft()),
                 read_set_entries_max: settings.read_set_entries_max,

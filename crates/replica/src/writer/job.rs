@@ -171,8 +171,13 @@ impl Job {
 
     /// Keeps an explicit transaction until its statement runs again. An auto-commit write gets a new one.
     pub(super) fn put_back(&mut self, mut transaction: Box<Transaction>) {
+        transaction.discard_draft();
+        self.keep(transaction);
+    }
+
+    /// Like [`Job::put_back`], if the statement has not changed the draft.
+    pub(super) fn keep(&mut self, transaction: Box<Transaction>) {
         if let JobKind::Step { transaction: slot, .. } = &mut self.kind {
-            transaction.discard_draft();
             *slot = Some(transaction);
         }
     }
@@ -182,17 +187,20 @@ impl Job {
         self.attempts.waits > 0 && holder > self.id
     }
 
-    /// Does the part of its commit that belongs on the pool.
-    pub(super) fn prepare_commit(&mut self, entries_max: usize) {
+    /// Does the part of its validation and its commit that belongs on the pool.
+    pub(super) fn prepare(&mut self, entries_max: usize) {
         match (&mut self.kind, &mut self.attempts.suspended) {
             (JobKind::Commit { transaction, .. }, _) => {
-                let Transaction { changes, effects, before, draft, .. } = &mut **transaction;
+                let Transaction { changes, effects, before, draft, checkpoints, .. } = &mut **transaction;
+                checkpoints.advance();
                 changes.get_or_insert_with(|| ChangeSet::new(effects, before, draft, entries_max));
                 transaction.rebuild_error = transaction.rebuild(&[]).err();
             }
             (_, Some((transaction, result))) => {
+                transaction.checkpoints.advance();
                 transaction.rebuild_error = transaction.rebuild(&result.effects).err()
             }
+            (JobKind::Step { transaction: Some(transaction), .. }, None) => transaction.checkpoints.advance(),
             _ => {}
         }
     }

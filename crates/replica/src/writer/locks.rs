@@ -24,6 +24,7 @@ pub struct LockSettings {
     pub idle_in_transaction_timeout: Option<Duration>,
     pub update_lock_window: Duration,
     pub read_set_entries_max: usize,
+    pub validation_log_bytes_max: usize,
 }
 
 impl Default for LockSettings {
@@ -33,6 +34,7 @@ impl Default for LockSettings {
             idle_in_transaction_timeout: None,
             update_lock_window: Duration::ZERO,
             read_set_entries_max: READ_SET_ENTRIES_DEFAULT,
+            validation_log_bytes_max: 256 << 20,
         }
     }
 }

@@ -37,7 +37,8 @@ impl OpenEpoch {
         let (effects, size_bytes) =
             (if last.is_empty() { &transaction.effects } else { last }, self.head.draft().size_bytes());
         let allowed_bytes = UNESTIMATED_BYTES_MAX << transaction.rebases;
-        if transaction.estimated_at_bytes.is_some_and(|then| size_bytes > then + allowed_bytes) {
+        let has_grown = transaction.estimated_at_bytes.is_some_and(|then| size_bytes > then + allowed_bytes);
+        if has_grown && transaction.rebases < REBASES_MAX {
             (transaction.estimated_at_bytes, transaction.needs_memory_check) = (Some(size_bytes), true);
         } else if let Some(draft) = self.merged_draft(transaction, effects) {
             return Some(CommitPath::Adopt(Box::new(draft)));

@@ -54,7 +54,7 @@ pub struct Bounds {
     pub uncommitted_bytes_max: usize,
     /// New nodes and relationships get no lower ids than this.
     pub entity_id_min: u64,
-    /// The table of idempotency keys may take this much, and the effects that are kept for open transactions twice as much.
+    /// The table of idempotency keys may take this much.
     pub retained_bytes_max: usize,
     /// An entry that is not committed within this time is given up, and its clients are told that the outcome
     /// is unknown.
@@ -69,6 +69,8 @@ pub(super) enum Message {
     End(u64),
     /// The last turn ended with statements left in the queue.
     GoOn,
+    /// A job has returned from [`Job::prepare`].
+    Prepared(Job),
     /// A statement has run on the pool, with this result.
     PoolDone(Box<PoolRun>, Result<WriteResult, Failed>),
 }
@@ -302,6 +304,7 @@ impl Writer {
     fn take(&mut self, message: Message) {
         match message {
             Message::Job(job) => self.core.push(job),
+            Message::Prepared(job) => self.core.resume(job),
             Message::End(id) => self.core.end(id),
             Message::GoOn => {}
             Message::PoolDone(run, result) => {
@@ -348,8 +351,8 @@ impl Writer {
             let entries_max = self.bounds.locks.read_set_entries_max;
             (job.queued_since, job.attempts.blocked_since) = (None, None);
             self.host.on_pool(Box::new(move || {
-                job.prepare_commit(entries_max);
-                drop(sender.send(Message::Job(job)));
+                job.prepare(entries_max);
+                drop(sender.send(Message::Prepared(job)));
             }));
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use samyama_base::allocator::measured;
-use samyama_exec::{ExecError, IdBitmap, PlanKind};
+use samyama_exec::{ExecError, IdBitmap, PlanKind, ReadSet};
 use samyama_graph::{Draft, Effect};
 
 use super::core::{Core, has_many_rows};
@@ -75,8 +75,9 @@ impl OpenEpoch {
             self.held_changes(&mut None, &transaction.effects, &transaction.before, &transaction.draft)
         });
         let mut lock = is_locking.then(|| self.locks.grant(job, transaction));
-        // The lock's clone would make the next line copy the whole read set.
+        // A clone would make extending the read set copy it.
         lock.iter_mut().for_each(|lock| lock.reads = Default::default());
+        transaction.checkpoints = Default::default();
         transaction.reads.extend(&std::mem::take(&mut result.reads));
         transaction.snapshot_reads.extend(&std::mem::take(&mut result.snapshot_reads));
         let mut view = result.entities.clone();
@@ -119,7 +120,14 @@ impl Core {
         }
         (transaction.security, transaction.listing) = (statement.security.clone(), statement.listing.clone());
         // Validation occupies the writer, so a user who cannot write keeps the first snapshot.
-        if job.attempts.reruns > 0 || statement.may_lock() && open.should_advance(&mut transaction) {
+        let should_advance =
+            job.attempts.reruns > 0 || statement.may_lock() && open.should_advance(&mut transaction);
+        if should_advance && transaction.pinned_by.is_none() {
+            let snapshot_reads = transaction.snapshot_reads.clone();
+            if open.needs_checkpoint(&mut transaction, &snapshot_reads) {
+                job.keep(transaction);
+                return self.preparing.push(job);
+            }
             open.advance(&mut transaction);
         }
         transaction.is_explicit = true;
@@ -127,9 +135,14 @@ impl Core {
         // A write that cannot commit must fail with the retryable error, and not with one that its stale snapshot causes.
         if transaction.pinned_by.is_some()
             && statement.plan().is_some_and(|plan| plan.kind() != PlanKind::Read)
-            && let Err(cause) = open.validate_unlocked(&transaction)
         {
-            return self.abort(job, &transaction, &cause);
+            if open.needs_checkpoint(&mut transaction, &ReadSet::default()) {
+                job.keep(transaction);
+                return self.preparing.push(job);
+            }
+            if let Err(cause) = open.validate_unlocked(&transaction) {
+                return self.abort(job, &transaction, &cause);
+            }
         }
         if job.attempts.is_long || transaction.needs_pool() || has_many_rows(&statement) {
             return self.move_to_pool(job, statement, transaction, todo);
@@ -197,10 +210,14 @@ impl Core {
         if !transaction.is_writing && result.effects.is_empty() && !locks {
             return self.accept(job, &statement, transaction, result, update_locks);
         }
+        if open.needs_checkpoint(&mut transaction, &result.reads) {
+            job.attempts.suspended = Some((transaction, Box::new(result)));
+            return self.preparing.push(job);
+        }
         if let Err(cause) = open.validate_unlocked(&transaction) {
             return self.abort(job, &transaction, &cause);
         }
-        if let Err(cause) = open.validate(&transaction.before, &result.reads, &result.effects) {
+        if let Err(cause) = open.validate(&transaction, &result.reads, &result.effects) {
             return self.rerun_after(&cause, job, transaction, &result);
         }
         if open.has_token_collision(&transaction) {

@@ -12,6 +12,7 @@ use samyama_exec::{
 };
 use samyama_graph::{ApplyError, Draft, Effect, SchemaBuild, View};
 
+use super::checkpoint::Checkpoints;
 use crate::engine::contained::error_unchanged;
 use crate::engine::{self, Failed, RunOn, Statement, TransactionListing, WriteContext, WriteResult};
 use crate::history::record::Origin;
@@ -40,8 +41,6 @@ pub(super) fn why_inapplicable(error: &ApplyError) -> String {
 #[derive(Clone, Debug)]
 pub(super) enum Invalidation {
     Conflict(Conflict),
-    /// The changes since its snapshot are no longer kept.
-    HistoryLost,
     /// Its effects would cost much more than was checked against the limits.
     Cost,
 }
@@ -81,6 +80,7 @@ pub struct Transaction {
     pub(super) reads: ReadSet,
     /// The other reads, under snapshot isolation. They only keep the snapshot from advancing.
     pub(super) snapshot_reads: ReadSet,
+    pub(super) checkpoints: Checkpoints,
     /// Against how many changes its statements were validated since the snapshot last advanced.
     pub(super) changes_tested: usize,
     /// Why its snapshot can no longer advance.
@@ -139,6 +139,7 @@ impl Transaction {
             memory: None,
             reads: ReadSet::default(),
             snapshot_reads: ReadSet::default(),
+            checkpoints: Checkpoints::default(),
             changes_tested: 0,
             pinned_by: None,
             is_writing: false,
@@ -185,6 +186,7 @@ impl Transaction {
     pub(super) fn move_to(&mut self, head: &Draft) {
         self.needs_memory_check |= self.misses_index_of(head);
         (self.before, self.changes_tested, self.needs_rebuild) = (head.clone(), 0, true);
+        self.checkpoints = Checkpoints::default();
     }
 
     /// Frees the draft. The next statement builds it again from the snapshot and the effects.
@@ -265,7 +267,6 @@ impl Transaction {
                 let action = self.describe(conflict.change, head).unwrap_or_else(|| "changed data".into());
                 format!("another transaction has {action}, which conflicts with what this one read")
             }
-            Invalidation::HistoryLost => "too many changes were committed while it was open to validate it".into(),
             Invalidation::Cost => "another transaction has added many labels or relationship types to a node that this one changes".into(),
         }
     }

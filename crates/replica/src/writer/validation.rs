@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use samyama_exec::{ReadSet, Validator};
+use samyama_exec::{Conflict, GraphChange, ReadSet, Validator};
 use samyama_graph::{Draft, Effect, Graph, KeyId, LabelId, TokenKind, TypeId};
 
 use super::epoch::OpenEpoch;
@@ -14,26 +14,43 @@ use crate::host::find_in_place;
 const TESTS_PER_EFFECT: usize = 16;
 
 impl OpenEpoch {
-    /// Checks that no commit after `snapshot` has changed what these reads found, or what these effects cost. The writer applies
+    /// Checks that no commit after the transaction's snapshot has changed what these reads found, or what these effects cost. The writer applies
     /// effects without limits on time and memory.
     pub(super) fn validate(
         &self,
-        snapshot: &Graph,
+        transaction: &Transaction,
         reads: &ReadSet,
         effects: &[Effect],
     ) -> Result<(), Invalidation> {
-        let (head, base) = (self.head.draft(), snapshot.transaction_number());
-        if base == self.head.number() {
+        let (head, snapshot) = (self.head.draft(), &transaction.before);
+        if transaction.base() == self.head.number() {
             return Ok(());
         }
-        if let Some(validator) = Validator::new(reads, snapshot, head) {
-            let changes = self.history.since(base, reads).ok_or(Invalidation::HistoryLost)?;
-            if let Some(conflict) = find_in_place(changes, |change| validator.test(change)) {
-                return Err(Invalidation::Conflict(conflict));
-            }
+        let conflict = match transaction.checkpoints.start(reads, snapshot) {
+            Ok(start) => self.first_conflict(start, reads),
+            Err(conflict) => Some(conflict.clone()),
+        };
+        if let Some(conflict) = conflict {
+            return Err(Invalidation::Conflict(conflict));
         }
         let costs_more = |effect| head.costs_more_than_on(snapshot, effect).then_some(Invalidation::Cost);
         find_in_place(effects.iter(), costs_more).map_or(Ok(()), Err)
+    }
+
+    fn first_conflict(&self, start: &Graph, reads: &ReadSet) -> Option<Conflict> {
+        let validator = Validator::new(reads, start, self.head.draft())?;
+        let test = |change| validator.test(change);
+        match self.history.since(start.transaction_number(), reads) {
+            Some(changes) => find_in_place(changes, test),
+            None => find_in_place(GraphChange::between(start, self.head.draft()), test),
+        }
+    }
+
+    /// Returns whether the transaction should go to the pool before it validates its earlier reads and `more`.
+    pub(super) fn needs_checkpoint(&self, transaction: &mut Transaction, more: &ReadSet) -> bool {
+        let Transaction { checkpoints, before, reads, .. } = transaction;
+        let mut schedule = |reads| checkpoints.schedule(reads, [before, self.head.draft()], &self.history);
+        schedule(reads) | schedule(more)
     }
 
     /// Validates the earlier reads of a transaction, unless its lock has protected them. COMMIT validates them in any case.
@@ -41,7 +58,7 @@ impl OpenEpoch {
         if self.locks.is_granted(transaction.id) {
             return Ok(());
         }
-        self.validate(&transaction.before, &transaction.reads, &[])
+        self.validate(transaction, &transaction.reads, &[])
     }
 
     /// Advancing rebuilds the draft, so a large transaction does it only when validation has cost as much, or before the history
@@ -56,11 +73,10 @@ impl OpenEpoch {
 
     /// Moves the snapshot to the head if the transaction cannot tell the difference, and pins it otherwise.
     pub(super) fn advance(&self, transaction: &mut Transaction) {
-        if transaction.base() != self.head.number() && transaction.pinned_by.is_none() {
-            let Transaction { before, reads, snapshot_reads, effects, .. } = &*transaction;
+        if transaction.base() != self.head.number() {
             let valid = self
-                .validate(before, snapshot_reads, &[])
-                .and_then(|()| self.validate(before, reads, effects));
+                .validate(transaction, &transaction.snapshot_reads, &[])
+                .and_then(|()| self.validate(transaction, &transaction.reads, &transaction.effects));
             transaction.pinned_by = valid.err();
             if transaction.pinned_by.is_none() {
                 transaction.move_to(self.head.draft());

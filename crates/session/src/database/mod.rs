@@ -94,6 +94,10 @@ impl Database {
                 idle_in_transaction_timeout: timeout(config.limits.idle_in_transaction_timeout_ms),
                 update_lock_window: Duration::from_millis(config.limits.update_lock_window_ms),
                 read_set_entries_max: config.limits.read_set_entries_max,
+                validation_log_bytes_max: config
+                    .limits
+                    .validation_log_bytes_max
+                    .min((2 * (memory.bytes_max / RETAINED_PARTS)) as usize),
             },
             uncommitted_bytes_max: config.limits.uncommitted_bytes_max,
             entity_id_min: config.storage.entity_id_min,

@@ -22,6 +22,17 @@ pub struct SimHost {
     pub overruns: f64,
 }
 
+impl SimHost {
+    fn run_later(&self, work: Box<dyn FnOnce() + Send>, usual_delay: Duration, counter: &'static str) {
+        let delay = self.life.world.delay(usual_delay);
+        self.life.world.count(counter);
+        drop(life::spawn(async move {
+            sleep(delay).await;
+            work();
+        }));
+    }
+}
+
 impl Host for SimHost {
     fn now(&self) -> Instant {
         now()
@@ -56,22 +67,12 @@ impl Host for SimHost {
     }
 
     fn on_pool(&self, work: Box<dyn FnOnce() + Send>) {
-        let took = self.life.world.delay(Duration::from_millis(10));
-        self.life.world.count("statements on the pool");
-        drop(life::spawn(async move {
-            sleep(took).await;
-            work();
-        }));
+        self.run_later(work, Duration::from_millis(10), "statements on the pool");
     }
 
     fn in_background(&self, work: Box<dyn FnOnce() + Send>) {
         // Long enough for elections and restarts in between.
-        let took = self.life.world.delay(Duration::from_millis(500));
-        self.life.world.count("rounds of index builds");
-        drop(life::spawn(async move {
-            sleep(took).await;
-            work();
-        }));
+        self.run_later(work, Duration::from_millis(500), "rounds of index builds");
     }
 
     fn in_place(&self, work: &mut dyn FnMut()) {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{ApplyError, BuildRound, Effect, Graph, IndexDefinition, IndexKind, SchemaBuild};
+use samyama_graph::{ApplyError, BuildRound, Effect, Graph, SchemaBuild};
 
 use crate::expression::Context;
 use crate::expression::shared_memory::overwritten_by;
@@ -35,7 +35,10 @@ pub fn recheck_index_memory(
     if bytes > 0 {
         memory.check_growth(Growth { graph, statement_bytes: bytes, next_bytes: bytes })?;
     }
-    created.map_or_else(|| reserve_for_builds(graph, effect, memory), |build| reserve(&build, bytes, memory))
+    match created {
+        Some(build) => reserve(&build, bytes, memory),
+        None => reserve_for_builds(&graph.populations_fed_by(effect), graph, effect, memory),
+    }
 }
 
 fn net_growth_bytes(graph: &Graph, effect: &Effect) -> usize {
@@ -47,20 +50,16 @@ fn reserve(build: &SchemaBuild, bytes: usize, memory: &Arc<dyn SharedMemory>) ->
     build.reserve(bytes, |bytes| Reservation::new(Arc::clone(memory), bytes))
 }
 
-/// Reserves the memory that an effect will need in indexes that are still populating.
+/// Reserves the memory that an effect will need in the populating indexes that it feeds.
 fn reserve_for_builds(
+    fed: &[Arc<SchemaBuild>],
     graph: &Graph,
     effect: &Effect,
     memory: &Arc<dyn SharedMemory>,
 ) -> Result<(), ExecError> {
     // The estimate covers all indexes, so it stays with one that is large and slow to build.
-    let has_terms =
-        |index: &IndexDefinition| matches!(index.kind, IndexKind::Text | IndexKind::Fulltext { .. });
-    let fed = graph.populations_fed_by(effect);
-    let Some(build) = fed.iter().max_by_key(|build| build.index().is_some_and(has_terms)) else {
-        return Ok(());
-    };
-    reserve(build, net_growth_bytes(graph, effect), memory)
+    let slowest = fed.iter().max_by_key(|build| build.index().is_some_and(|index| index.kind.has_terms()));
+    slowest.map_or(Ok(()), |build| reserve(build, net_growth_bytes(graph, effect), memory))
 }
 
 impl Context<'_> {
@@ -78,9 +77,10 @@ impl Context<'_> {
     /// Comes before an effect that may add entries to populating indexes.
     pub(super) fn feed_builds(&self, effect: &Effect) -> Result<(), ExecError> {
         let is_due = || self.statement.effects.len() >= BULK_EFFECTS_MIN || effect.stores_large_value();
-        for build in self.graph().populations_fed_by(effect) {
+        let fed = self.graph().populations_fed_by(effect);
+        for build in &fed {
             if build.unique_index().is_some() {
-                self.await_index(&build)?;
+                self.await_index(build)?;
             }
             while is_due() && build.rounds() >= UNTHROTTLED_ROUNDS && build.is_running() {
                 self.wait_limits().wait(POLL_INTERVAL)?;
@@ -90,7 +90,7 @@ impl Context<'_> {
             .resources
             .memory
             .iter()
-            .try_for_each(|memory| reserve_for_builds(self.graph(), effect, memory))
+            .try_for_each(|memory| reserve_for_builds(&fed, self.graph(), effect, memory))
     }
 
     /// Waits until installing an index in the statement's graph is a short step.

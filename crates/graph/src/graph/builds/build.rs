@@ -29,9 +29,16 @@ pub struct SchemaBuild {
     /// The transaction number at which it had caught up.
     pub(super) ready_at: OnceLock<u64>,
     is_scheduled: AtomicBool,
-    /// The memory for entries that no round has allocated yet, oldest first.
-    reservations: Mutex<Vec<Box<dyn Send>>>,
+    reservations: Mutex<Reservations>,
     unreserved_bytes: AtomicUsize,
+}
+
+/// The memory for entries that no round has allocated yet.
+#[derive(Default)]
+struct Reservations {
+    /// For those that the running round allocates.
+    current: Vec<Box<dyn Send>>,
+    later: Vec<Box<dyn Send>>,
 }
 
 #[derive(Default)]
@@ -132,7 +139,11 @@ impl SchemaBuild {
         graph: &Graph,
         proceed: &dyn Fn() -> bool,
     ) -> Result<BuildRound, ApplyError> {
-        let reserved = lock(&self.reservations).len();
+        let is_shared = std::ptr::eq(slot, &self.shared);
+        if is_shared {
+            let Reservations { current, later } = &mut *lock(&self.reservations);
+            current.append(later);
+        }
         let (earlier, is_running) = (self.nearest(graph).map(|(_, content)| content), Cell::new(true));
         let built = self.target.build(graph, earlier.as_deref(), &|done| {
             self.percent.fetch_max((done * 99.0) as u8, Ordering::Relaxed);
@@ -143,11 +154,9 @@ impl SchemaBuild {
             return Ok(BuildRound::Interrupted);
         }
         slot.set(built?);
-        if std::ptr::eq(slot, &self.shared) {
+        if is_shared {
             self.rounds.fetch_add(1, Ordering::Relaxed);
-            let mut reservations = lock(&self.reservations);
-            let allocated = reserved.min(reservations.len());
-            reservations.drain(..allocated);
+            lock(&self.reservations).current.clear();
         }
         Ok(BuildRound::Done)
     }
@@ -214,13 +223,13 @@ impl SchemaBuild {
         if before + bytes >= RESERVATION_BYTES_MIN {
             let reservation = take(self.unreserved_bytes.swap(0, Ordering::Relaxed))
                 .inspect_err(|_| self.unreserved_bytes.store(before, Ordering::Relaxed))?;
-            lock(&self.reservations).push(Box::new(reservation));
+            lock(&self.reservations).later.push(Box::new(reservation));
         }
         Ok(())
     }
 
     pub fn release_memory(&self) {
-        lock(&self.reservations).clear();
+        *lock(&self.reservations) = Reservations::default();
     }
 
     /// Returns a fraction below 1.

@@ -1,0 +1,71 @@
+//! Validates reads whose snapshot is older than the history, by comparing that snapshot with a recent head on the pool.
+
+use samyama_exec::{Conflict, GraphChange, ReadSet, Validator};
+use samyama_graph::{Draft, Graph, View};
+
+use super::history::History;
+use crate::limits::CHECKPOINT_ROUNDS_MAX;
+
+/// The outcome of validating one read set up to a version that is newer than its snapshot.
+struct Checkpoint {
+    reads: ReadSet,
+    validated_until: View,
+    conflict: Option<Conflict>,
+    /// The version with which the pool has to compare it next.
+    target: Option<View>,
+    rounds: u32,
+}
+
+/// The checkpoints of one transaction. They belong to its current snapshot.
+#[derive(Default)]
+pub(super) struct Checkpoints(Vec<Checkpoint>);
+
+impl Checkpoints {
+    /// Returns the newest version in which the reads are known to hold.
+    pub(super) fn start<'g>(
+        &'g self,
+        reads: &ReadSet,
+        snapshot: &'g Graph,
+    ) -> Result<&'g Graph, &'g Conflict> {
+        match self.0.iter().find(|checkpoint| checkpoint.reads.is_clone_of(reads)) {
+            Some(Checkpoint { conflict: Some(conflict), .. }) => Err(conflict),
+            Some(checkpoint) => Ok(&checkpoint.validated_until),
+            None => Ok(snapshot),
+        }
+    }
+
+    /// Returns true, and leaves work for [`Checkpoints::advance`], if the history does not suffice to validate the reads.
+    pub(super) fn schedule(
+        &mut self,
+        reads: &ReadSet,
+        [snapshot, head]: [&Draft; 2],
+        history: &History,
+    ) -> bool {
+        let is_lost = |start: &Graph| history.since(start.transaction_number(), reads).is_none();
+        if reads.is_empty() || !self.start(reads, snapshot).is_ok_and(is_lost) {
+            return false;
+        }
+        let at =
+            self.0.iter().position(|checkpoint| checkpoint.reads.is_clone_of(reads)).unwrap_or_else(|| {
+                let (reads, validated_until) = (reads.clone(), snapshot.view());
+                self.0.push(Checkpoint { reads, validated_until, conflict: None, target: None, rounds: 0 });
+                self.0.len() - 1
+            });
+        let checkpoint = &mut self.0[at];
+        checkpoint.rounds += 1;
+        checkpoint.target = (checkpoint.rounds <= CHECKPOINT_ROUNDS_MAX).then(|| head.view());
+        checkpoint.target.is_some()
+    }
+
+    /// Runs the scheduled comparisons. The time grows with the data that has changed.
+    pub(super) fn advance(&mut self) {
+        for checkpoint in &mut self.0 {
+            let Some(target) = checkpoint.target.take() else { continue };
+            let start = &checkpoint.validated_until;
+            checkpoint.conflict = Validator::new(&checkpoint.reads, start, &target).and_then(|validator| {
+                GraphChange::between(start, &target).find_map(|change| validator.test(change))
+            });
+            checkpoint.validated_until = target;
+        }
+    }
+}
