@@ -17,8 +17,8 @@ from samyama.testing.bolt import BoltConnection
 __all__ = ["failovers_s"]
 
 _FIRST_FAILURE_AT_S = 0.5
-#: Repeated elections back off. The second failover of a short job is still affected by that.
-_SETTLE_S = 6
+#: A member that was paused twice within 10 s considers its host overloaded, and backs off (decision 0363).
+_SETTLE_S = 11
 
 
 def failovers_s(job: Job, driver: neo4j.Driver, cluster: Cluster) -> tuple[float, float]:

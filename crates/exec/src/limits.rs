@@ -63,3 +63,5 @@ pub(crate) const READS_BEFORE_PROMOTION: usize = 1 << 17;
 
 /// More changes than this get a footprint.
 pub const UNSUMMARIZED_CHANGES_MAX: usize = 256;
+/// A footprint has the keys of this many indexes of each label or type. Lookups in further ones test each change.
+pub const SUMMARIZED_INDEXES_MAX: usize = 8;

@@ -93,8 +93,7 @@ impl ProcedureContext for CallContext<'_, '_> {
     }
 
     fn graph_with_index(&self, index: IndexId) -> Result<Cow<'_, Graph>, ExecError> {
-        self.context.graph().population(index).map_or(Ok(()), |build| self.context.await_index(build))?;
-        Ok(self.context.graph().with_index(index))
+        self.context.graph_with_index(index)
     }
 
     fn first_created_node(&self) -> Option<NodeId> {

@@ -272,16 +272,7 @@ fn differences_are_those_of_the_models(old: &Graph, new: &Graph) -> Result<(), T
             expected.extend(keys.map(|key| Difference::RelationshipProperty(id, key)));
         }
     }
-    let found = BTreeSet::from_iter(old.differences(new));
-    prop_assert!(found.is_superset(&expected), "{found:?} lacks some of {expected:?}");
-    for extra in found.difference(&expected) {
-        let value = match *extra {
-            Difference::NodeProperty(id, key) => new.node_property(id, key),
-            Difference::RelationshipProperty(id, key) => new.relationship_property(id, key),
-            _ => Value::Null,
-        };
-        prop_assert!(matches!(value, Value::String(_) | Value::List(_)), "{extra:?} has not changed");
-    }
+    prop_assert_eq!(BTreeSet::from_iter(old.differences(new)), expected);
     Ok(())
 }
 

@@ -142,6 +142,20 @@ fn a_rebased_draft_equals_the_log_order() {
 }
 
 #[test]
+fn a_rewrite_of_unique_keys_is_rebased_unless_one_of_its_keys_was_taken() {
+    let mut base = populating(None);
+    base.apply_uncommitted(&create(NODES, NODES)).unwrap();
+    let mut draft = base.clone();
+    change(&mut draft, 0, &[(0, 2), (0, 3), (1, 4)]);
+    let is_rebased = [2, 3, 5].map(|key| {
+        let mut head = base.clone();
+        let between = change(&mut head, 1, &[(0, key)]);
+        draft.clone().rebased(&base, &head, between.iter()).is_some()
+    });
+    assert_eq!(is_rebased, [false, false, true]);
+}
+
+#[test]
 fn an_interrupted_round_leaves_no_content() {
     let (draft, calls) = (populating(Some(IndexKind::Text)), std::cell::Cell::new(0));
     let build = draft.population(INDEX).unwrap();

@@ -11,9 +11,7 @@ use samyama_exec::expression::functions::names_in;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{Entity, ExecError, Lookup, Read, Side};
 use samyama_graph::compare::equals;
-use samyama_graph::{
-    Direction, EntityKind, Graph, IndexRange, KeyId, LabelId, Map, NodeId, RelationshipId, Value,
-};
+use samyama_graph::{Direction, EntityKind, IndexRange, KeyId, LabelId, Map, NodeId, RelationshipId, Value};
 
 use crate::native::{Native, Opened, rows};
 
@@ -106,7 +104,8 @@ fn find_nodes(
     let ids: Option<Vec<LabelId>> = labels.iter().map(|name| graph.label(name)).collect();
     let keys: Option<Vec<(KeyId, &Value)>> =
         ident.iter().map(|(key, value)| Some((graph.property_key(key)?, value))).collect();
-    let indexed = ids.as_ref().zip(keys.as_ref()).and_then(|(ids, keys)| by_index(graph, ids, keys));
+    let indexed =
+        ids.as_ref().zip(keys.as_ref()).map_or(Ok(None), |(ids, keys)| by_index(context, ids, keys))?;
     let is_scan = indexed.is_none();
     let (candidates, read) = match indexed {
         Some(found) => found,
@@ -147,7 +146,12 @@ fn find_nodes(
 
 /// Searches the first index whose keys are all given. Returns the nodes and the read for the read set, or
 /// None if there is no such index.
-fn by_index(graph: &Graph, labels: &[LabelId], keys: &[(KeyId, &Value)]) -> Option<(Vec<NodeId>, Read)> {
+fn by_index(
+    context: &dyn ProcedureContext,
+    labels: &[LabelId],
+    keys: &[(KeyId, &Value)],
+) -> Result<Option<(Vec<NodeId>, Read)>, ExecError> {
+    let graph = context.graph_for(Read::Names);
     let on_labels = labels
         .iter()
         .flat_map(|label| graph.seekable_indexes_on(EntityKind::Node(*label)).map(move |one| (*label, one)));
@@ -158,12 +162,12 @@ fn by_index(graph: &Graph, labels: &[LabelId], keys: &[(KeyId, &Value)]) -> Opti
         let Some(equal) = values else { continue };
         let range = IndexRange { equal, ..IndexRange::default() };
         let mut found = Vec::new();
-        graph.index_seek(index.id, &range, &mut found);
+        context.graph_with_index(index.id)?.index_seek(index.id, &range, &mut found);
         let keys = index.keys.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
         let read = Read::NodesMatching(Some(Arc::clone(graph.label_name(label))), Lookup { keys, range });
-        return Some((found.into_iter().map(NodeId).collect(), read));
+        return Ok(Some((found.into_iter().map(NodeId).collect(), read)));
     }
-    None
+    Ok(None)
 }
 
 fn node(value: &Value) -> Result<NodeId, ExecError> {

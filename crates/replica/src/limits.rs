@@ -145,6 +145,9 @@ pub const HISTORY_SEGMENT_BYTES_TARGET: usize = 16 * 1024;
 /// The interval at which the end of an index build is polled.
 pub const BUILD_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// The writer tests at most this many changes against a read set itself.
+pub const LIGHT_CHANGES_MAX: usize = 65_536;
+
 /// Reads are validated on the pool at most this often. If commits still outrun the history, the writer does the last round.
 pub const CHECKPOINT_ROUNDS_MAX: u32 = 4;
 

@@ -8,6 +8,9 @@ pub const FORWARD_SILENCE_MAX: Duration = Duration::from_secs(5);
 /// How many forwarding connections are being opened to one member at a time. In a larger burst, all handshakes time out.
 pub const FORWARD_CONNECTS_MAX: usize = 8;
 
+/// A new leader waits this long for its log to be applied, so that it plans a write with the current indexes.
+pub const REPLAN_WAIT: Duration = Duration::from_millis(500);
+
 /// When another leader is known, the old one may still answer for this long.
 pub const FORWARD_DEPOSED_GRACE: Duration = Duration::from_millis(100);
 

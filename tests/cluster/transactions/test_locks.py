@@ -272,6 +272,22 @@ def test_a_transaction_older_than_the_validation_log_aborts_only_for_a_true_conf
     play(schedule, isolation, validation_log_bytes_max=10_000)
 
 
+def test_large_disjoint_transactions_commit_beside_each_other() -> None:
+    load = "UNWIND range(1, 6000) AS i CREATE (:Row {owner: $owner, id: 6000 * $owner + i})"
+    rewrite = "MATCH (r:Row {owner: $owner}) SET r.id = -r.id"
+    with samyama.open() as db, ThreadPoolExecutor(4) as threads:
+        db.execute("CREATE CONSTRAINT FOR (r:Row) REQUIRE r.id IS UNIQUE").consume()
+
+        def work(owner: int) -> None:
+            db.execute(load, {"owner": owner}).consume()
+            with db.session().begin_transaction() as transaction:
+                transaction.run(rewrite, {"owner": owner}).consume()
+
+        list(threads.map(work, range(8)))
+        ids = db.execute("MATCH (r:Row) WHERE r.id < 0 RETURN -r.id AS id ORDER BY id").value()
+        assert ids == list(range(1, 48_001))
+
+
 def test_long_statements_commit_under_conflicting_traffic() -> None:
     long_write = """MATCH (c:Counter) UNWIND range(1, 300000) AS i WITH c, max(c.n + i - i) AS n
         SET c.n = n + 1 CREATE (:Done:$('Label' + $number))"""

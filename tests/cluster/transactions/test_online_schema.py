@@ -170,6 +170,9 @@ def test_the_next_leader_enforces_a_new_constraint(cluster: Cluster) -> None:
     leader, (survivor, _) = cluster.leader(), cluster.followers()
     ask(leader, "CREATE CONSTRAINT IF NOT EXISTS FOR (d:Doc) REQUIRE d.id IS UNIQUE")
     leader.kill()
+    # The survivor is usually still building the index, and a scan for each row would take hours.
+    lookups = "UNWIND range(1, 60000) AS id MERGE (d:Doc {id: id}) RETURN count(d)"
+    assert ask(survivor, lookups) == [60000]
     with pytest.raises(BoltFailure, match="already exists"):
         ask(survivor, "CREATE (:Doc {id: 60000})")
     leader.restart(120)

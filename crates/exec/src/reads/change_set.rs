@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 
-use rustc_hash::FxHashSet;
-use samyama_graph::{Effect, Graph};
+use rustc_hash::{FxHashMap, FxHashSet};
+use samyama_graph::{Direction, Effect, EntityKind, Graph, IndexDefinition, KeyId, Value};
+use smallvec::SmallVec;
 
 use super::change::GraphChange;
 use super::ids::{IdBitmap, hash_of};
-use super::predicates::{Coverage, Domain, PredicateGroup};
+use super::predicates::{Coverage, Domain, PredicateGroup, PredicateShape, hash_values};
 use super::read::Entity;
-use super::set::{ByName, ReadSet, Reads};
-use crate::limits::UNSUMMARIZED_CHANGES_MAX;
+use super::set::{ByName, ReadSet, Reads, side_number};
+use crate::limits::{SUMMARIZED_INDEXES_MAX, UNSUMMARIZED_CHANGES_MAX};
 
 /// It is cheap to clone.
 #[derive(Clone)]
@@ -19,7 +20,7 @@ pub struct ChangeSet {
     pub footprint: Option<Arc<Footprint>>,
 }
 
-/// The entities, labels and types that changes touch.
+/// The entities, labels, types and index keys that changes touch.
 #[derive(Default)]
 pub struct Footprint {
     entities: IdBitmap,
@@ -28,9 +29,43 @@ pub struct Footprint {
     types: Vec<Arc<str>>,
     /// The hashes of the property keys that were set or removed.
     keys: IdBitmap,
+    /// The sides and the sorted hashes of the end nodes of the relationships that were created or deleted.
+    sides: IdBitmap,
+    pairs: Vec<u64>,
+    index_keys: Vec<IndexKeys>,
     changes_existence: bool,
     changes_labels: bool,
     changes_schema: bool,
+}
+
+/// The keys that entities had in one index before or after a change that can concern it.
+struct IndexKeys {
+    shape: PredicateShape,
+    seed: u64,
+    keys: Vec<KeyId>,
+    /// Sorted.
+    hashes: Vec<u64>,
+}
+
+impl IndexKeys {
+    fn new(index: &IndexDefinition, graph: &Graph) -> Self {
+        let shape = PredicateShape::of_index(index, graph);
+        Self { seed: shape.seed(), shape, keys: index.keys.clone(), hashes: Vec::new() }
+    }
+
+    fn add(&mut self, change: GraphChange, entity: Entity, graph: &Graph) {
+        if !matches!(change, GraphChange::Property(_, key) if !self.keys.contains(&key)) {
+            let values: SmallVec<[Value; 2]> =
+                self.keys.iter().map(|key| entity.property(graph, *key)).collect();
+            self.hashes.push(hash_values(self.seed, &values));
+        }
+    }
+}
+
+fn sort_unique(hashes: &mut Vec<u64>) {
+    hashes.sort_unstable();
+    hashes.dedup();
+    hashes.shrink_to_fit();
 }
 
 impl ChangeSet {
@@ -50,8 +85,12 @@ impl ChangeSet {
 
 impl Footprint {
     fn new(changes: &[GraphChange], before: &Graph, after: &Graph, entries_max: usize) -> Self {
-        let (mut footprint, mut kinds, mut has_nodes) = (Self::default(), FxHashSet::default(), false);
-        let (mut keys, mut previous) = (FxHashSet::default(), None);
+        let (mut footprint, mut keys, mut has_nodes) = (Self::default(), FxHashSet::default(), false);
+        let mut kinds = FxHashMap::<EntityKind, Vec<IndexKeys>>::default();
+        let indexes_on = |kind| {
+            let ordered = after.indexes_on(kind).filter(|index| index.kind.is_ordered());
+            ordered.take(SUMMARIZED_INDEXES_MAX).map(|index| IndexKeys::new(index, after)).collect()
+        };
         for change in changes {
             match change {
                 GraphChange::Existence(_) => footprint.changes_existence = true,
@@ -59,16 +98,20 @@ impl Footprint {
                 GraphChange::Property(_, key) => _ = keys.insert(*key),
                 _ => footprint.changes_schema = true,
             }
-            if let Some(entity) = change.entity().filter(|entity| previous.replace(*entity) != Some(*entity))
-            {
-                footprint.entities.insert(entity.number(), entries_max);
-                has_nodes |= matches!(entity, Entity::Node(_));
-                kinds.extend(entity.kinds(before).chain(entity.kinds(after)));
+            let Some(entity) = change.entity() else { continue };
+            footprint.entities.insert(entity.number(), entries_max);
+            has_nodes |= matches!(entity, Entity::Node(_));
+            for graph in [before, after] {
+                footprint.add_ends(*change, graph, entries_max);
+                for kind in entity.kinds(graph) {
+                    let indexes = kinds.entry(kind).or_insert_with(|| indexes_on(kind));
+                    indexes.iter_mut().for_each(|index| index.add(*change, entity, graph));
+                }
             }
         }
         keys.into_iter()
             .for_each(|key| footprint.keys.insert(hash_of(after.property_key_name(key)), usize::MAX));
-        let named = kinds.into_iter().map(|kind| Domain::of(kind, after));
+        let named = kinds.keys().map(|kind| Domain::of(*kind, after));
         for domain in named.chain(has_nodes.then_some(Domain::Nodes(None))) {
             footprint.domains.insert(hash_of(&domain), usize::MAX);
             if let Domain::Relationships(name) = domain {
@@ -76,7 +119,20 @@ impl Footprint {
                 footprint.types.extend(name);
             }
         }
+        footprint.index_keys = kinds.into_values().flatten().collect();
+        footprint.index_keys.iter_mut().for_each(|index| sort_unique(&mut index.hashes));
+        sort_unique(&mut footprint.pairs);
         footprint
+    }
+
+    fn add_ends(&mut self, change: GraphChange, graph: &Graph, entries_max: usize) {
+        if let GraphChange::Existence(Entity::Relationship(id)) = change
+            && let Some(ends) = graph.relationship(id)
+        {
+            self.sides.insert(side_number(ends.start, Direction::Outgoing), entries_max);
+            self.sides.insert(side_number(ends.end, Direction::Incoming), entries_max);
+            self.pairs.push(hash_of((ends.start, ends.end)));
+        }
     }
 
     /// Returns false only if none of the changes affects the reads.
@@ -101,20 +157,24 @@ impl Footprint {
             return false;
         };
         let mut entities = properties.bitmaps(None).chain([existence, content, for_update]);
-        let has_type = |read: &ByName| {
-            self.types.iter().flat_map(|name| read.bitmaps(Some(name))).any(|ids| !ids.is_empty())
+        let any_of_types = |read: &ByName, test: &dyn Fn(&IdBitmap) -> bool| {
+            self.types.iter().flat_map(|name| read.bitmaps(Some(name))).any(test)
         };
         *everything
             || self.changes_schema
             || self.changes_labels && !label_changes.is_empty()
             || predicates.groups.iter().any(|group| self.overlaps_group(group))
             || predicates.whole_domains.first_common(&self.domains).is_some()
-            || has_type(sides)
-            || has_type(pairs)
+            || any_of_types(sides, &|read| read.first_common(&self.sides).is_some())
+            || any_of_types(pairs, &|read| read.contains_any(&self.pairs))
             || entities.any(|ids| ids.first_common(&self.entities).is_some())
     }
 
-    fn overlaps_group(&self, PredicateGroup { shape, .. }: &PredicateGroup) -> bool {
+    fn overlaps_group(&self, group: &PredicateGroup) -> bool {
+        let shape = &group.shape;
+        if let Some(index) = self.index_keys.iter().find(|index| index.shape == *shape) {
+            return group.matches_any(&index.hashes);
+        }
         let covers_ends =
             matches!((&shape.domain, &shape.coverage), (Domain::Relationships(_), Coverage::Keys(_)));
         let is_in_domain = self.domains.contains(hash_of(&shape.domain))
@@ -131,6 +191,13 @@ impl Footprint {
             + self.entities.memory_bytes()
             + self.domains.memory_bytes()
             + self.keys.memory_bytes()
+            + self.sides.memory_bytes()
+            + size_of_val(&self.pairs[..])
             + size_of_val(&self.types[..])
+            + self
+                .index_keys
+                .iter()
+                .map(|index| size_of_val(index) + size_of_val(&index.hashes[..]))
+                .sum::<usize>()
     }
 }

@@ -71,6 +71,18 @@ impl IdBitmap {
         listed.ids().filter(|id| probed.contains(*id)).min()
     }
 
+    /// Returns whether it contains any of these numbers, which are in ascending order.
+    pub(super) fn contains_any(&self, sorted: &[u64]) -> bool {
+        if sorted.len() <= self.words.len() {
+            return sorted.iter().any(|id| self.contains(*id));
+        }
+        let is_listed = |first: u64| {
+            let next = sorted.get(sorted.partition_point(|id| *id < first));
+            next.is_some_and(|id| id >> self.shift == first >> self.shift)
+        };
+        self.ids().any(is_listed)
+    }
+
     /// Yields the first number of each range, in any order.
     fn ids(&self) -> impl Iterator<Item = u64> {
         self.words.iter().flat_map(move |(at, word)| {

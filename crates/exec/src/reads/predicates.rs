@@ -4,7 +4,7 @@ use std::hash::{BuildHasher, Hasher};
 use std::sync::Arc;
 
 use samyama_graph::compare::{hash_equivalent, identical};
-use samyama_graph::{Bound, EntityKind, Graph, IndexRange, Value};
+use samyama_graph::{Bound, EntityKind, Graph, IndexDefinition, IndexRange, Value};
 
 use super::conditions::is_within_bounds;
 use super::ids::{HASHER, IdBitmap, hash_of};
@@ -59,12 +59,34 @@ pub(super) struct PredicateGroup {
     ranges: Vec<(u64, IndexRange)>,
 }
 
+impl PredicateShape {
+    /// The shape of a lookup of all keys of an index.
+    pub(super) fn of_index(index: &IndexDefinition, graph: &Graph) -> Self {
+        let keys = index.keys.iter().map(|key| Arc::clone(graph.property_key_name(*key))).collect();
+        let domain = Domain::of(index.entity, graph);
+        Self { domain, keys, equalities: index.keys.len(), coverage: Coverage::Nothing }
+    }
+
+    pub(super) fn seed(&self) -> u64 {
+        hash_of((&self.domain, &self.keys))
+    }
+}
+
+pub(super) fn hash_values(seed: u64, values: &[Value]) -> u64 {
+    let mut hasher = HASHER.build_hasher();
+    hasher.write_u64(seed);
+    values.iter().for_each(|value| hash_equivalent(value, &mut hasher));
+    hasher.finish()
+}
+
 impl PredicateGroup {
     fn hash(&self, values: &[Value]) -> u64 {
-        let mut hasher = HASHER.build_hasher();
-        hasher.write_u64(self.seed);
-        values.iter().for_each(|value| hash_equivalent(value, &mut hasher));
-        hasher.finish()
+        hash_values(self.seed, values)
+    }
+
+    /// Returns whether a predicate may match values with any of these sorted hashes.
+    pub(super) fn matches_any(&self, hashes: &[u64]) -> bool {
+        !self.ranges.is_empty() || self.hashes.contains_any(hashes)
     }
 
     /// Returns whether an entity with these values of the keys may match a predicate.
@@ -163,7 +185,7 @@ impl PredicateSet {
             && self.keys + shape.keys.len() <= 2 * READ_LIST_MAX
         {
             self.keys += shape.keys.len();
-            let seed = hash_of((&shape.domain, &shape.keys));
+            let seed = shape.seed();
             self.groups.push(PredicateGroup { shape, seed, hashes: IdBitmap::default(), ranges: Vec::new() });
             return Some(self.groups.len() - 1);
         }

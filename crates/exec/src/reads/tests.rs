@@ -2,8 +2,12 @@ use std::collections::BTreeSet;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
+use samyama_graph::{
+    Direction, Draft, Effect, EntityKind, IndexDefinition, IndexId, IndexKind, KeyId, LabelId, NodeId,
+    RelationshipId, TokenKind, TypeId, Value,
+};
 
-use super::IdBitmap;
+use super::{ChangeSet, IdBitmap, Lookup, Read, ReadSet, Side};
 
 fn bitmap(ids: &[u64], words_max: usize) -> IdBitmap {
     let mut bitmap = IdBitmap::default();
@@ -28,6 +32,8 @@ proptest! {
     fn a_coarse_bitmap_loses_no_id(one in ids(), other in ids(), limits in (1..40_usize, 1..40_usize)) {
         let (mut set, more) = (bitmap(&one, limits.0), bitmap(&other, limits.1));
         prop_assert!(set.first_common(&more).is_some() || !one.iter().any(|id| other.contains(id)));
+        let sorted = Vec::from_iter(BTreeSet::from_iter(other.iter().copied()));
+        prop_assert_eq!(set.contains_any(&sorted), other.iter().any(|id| set.contains(*id)));
         set.extend(&more, limits.0);
         prop_assert!(one.iter().chain(&other).all(|id| set.contains(*id)));
     }
@@ -37,4 +43,55 @@ proptest! {
 fn a_full_bitmap_stays_small_and_excludes_distant_ids() {
     let set = bitmap(&Vec::from_iter(0..1_000_000), 100);
     assert!(set.memory_bytes() < 5_000 && !set.contains(1_001_000));
+}
+
+#[test]
+fn a_large_commit_affects_only_the_readers_of_its_keys_and_end_nodes() {
+    let (label, key) = (LabelId(0), KeyId(0));
+    let (name, entity) = ("x".into(), EntityKind::Node(label));
+    let index = IndexDefinition {
+        id: IndexId(0),
+        name,
+        kind: IndexKind::Range,
+        entity,
+        keys: vec![key],
+        owner: None,
+    };
+    let tokens = [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey]
+        .map(|kind| Effect::CreateToken { kind, id: 0, name: "x".into() });
+    let nodes = (0..1_000).map(|id| Effect::CreateNode {
+        id: NodeId(id),
+        labels: vec![label],
+        properties: vec![(key, Value::Integer(id.cast_signed()))],
+    });
+    let mut before = Draft::default();
+    for effect in tokens.into_iter().chain([Effect::CreateIndex(index)]).chain(nodes) {
+        before.apply(&effect).expect("it fits");
+    }
+    let rewrite_and_link = |id: u64| {
+        let (start, end, type_id) = (NodeId(id), NodeId(id + 1), TypeId(0));
+        [
+            Effect::SetNodeProperty { id: start, key, value: Value::Integer(-id.cast_signed()) },
+            Effect::CreateRelationship {
+                id: RelationshipId(id),
+                start,
+                end,
+                type_id,
+                properties: Vec::new(),
+            },
+        ]
+    };
+    let (effects, mut after) = (Vec::from_iter((1..500).flat_map(rewrite_and_link)), before.clone());
+    effects.iter().for_each(|effect| after.apply(effect).expect("it fits"));
+    let changes = ChangeSet::new(&effects, &before, &after, usize::MAX);
+    let affects = |read| changes.may_affect(&ReadSet::from_iter([read]));
+    let lookup = |value| {
+        let mut lookup = Lookup::of_key("x".into());
+        lookup.range.equal.push(Value::Integer(value));
+        Read::NodesMatching(Some("x".into()), lookup)
+    };
+    let side = |node| Side { node: NodeId(node), direction: Direction::Outgoing, types: None };
+    assert_eq!([7, -7, 700].map(|value| affects(lookup(value))), [true, true, false]);
+    assert_eq!([7, 500].map(|node| affects(Read::Adjacency(side(node)))), [true, false]);
+    assert_eq!([8, 9].map(|end| affects(Read::AdjacencyTowards(side(7), NodeId(end)))), [true, false]);
 }

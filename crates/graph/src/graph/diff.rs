@@ -16,8 +16,7 @@ pub enum Difference {
 }
 
 impl Graph {
-    /// Yields the differences in the nodes and relationships of two versions, whatever their readers may see. A string or a list
-    /// that was replaced by an equal one counts as different.
+    /// Yields the differences in the nodes and relationships of two versions, whatever their readers may see.
     pub fn differences<'g>(&'g self, newer: &'g Graph) -> impl Iterator<Item = Difference> {
         let nodes = [&self.all_nodes, &newer.all_nodes];
         let relationships = [&self.all_relationships, &newer.all_relationships];

@@ -8,6 +8,7 @@
 //! Dropping the last view of a large graph takes long, because it frees everything that only this view holds.
 //! Do it on a thread that nobody waits for.
 
+use std::mem::take;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -174,27 +175,17 @@ impl Draft {
             let (labels, types, keys) = graph.token_counts();
             graph.schema_epoch.wrapping_sub(u64::from(labels + types + keys))
         };
-        let unique = || base.indexes.iter().filter(|index| index.definition.owner.is_some());
-        let is_enforced = unique().all(|index| !base.is_populating(index.definition.id));
+        let is_enforced = base.populations().all(|(_, build)| build.unique_index().is_none());
         if schema(&self) != schema(base) || schema(head) != schema(base) || !is_enforced {
             return None;
         }
-        let own = self.graph.clone();
+        let expected = self.fingerprint.wrapping_add(head.fingerprint).wrapping_sub(base.fingerprint);
+        // A key that this transaction has inserted and removed again would collide only in log order.
+        self.graph.reserved_keys = take(&mut self.graph.removed_keys);
         between.try_for_each(|effect| self.graph.change(effect)).ok()?;
+        self.graph.removed_keys = take(&mut self.graph.reserved_keys);
         self.graph.transaction_number = head.transaction_number;
-        // A key that this transaction has inserted and removed again could collide in log order. The counters are only
-        // comparable along the versions of one draft, and so not with those of `head`.
-        let may_collide = unique().any(|old| {
-            let [Some(own), Some(both)] = [&own, &self.graph].map(|graph| graph.index(old.definition.id))
-            else {
-                return true;
-            };
-            own.insertions != old.insertions
-                && own.removals != old.removals
-                && both.insertions != own.insertions
-        });
-        let expected = own.fingerprint.wrapping_add(head.fingerprint).wrapping_sub(base.fingerprint);
-        (!may_collide && self.fingerprint == expected).then_some(self)
+        (self.fingerprint == expected).then_some(self)
     }
 
     fn apply_for_actor(&mut self, effect: &Effect) -> Result<(), ApplyError> {
@@ -239,6 +230,7 @@ impl Draft {
             "transaction {number} applied after {last}: the log has a hole or was applied twice"
         );
         self.graph.transaction_number = number;
+        take(&mut self.graph.removed_keys);
         self.undo_log.iter_mut().for_each(UndoLog::clear);
     }
 
@@ -272,6 +264,7 @@ impl Draft {
     /// Lowers the transaction number, after the whole undo log of the last transaction was applied.
     pub fn finish_undo(&mut self) {
         self.graph.transaction_number -= 1;
+        take(&mut self.graph.removed_keys);
     }
 
     /// Returns the draft as a view that hides nothing.

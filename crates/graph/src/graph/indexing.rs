@@ -1,5 +1,6 @@
 //! Creates and drops indexes and constraints, and updates the entries of indexes when the graph changes.
 
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::Arc;
 
 use smallvec::SmallVec;
@@ -9,6 +10,7 @@ use crate::index::schema_catalog::Numbers;
 use crate::index::{Index, IndexKey, index_keys};
 use crate::store::properties::PropertyStore;
 use crate::store::record::{Labels, Properties, PropertyList};
+use crate::store::sorted_set::SortedSet;
 use crate::{
     ApplyError, ConstraintDefinition, ConstraintKind, EntityKind, Graph, IndexDefinition, IndexId, TypeId,
 };
@@ -21,6 +23,31 @@ fn covers_node(definition: &IndexDefinition, labels: &Labels) -> bool {
 pub(crate) type IndexEntryKey = (u32, IndexKey);
 /// The entries of one entity, which are mostly one or two.
 type IndexEntryKeys = SmallVec<[IndexEntryKey; 2]>;
+
+/// A superset of some keys of unique indexes.
+#[derive(Clone, Default)]
+pub(crate) struct UniqueKeys(SortedSet<u64, 64>);
+
+impl UniqueKeys {
+    fn hash(entry: &IndexEntryKey) -> u64 {
+        BuildHasherDefault::<DefaultHasher>::new().hash_one(entry)
+    }
+
+    fn insert(&mut self, entry: &IndexEntryKey) {
+        let hash = Self::hash(entry);
+        if !self.has_hash(hash) {
+            self.0.insert(hash);
+        }
+    }
+
+    fn contains(&self, entry: &IndexEntryKey) -> bool {
+        self.0.last().is_some() && self.has_hash(Self::hash(entry))
+    }
+
+    fn has_hash(&self, hash: u64) -> bool {
+        self.0.after(|other| *other < hash).next() == Some(&hash)
+    }
+}
 
 impl Graph {
     fn check_name(&self, name: &Arc<str>) -> Result<(), ApplyError> {
@@ -179,7 +206,10 @@ impl Graph {
     }
 
     pub(crate) fn check_unique(&self, entries: &[IndexEntryKey], id: u64) -> Result<(), ApplyError> {
-        for (number, key) in entries {
+        for entry @ (number, key) in entries {
+            if self.reserved_keys.contains(entry) {
+                return Err(ApplyError::Inconsistent(format!("a key of index {number} is reserved")));
+            }
             if let Some(index) = self.indexes.get(*number)
                 && let Some(constraint) = &index.definition.owner
                 && let Some(existing) = index.find(key)
@@ -201,9 +231,12 @@ impl Graph {
     }
 
     pub(crate) fn remove_entries(&mut self, entries: IndexEntryKeys, id: u64) {
-        for (number, key) in entries {
-            if let Some(index) = self.indexes.get_mut(number) {
-                index.remove(key, id);
+        for entry in entries {
+            if let Some(index) = self.indexes.get_mut(entry.0) {
+                if index.definition.owner.is_some() {
+                    self.removed_keys.insert(&entry);
+                }
+                index.remove(entry.1, id);
             }
         }
     }

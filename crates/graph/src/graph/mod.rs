@@ -79,6 +79,10 @@ pub struct Graph {
     pub(crate) constraints: SchemaCatalog<ConstraintDefinition>,
     /// The number of constraints on single entities, which are all constraints except uniqueness.
     pub(crate) rules: u32,
+    /// The unique keys that the current transaction has removed, also if it had inserted them itself.
+    pub(crate) removed_keys: indexing::UniqueKeys,
+    /// Keys that count as taken. Empty outside [`Draft::rebased`](crate::Draft::rebased).
+    pub(crate) reserved_keys: indexing::UniqueKeys,
     /// A fingerprint of the indexes and constraints alone.
     pub(crate) schema_fingerprint: u128,
 
@@ -419,9 +423,15 @@ impl Graph {
         numbers.into_iter().filter_map(move |number| self.indexes.get(number)).map(|index| &index.definition)
     }
 
-    /// Yields those of [`Graph::indexes_on`] that [`Graph::index_seek`] can read.
+    /// Yields those of [`Graph::indexes_on`] that lookups should use. One that is populating needs [`Graph::with_index`].
     pub fn seekable_indexes_on(&self, entity: EntityKind) -> impl Iterator<Item = &IndexDefinition> + '_ {
-        self.indexes_on(entity).filter(|index| index.kind.is_ordered() && !self.is_populating(index.id))
+        self.indexes_on(entity).filter(|index| index.kind.is_ordered() && self.is_available(index))
+    }
+
+    /// Returns whether statements can rely on an index. That of a constraint is available from its commit, also on a member that is
+    /// still building it: a loader that scanned instead would take far longer than the build.
+    pub fn is_available(&self, index: &IndexDefinition) -> bool {
+        index.owner.is_some() || !self.is_populating(index.id)
     }
 
     /// Yields the constraints on a label or type, in the order in which they were created.

@@ -67,9 +67,6 @@ pub(crate) struct Index {
     /// Empty unless this is a text index.
     trigrams: Trigrams,
     points: PointSet,
-    /// Count the calls of [`Index::insert`] and [`Index::remove`].
-    pub(crate) insertions: u64,
-    pub(crate) removals: u64,
     /// Shared by all versions of the index.
     versions: Arc<()>,
 }
@@ -94,8 +91,6 @@ impl Index {
             fields: Vec::new(),
             trigrams: Trigrams::default(),
             points: PointSet::default(),
-            insertions: 0,
-            removals: 0,
             versions: Arc::default(),
         }
     }
@@ -133,7 +128,6 @@ impl Index {
     }
 
     pub(crate) fn insert(&mut self, key: IndexKey, id: u64) {
-        self.insertions += 1;
         if let Some((field, value)) = self.field_of(&key) {
             return field.update(id, value, true);
         }
@@ -147,7 +141,6 @@ impl Index {
     }
 
     pub(crate) fn remove(&mut self, key: IndexKey, id: u64) {
-        self.removals += 1;
         if let Some((field, value)) = self.field_of(&key) {
             return field.update(id, value, false);
         }

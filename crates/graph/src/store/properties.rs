@@ -41,10 +41,10 @@ pub(crate) fn position(columns: &[PropertyColumn], key: KeyId) -> Option<usize> 
     columns.binary_search_by_key(&key, |column| column.key).ok()
 }
 
-/// Strings and lists are compared by address, so equal copies count as changed.
+/// Versions share most strings and lists, which saves comparing them.
 fn is_unchanged(old: ValueRef<'_>, new: ValueRef<'_>) -> bool {
     use std::sync::Arc as Shared;
-    match (old, new) {
+    let is_shared = match (old, new) {
         (ValueRef::String(a), ValueRef::String(b)) => Shared::ptr_eq(a, b),
         (ValueRef::FloatList(FloatList::Single(a)), ValueRef::FloatList(FloatList::Single(b))) => {
             Shared::ptr_eq(a, b)
@@ -53,8 +53,9 @@ fn is_unchanged(old: ValueRef<'_>, new: ValueRef<'_>) -> bool {
             Shared::ptr_eq(a, b)
         }
         (ValueRef::Other(Value::List(a)), ValueRef::Other(Value::List(b))) => Shared::ptr_eq(a, b),
-        _ => identical(&old.to_value(), &new.to_value()),
-    }
+        _ => false,
+    };
+    is_shared || identical(&old.to_value(), &new.to_value())
 }
 
 impl PropertyStore {

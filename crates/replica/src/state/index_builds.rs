@@ -2,9 +2,10 @@
 
 use std::sync::{Arc, Weak};
 
-use samyama_graph::{BuildRound, IndexId, SchemaBuild, View};
+use samyama_graph::{BuildRound, Draft, IndexId, SchemaBuild, View};
 
 use super::{Published, ReplicaState, vector_builds};
+use crate::limits::BUILD_POLL_INTERVAL;
 
 /// The index of a constraint may exceed this by one, because writes would wait for it after a failover.
 const CONCURRENT_BUILDS_MAX: usize = 2;
@@ -31,6 +32,14 @@ impl ReplicaState {
         drop(running);
     }
 
+    /// As long as the result exists, no index becomes ready that lags far behind the writer's next head. The writer would have to
+    /// catch up for it.
+    pub(crate) fn announce(&self, next_head: &Draft) -> Option<Arc<View>> {
+        let view = next_head.populations().next().map(|_| Arc::new(next_head.view()))?;
+        *self.upcoming.lock() = Arc::downgrade(&view);
+        Some(view)
+    }
+
     fn start_rounds(self: &Arc<Self>, view: &View, running: &mut RunningRounds) {
         running.retain(|(_, token)| token.strong_count() > 0);
         let mut idle: Vec<_> =
@@ -54,15 +63,24 @@ impl ReplicaState {
 }
 
 fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
-    match build.run_round(&view, &|| build.is_scheduled() && replica.strong_count() > 0) {
-        Ok(BuildRound::Done) => {
-            drop(view);
-            let newest = replica.upgrade().map(|replica| replica.published());
-            if let Some(newest) = newest.filter(|newest| build.is_close_to(&newest.view)) {
-                build.set_ready(&newest.view);
-            }
+    if !build.is_close_to(&view) {
+        match build.run_round(&view, &|| build.is_scheduled() && replica.strong_count() > 0) {
+            Ok(BuildRound::Done) => {}
+            Ok(BuildRound::Busy | BuildRound::Interrupted) => return,
+            Err(error) => panic!("a committed constraint does not hold: {error}"),
         }
-        Ok(BuildRound::Busy | BuildRound::Interrupted) => {}
-        Err(error) => panic!("a committed constraint does not hold: {error}"),
+    }
+    drop(view);
+    let Some(replica) = replica.upgrade() else { return };
+    // In this order, because the upcoming view disappears once it is published.
+    let upcoming = replica.upcoming.lock().upgrade();
+    let newest = replica.published();
+    if !build.is_close_to(&newest.view) {
+        return;
+    }
+    if upcoming.is_none_or(|upcoming| build.is_close_to(&upcoming)) {
+        build.set_ready(&newest.view);
+    } else {
+        std::thread::sleep(BUILD_POLL_INTERVAL);
     }
 }

@@ -11,7 +11,7 @@ mod vector_files;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use arc_swap::ArcSwap;
@@ -161,6 +161,8 @@ pub struct ReplicaState {
     published: ArcSwap<Published>,
     /// Held while `published` is replaced, which the index builder does too.
     publishing: Mutex<index_builds::RunningRounds>,
+    /// See [`ReplicaState::announce`].
+    upcoming: Mutex<Weak<View>>,
     outcomes: Mutex<Outcomes>,
     /// Replicated state. Only the state machine changes it, immediately before it publishes the view that
     /// belongs to it.
@@ -198,6 +200,7 @@ impl ReplicaState {
                 is_closed: false,
             }),
             publishing: Mutex::default(),
+            upcoming: Mutex::default(),
             outcomes: Mutex::default(),
             keys: Mutex::default(),
             history: Arc::default(),

@@ -1,10 +1,11 @@
-//! Validates reads whose snapshot is older than the history, by comparing that snapshot with a recent head on the pool.
+//! Validates reads on the pool, by comparing their snapshot with a recent head. That is needed if the history no longer has the changes
+//! in between, or if testing them would occupy the writer for long.
 
 use samyama_exec::{Conflict, GraphChange, ReadSet, Validator};
 use samyama_graph::{Draft, Graph, View};
 
 use super::history::History;
-use crate::limits::CHECKPOINT_ROUNDS_MAX;
+use crate::limits::{CHECKPOINT_ROUNDS_MAX, LIGHT_CHANGES_MAX};
 
 /// The outcome of validating one read set up to a version that is newer than its snapshot.
 struct Checkpoint {
@@ -34,15 +35,16 @@ impl Checkpoints {
         }
     }
 
-    /// Returns true, and leaves work for [`Checkpoints::advance`], if the history does not suffice to validate the reads.
+    /// Returns true, and leaves work for [`Checkpoints::advance`], if the writer should not validate the reads yet.
     pub(super) fn schedule(
         &mut self,
         reads: &ReadSet,
         [snapshot, head]: [&Draft; 2],
         history: &History,
     ) -> bool {
-        let is_lost = |start: &Graph| history.since(start.transaction_number(), reads).is_none();
-        if reads.is_empty() || !self.start(reads, snapshot).is_ok_and(is_lost) {
+        let is_far =
+            |start: &Graph| !history.has_few_since(start.transaction_number(), reads, LIGHT_CHANGES_MAX);
+        if reads.is_empty() || !self.start(reads, snapshot).is_ok_and(is_far) {
             return false;
         }
         let at =

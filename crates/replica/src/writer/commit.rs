@@ -81,7 +81,7 @@ impl Core {
                 return self.wait(job, wait);
             }
         }
-        if transaction.rebases == 0 {
+        if transaction.rebases == 0 && !job.attempts.has_asked_to_merge {
             open.contention.review(transaction, self.host.now());
         }
         if transaction.effects.is_empty() && !transaction.takes_key {
@@ -89,7 +89,10 @@ impl Core {
             open.answer(Waiter::new(job, Ok(result)));
             return self.end(id);
         }
-        let Some(path) = open.plan_merge(transaction, &[]) else { return self.preparing.push(job) };
+        let path = match open.plan_merge(&mut job.attempts, transaction, &[]) {
+            Ok(path) => path,
+            Err(deferral) => return self.defer(job, &deferral),
+        };
         let result = WriteResult {
             builds: transaction.builds.clone(),
             changes: transaction.changes.take(),
@@ -123,9 +126,12 @@ impl Core {
             refuse(job, Refusal::ReadOnly);
         } else {
             transaction.builds.append(&mut result.builds);
-            let Some(path) = open.plan_merge(&mut transaction, &result.effects) else {
-                job.attempts.suspended = Some((transaction, Box::new(result)));
-                return self.preparing.push(job);
+            let path = match open.plan_merge(&mut job.attempts, &mut transaction, &result.effects) {
+                Ok(path) => path,
+                Err(deferral) => {
+                    job.attempts.suspended = Some((transaction, Box::new(result)));
+                    return self.defer(job, &deferral);
+                }
             };
             result.builds.clone_from(&transaction.builds);
             let effects: Effects = std::mem::take(&mut result.effects).into();

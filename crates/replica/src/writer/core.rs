@@ -83,8 +83,9 @@ impl Core {
         let Some(mut open) = self.open.take() else { return };
         self.replica.clear_prepared();
         self.given_ids = open.head.reserved();
+        let woken = std::mem::take(&mut self.woken).into_iter();
         let parked: Vec<Job> =
-            std::mem::take(&mut self.woken).into_iter().chain(open.locks.unpark(|_, _| true)).collect();
+            woken.chain(open.merges.waiting).chain(open.locks.unpark(|_, _| true)).collect();
         let waiting = open.waiters.into_iter().chain(open.dependents);
         let again: Vec<Job> = waiting.filter_map(Waiter::into_job).chain(parked).collect();
         for job in again.into_iter().rev() {
@@ -134,14 +135,19 @@ impl Core {
 
     /// Returns true if there is a job that could run.
     pub fn has_work(&self) -> bool {
-        !self.queue.is_empty() || !self.woken.is_empty()
+        !self.queue.is_empty()
+            || !self.woken.is_empty()
+            || self.open.as_ref().is_some_and(|open| open.merges.is_due())
     }
 
     /// Runs the next job. Returns false if there is none, or if the writer is closed.
     pub fn run_next(&mut self, todo: &mut PendingActions) -> bool {
         self.install_ready_indexes();
-        let Some(open) = &self.open else { return false };
-        let Some(job) = self.woken.pop_front().or_else(|| self.queue.pop_front()) else { return false };
+        let Some(open) = &mut self.open else { return false };
+        let next =
+            self.woken.pop_front().or_else(|| open.merges.pop_due()).or_else(|| self.queue.pop_front());
+        let Some(mut job) = next else { return false };
+        (job.attempts.merge_turn, job.attempts.upcoming) = (None, None);
         match open.locks.expected_wait(&job) {
             Some(wait) => self.park(job, wait),
             None => self.run(job, todo),

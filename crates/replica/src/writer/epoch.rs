@@ -12,6 +12,7 @@ use super::history::{Effects, History};
 use super::job::{Job, JobKind, Refusal, Reply, refuse, send};
 use super::keys::{KeyStatus, KeysOnHead};
 use super::locks::{HeldChanges, LockSettings, Locks};
+use super::merge::MergeQueue;
 use super::transaction::Transaction;
 use crate::answer;
 use crate::engine::{Statement, WriteContext, WriteResult};
@@ -126,6 +127,7 @@ pub struct OpenEpoch {
     pub(super) history: History,
     pub(super) locks: Locks,
     pub(super) contention: Contention,
+    pub(super) merges: MergeQueue,
     pub(super) context: WriteContext,
     pub(super) keys: KeysOnHead,
     /// Jobs that wait for the entry that is being filled.
@@ -148,6 +150,7 @@ impl OpenEpoch {
                 read_set_entries_max: settings.read_set_entries_max,
             },
             contention: Contention::new(settings.update_lock_window),
+            merges: MergeQueue::default(),
             head,
             generation,
             locks: Locks::new(settings),

@@ -49,8 +49,8 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
         Refusal::NoTurn => Failure::new(
             "Neo.TransientError.Request.NoThreadsAvailable",
             "51N73",
-            "The statement has waited too long for its turn: as much as may be is not committed yet \
-             (limits.uncommitted_bytes_max). Nothing of it was done.",
+            "The statement has waited too long for its turn: the leader is overloaded, or its uncommitted \
+             entries have reached limits.uncommitted_bytes_max. Nothing of it was done.",
         ),
         Refusal::KeyStale => Failure::new(
             STALE_KEY,

@@ -80,6 +80,10 @@ impl Head {
         self.epoch
     }
 
+    pub fn replica(&self) -> &ReplicaState {
+        &self.replica
+    }
+
     pub fn draft(&self) -> &Draft {
         &self.draft
     }

@@ -103,17 +103,30 @@ impl History {
 
     /// Yields the changes after transaction number `base` that may affect the reads. Returns None if any is no longer kept.
     pub fn since(&self, base: u64, reads: &ReadSet) -> Option<impl Iterator<Item = GraphChange>> {
-        let large = self.large_since(base).filter(|commit| commit.footprint.overlaps(reads));
-        let large: Vec<_> = large.map(|commit| commit.changes.as_deref()).collect::<Option<_>>()?;
+        let large = self.overlapping_since(base, reads)?;
         let small = self.changes.range(self.count_until(base)..).map(|(_, change)| *change);
-        (base >= self.from).then(|| small.chain(large.into_iter().flatten().copied()))
+        Some(small.chain(large.into_iter().flatten().copied()))
     }
 
-    /// Yields the effects after transaction number `base`, if they are kept and take at most `bytes_max`.
-    pub fn effects_since(&self, base: u64, bytes_max: usize) -> Option<impl Iterator<Item = &Effect>> {
+    /// Returns whether [`History::since`] yields at most this many changes.
+    pub fn has_few_since(&self, base: u64, reads: &ReadSet, count_max: usize) -> bool {
+        self.overlapping_since(base, reads).is_some_and(|large| {
+            large.iter().map(|changes| changes.len()).sum::<usize>() + self.changes.len()
+                - self.count_until(base)
+                <= count_max
+        })
+    }
+
+    fn overlapping_since(&self, base: u64, reads: &ReadSet) -> Option<Vec<&Vec<GraphChange>>> {
+        let large = self.large_since(base).filter(|commit| commit.footprint.overlaps(reads));
+        (base >= self.from).then(|| large.map(|commit| commit.changes.as_deref()).collect())?
+    }
+
+    /// Returns the effects after transaction number `base`, if they are kept and take at most `bytes_max`.
+    pub fn effects_since(&self, base: u64, bytes_max: usize) -> Option<Vec<Effects>> {
         let later = self.effects.range(self.effects.len().checked_sub((self.last - base) as usize)?..);
         later.clone().try_fold(bytes_max, |left, (_, bytes)| left.checked_sub(*bytes))?;
-        Some(later.flat_map(|(effects, _)| effects.iter()))
+        Some(later.map(|(effects, _)| Arc::clone(effects)).collect())
     }
 
     /// Returns the number of changes after `base`, or None if they may soon be dropped.

@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use samyama_base::panics::{self, PanicId};
 use samyama_exec::{ChangeSet, ExecError, Reservation};
-use samyama_graph::SchemaBuild;
+use samyama_graph::{SchemaBuild, View};
 use samyama_raft::{Leadership, LogIndex};
 use tokio::sync::oneshot;
 
@@ -41,6 +41,11 @@ pub(super) struct AttemptState {
     pub memory: Option<Reservation>,
     /// The validations of constraints that its last run has done, so that the next one only has to catch up.
     pub validations: Vec<Arc<SchemaBuild>>,
+    /// See [`MergeQueue`](super::merge::MergeQueue).
+    pub has_asked_to_merge: bool,
+    pub merge_turn: Option<Arc<()>>,
+    /// See [`ReplicaState::announce`](crate::state::ReplicaState::announce).
+    pub upcoming: Option<Arc<View>>,
     /// Set when it has lost its locks. The lock table also sees from its weak reference whether the job still exists.
     pub is_expired: Option<Arc<AtomicBool>>,
 }
@@ -191,14 +196,14 @@ impl Job {
     pub(super) fn prepare(&mut self, entries_max: usize) {
         match (&mut self.kind, &mut self.attempts.suspended) {
             (JobKind::Commit { transaction, .. }, _) => {
-                let Transaction { changes, effects, before, draft, checkpoints, .. } = &mut **transaction;
-                checkpoints.advance();
+                transaction.checkpoints.advance();
+                transaction.finish_rebase(&[]);
+                let Transaction { changes, effects, before, draft, .. } = &mut **transaction;
                 changes.get_or_insert_with(|| ChangeSet::new(effects, before, draft, entries_max));
-                transaction.rebuild_error = transaction.rebuild(&[]).err();
             }
             (_, Some((transaction, result))) => {
                 transaction.checkpoints.advance();
-                transaction.rebuild_error = transaction.rebuild(&result.effects).err()
+                transaction.finish_rebase(&result.effects);
             }
             (JobKind::Step { transaction: Some(transaction), .. }, None) => transaction.checkpoints.advance(),
             _ => {}

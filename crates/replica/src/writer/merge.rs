@@ -1,12 +1,15 @@
 //! Merges a validated transaction with the commits since its snapshot. What would occupy the writer for long is done on the pool.
 
-use std::sync::Arc;
+use std::collections::VecDeque;
+use std::sync::{Arc, Weak};
 
 use samyama_graph::{Draft, Effect};
 
+use super::core::Core;
 use super::epoch::OpenEpoch;
 use super::head::HeadError;
 use super::history::{Effects, effects_bytes};
+use super::job::{AttemptState, Job};
 use super::transaction::Transaction;
 use crate::keys::Keyed;
 use crate::limits::{LIGHT_EFFECTS_MAX, REBASES_MAX, SMALL_EFFECTS_MAX};
@@ -15,8 +18,9 @@ use crate::limits::{LIGHT_EFFECTS_MAX, REBASES_MAX, SMALL_EFFECTS_MAX};
 const UNESTIMATED_BYTES_MAX: u64 = 1 << 20;
 /// This many effects are about as large as all that the history keeps.
 const MEASURED_EFFECTS_MAX: usize = 1 << 18;
-/// If a draft cannot be adopted after this many rebases, it probably never can.
-const REBASES_FOR_SIZE_MAX: u32 = 2;
+const USUAL_EFFECT_BYTES: usize = 256;
+/// If a draft cannot be adopted after it was rebuilt this often, it probably never can.
+const REBUILDS_FOR_SIZE_MAX: u32 = 3;
 
 pub(super) enum CommitPath {
     /// This draft has both sides, and becomes the head.
@@ -25,30 +29,81 @@ pub(super) enum CommitPath {
     Reapply,
 }
 
+/// Why a transaction cannot be merged yet.
+pub(super) enum Deferral {
+    /// Its snapshot was moved to the head, and its draft has to follow on the pool.
+    Rebase,
+    /// It has to wait in the [`MergeQueue`].
+    Turn,
+}
+
+/// Large transactions merge one at a time. Otherwise each commit would make the rebases of all others useless.
+#[derive(Default)]
+pub(super) struct MergeQueue {
+    /// Exists while one of them is being rebased.
+    turn: Weak<()>,
+    pub(super) waiting: VecDeque<Job>,
+}
+
+impl MergeQueue {
+    pub(super) fn is_due(&self) -> bool {
+        !self.waiting.is_empty() && self.turn.strong_count() == 0
+    }
+
+    pub(super) fn pop_due(&mut self) -> Option<Job> {
+        if self.is_due() { self.waiting.pop_front() } else { None }
+    }
+
+    /// Returns whether a job may merge now. One that has asked before does not go to the back again.
+    fn admits(&self, attempts: &mut AttemptState) -> bool {
+        let is_first = std::mem::replace(&mut attempts.has_asked_to_merge, true) || self.waiting.is_empty();
+        is_first && self.turn.strong_count() == 0
+    }
+}
+
+impl Core {
+    pub(super) fn defer(&mut self, job: Job, deferral: &Deferral) {
+        match (deferral, &mut self.open) {
+            (Deferral::Turn, Some(open)) => open.merges.waiting.push_back(job),
+            _ => self.preparing.push(job),
+        }
+    }
+}
+
 impl OpenEpoch {
     /// Chooses how to merge a transaction, whose effects are `last` if it is an auto-commit write.
-    /// Returns None if it has moved the snapshot to the head instead, and
-    /// the draft has to be rebuilt on the pool.
     pub(super) fn plan_merge(
         &mut self,
+        attempts: &mut AttemptState,
         transaction: &mut Transaction,
         last: &[Effect],
-    ) -> Option<CommitPath> {
+    ) -> Result<CommitPath, Deferral> {
+        self.head.draft_mut().install_ready_indexes();
         let (effects, size_bytes) =
             (if last.is_empty() { &transaction.effects } else { last }, self.head.draft().size_bytes());
+        let is_large = effects.len() > self.light_effects_max();
+        if is_large && !self.merges.admits(attempts) {
+            return Err(Deferral::Turn);
+        }
         let allowed_bytes = UNESTIMATED_BYTES_MAX << transaction.rebases;
         let has_grown = transaction.estimated_at_bytes.is_some_and(|then| size_bytes > then + allowed_bytes);
+        let mut between = None;
         if has_grown && transaction.rebases < REBASES_MAX {
             (transaction.estimated_at_bytes, transaction.needs_memory_check) = (Some(size_bytes), true);
         } else if let Some(draft) = self.merged_draft(transaction, effects) {
-            return Some(CommitPath::Adopt(Box::new(draft)));
-        } else if !self.needs_rebase(transaction, effects.len()) {
-            return Some(CommitPath::Reapply);
+            attempts.upcoming = self.head.replica().announce(&draft);
+            return Ok(CommitPath::Adopt(Box::new(draft)));
+        } else if self.needs_rebase(transaction, effects.len()) {
+            between = self.smaller_side(transaction, effects, usize::MAX);
+        } else {
+            return Ok(CommitPath::Reapply);
         }
-        transaction.rebases += 1;
-        transaction.move_to(self.head.draft());
+        if is_large {
+            self.merges.turn = Arc::downgrade(attempts.merge_turn.insert(Arc::default()));
+        }
+        transaction.rebase(self.head.draft(), between);
         self.history.set_base(transaction.id, transaction.base());
-        None
+        Err(Deferral::Rebase)
     }
 
     pub(super) fn merge(
@@ -66,7 +121,12 @@ impl OpenEpoch {
         }
     }
 
-    /// Applies the later commits to the transaction's draft, if they are smaller.
+    /// Returns how many effects the writer applies itself. It doubles with each rebase, so that every transaction commits.
+    fn light_effects_max(&self) -> usize {
+        LIGHT_EFFECTS_MAX.min(self.context.read_set_entries_max)
+    }
+
+    /// Applies the later commits to the transaction's draft, if that is quick.
     fn merged_draft(&self, transaction: &Transaction, effects: &[Effect]) -> Option<Draft> {
         let (Transaction { before, draft, .. }, head) = (transaction, self.head.draft());
         if draft.lacks_index_of(head) {
@@ -75,25 +135,32 @@ impl OpenEpoch {
         if transaction.base() == self.head.number() {
             return Some(draft.clone());
         }
-        if effects.len() <= SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max) {
+        let light_bytes = (self.light_effects_max() * USUAL_EFFECT_BYTES) << transaction.rebases;
+        let between = self.smaller_side(transaction, effects, light_bytes)?;
+        draft.clone().rebased(before, head, between.iter().flat_map(|effects| effects.iter()))
+    }
+
+    /// Returns the commits since the snapshot, if they are smaller than the transaction's own effects and than `bytes_max`.
+    fn smaller_side(
+        &self,
+        transaction: &Transaction,
+        own: &[Effect],
+        bytes_max: usize,
+    ) -> Option<Vec<Effects>> {
+        if own.len() <= SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max) {
             return None;
         }
-        let own_bytes = effects_bytes(&effects[..effects.len().min(MEASURED_EFFECTS_MAX)]);
-        let between = self.history.effects_since(transaction.base(), own_bytes)?;
-        draft.clone().rebased(before, head, between)
+        let own_bytes = effects_bytes(&own[..own.len().min(MEASURED_EFFECTS_MAX)]);
+        self.history.effects_since(transaction.base(), own_bytes.min(bytes_max))
     }
 
     fn needs_rebase(&self, transaction: &Transaction, count: usize) -> bool {
-        let light_max = LIGHT_EFFECTS_MAX.min(self.context.read_set_entries_max);
-        let lag = self.history.safe_lag(transaction.base());
+        let light_max = self.light_effects_max() << transaction.rebases;
         let is_worthwhile = if transaction.changes_schema() {
             // A new constraint has to catch up.
-            lag.is_none_or(|lag| lag > count + (light_max << transaction.rebases))
+            self.history.safe_lag(transaction.base()).is_none_or(|lag| lag > count + light_max)
         } else {
-            // Among transactions of the same size, it would be as far behind afterwards.
-            count > light_max
-                && transaction.rebases < REBASES_FOR_SIZE_MAX
-                && lag.is_none_or(|lag| lag < count)
+            count > light_max && transaction.rebuilds < REBUILDS_FOR_SIZE_MAX
         };
         (transaction.misses_index_of(self.head.draft()) || is_worthwhile) && transaction.rebases < REBASES_MAX
     }

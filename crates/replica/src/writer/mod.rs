@@ -12,7 +12,7 @@
 //! - `held.rs` keeps an open transaction between two statements, and gives it up when its session ends.
 //! - `in_flight.rs` keeps the entries that are proposed and not resolved yet.
 //! - `validation.rs` tests the reads of a transaction (`transaction.rs`) against later commits (`history.rs`). It alone makes
-//!   transactions serializable. `checkpoint.rs` covers the commits that the history no longer has.
+//!   transactions serializable. `checkpoint.rs` does that on the pool if there are too many.
 //! - `locks.rs` and `waits.rs` make statements wait, so that validation rarely fails. `contention.rs` chooses the reads that lock.
 //! - `keys.rs` lets no transaction with a key take effect twice.
 //! - `panicked.rs` opens the writer again after a panic of its own code.

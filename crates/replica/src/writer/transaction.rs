@@ -13,6 +13,7 @@ use samyama_exec::{
 use samyama_graph::{ApplyError, Draft, Effect, SchemaBuild, View};
 
 use super::checkpoint::Checkpoints;
+use super::history::Effects;
 use crate::engine::contained::error_unchanged;
 use crate::engine::{self, Failed, RunOn, Statement, TransactionListing, WriteContext, WriteResult};
 use crate::history::record::Origin;
@@ -73,6 +74,10 @@ pub struct Transaction {
     /// How often its commit has moved it to a newer head, and why that has failed.
     pub(super) rebases: u32,
     pub(super) rebuild_error: Option<ExecError>,
+    /// How many of those moves have rebuilt the whole draft.
+    pub(super) rebuilds: u32,
+    /// The previous snapshot and the commits since, if the draft can catch up by applying those.
+    catch_up: Option<Box<(Draft, Vec<Effects>)>>,
     /// Whether the next rebuild has to check the memory of its index entries.
     pub(super) needs_memory_check: bool,
     memory: Option<Arc<dyn SharedMemory>>,
@@ -135,6 +140,8 @@ impl Transaction {
             changes: None,
             rebases: 0,
             rebuild_error: None,
+            rebuilds: 0,
+            catch_up: None,
             needs_memory_check: false,
             memory: None,
             reads: ReadSet::default(),
@@ -189,6 +196,28 @@ impl Transaction {
         self.checkpoints = Checkpoints::default();
     }
 
+    /// Moves its snapshot for a commit. `between` has the commits that it passes, if applying them is cheaper than a rebuild.
+    pub(super) fn rebase(&mut self, head: &Draft, between: Option<Vec<Effects>>) {
+        let previous = self.before.clone();
+        self.move_to(head);
+        self.rebases += 1;
+        self.catch_up =
+            between.filter(|_| !self.needs_memory_check).map(|between| Box::new((previous, between)));
+    }
+
+    /// Makes the draft follow after [`Transaction::rebase`]. `last` has the effects of an auto-commit write.
+    pub(super) fn finish_rebase(&mut self, last: &[Effect]) {
+        if let Some((previous, between)) = self.catch_up.take().map(|boxed| *boxed) {
+            let (draft, between) =
+                (std::mem::take(&mut self.draft), between.iter().flat_map(|effects| effects.iter()));
+            if let Ok(Some(draft)) = panics::contained(|| draft.rebased(&previous, &self.before, between)) {
+                (self.draft, self.needs_rebuild) = (draft, false);
+            }
+        }
+        self.rebuilds += u32::from(self.needs_rebuild);
+        self.rebuild_error = self.rebuild(last).err();
+    }
+
     /// Frees the draft. The next statement builds it again from the snapshot and the effects.
     pub(super) fn discard_draft(&mut self) {
         (self.needs_rebuild, self.last_view, self.draft) = (true, None, self.before.clone());
@@ -233,7 +262,7 @@ impl Transaction {
     }
 
     /// Builds a discarded draft again from the snapshot, the effects, and those of a last statement.
-    pub(super) fn rebuild(&mut self, last: &[Effect]) -> Result<(), ExecError> {
+    fn rebuild(&mut self, last: &[Effect]) -> Result<(), ExecError> {
         if !std::mem::take(&mut self.needs_rebuild) {
             return Ok(());
         }

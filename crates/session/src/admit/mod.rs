@@ -29,12 +29,11 @@ use self::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
 use crate::failures;
-use crate::limits::{OPEN_STATEMENT_BYTES, PLAN_BYTES_FREE};
+use crate::limits::{OPEN_STATEMENT_BYTES, PLAN_BYTES_FREE, REPLAN_WAIT};
 use crate::shares::memory::Charge;
 
 /// A statement that may run.
 #[derive(Clone)]
-#[expect(clippy::manual_non_exhaustive, reason = "the rest of this crate must not construct it either")]
 pub struct Admitted {
     pub prepared: Arc<Prepared>,
     pub query: Arc<str>,
@@ -45,8 +44,8 @@ pub struct Admitted {
     pub security: SecurityContext,
     /// The memory of its text, parameters, options and plan.
     pub charge: Arc<Charge>,
-    /// Prevents other modules from constructing this type.
-    _private: (),
+    /// That of its database before the plan was made. Being private, it also prevents other modules from constructing this type.
+    schema_fingerprint: u128,
 }
 
 /// What the admission of a statement has to know about its explicit transaction.
@@ -153,6 +152,7 @@ impl ClientContext {
         let bytes = query.len() + map_bytes(parameters) + given.map_or(0, options::memory_bytes);
         let mut charge = settings.database.charge(bytes)?;
         self.wait_for_turn(&settings.database).await?;
+        let schema_fingerprint = settings.database.schema_fingerprint();
         let (mut prepared, mut is_final) = self.prepare_for_routing(&settings, query, parameters).await?;
         // The home database of a stale read may be an old one. Only the plan tells that this statement is a write.
         if let Some(given) = given
@@ -198,12 +198,43 @@ impl ClientContext {
         }
         let charge = Arc::new(charge);
         let (query, parameters) = (Arc::clone(query), Arc::clone(parameters));
-        let mut admitted = Admitted { prepared, query, parameters, settings, security, charge, _private: () };
+        let mut admitted =
+            Admitted { prepared, query, parameters, settings, security, charge, schema_fingerprint };
         admitted.check_history_request(open.is_some())?;
         if changes_system(&admitted.prepared.plan) && !self.identity.is_forwarded() {
             admitted = self.interrupt.guard(Box::pin(self.hash_passwords(admitted))).await??;
         }
         Ok((admitted, options))
+    }
+
+    /// Plans a statement again if its replica has applied a schema change since. It was admitted before the replica had caught up, and
+    /// without a new index it could scan a label for each of its rows.
+    pub(crate) async fn replan(&self, admitted: &mut Admitted) -> Result<(), Failure> {
+        let Admitted { prepared, query, parameters, settings, schema_fingerprint, .. } = admitted;
+        let current = settings.database.schema_fingerprint();
+        if std::mem::replace(schema_fingerprint, current) != current
+            && prepared.plan.kind() != PlanKind::Schema
+            && !changes_system(&prepared.plan)
+        {
+            let replanned = Box::pin(self.prepare(settings, query, parameters)).await?;
+            check(&replanned, parameters, settings, self)?;
+            *prepared = replanned;
+        }
+        Ok(())
+    }
+
+    /// Like [`ClientContext::replan`], on a leader that may not have applied the log of its predecessor yet.
+    pub(crate) async fn replan_on_leader(&self, admitted: &mut Admitted) -> Result<(), Failure> {
+        let (replica, own) = (&admitted.settings.database.replica, self.node_context.settings.node);
+        let has_caught_up =
+            || replica.with_published(|now| now.leader.is_none_or(|leader| leader.node == own));
+        if !has_caught_up() {
+            let mut applied = replica.changed();
+            // The writer decides what happens if that takes longer.
+            let waiting = tokio::time::timeout(REPLAN_WAIT, applied.wait_for(|_| has_caught_up()));
+            drop(self.interrupt.guard(Box::pin(waiting)).await?);
+        }
+        self.replan(admitted).await
     }
 
     /// Waits until `system` is recent enough on this node for a plan that reads or changes it.

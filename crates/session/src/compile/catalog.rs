@@ -119,7 +119,7 @@ pub fn for_query<'a>(graph: &'a Graph, text: &str, composite: &'a str) -> Catalo
         composite,
         indexes: graph
             .indexes()
-            .filter(|index| !(index.kind.is_ordered() && graph.is_populating(index.id)))
+            .filter(|index| !index.kind.is_ordered() || graph.is_available(index))
             .map(|index| (index, describe_entity(graph, index.entity)))
             .filter(|(index, (_, label))| words.may_have(label) && (has_small_indexes || is_usable(index)))
             .map(|(index, about)| describe_index(graph, index, about))
@@ -162,8 +162,12 @@ fn describe_index<'a>(
     index: &'a IndexDefinition,
     (entity, label): (&'static str, &'a str),
 ) -> Index<'a> {
-    let (entries, distinct) = graph.index_statistics(index.id);
     let unique = index.owner.is_some();
+    let (entries, distinct) = match index.entity {
+        _ if !unique || !graph.is_populating(index.id) => graph.index_statistics(index.id),
+        EntityKind::Node(label) => [graph.label_count(label); 2].into(),
+        EntityKind::Relationship(type_id) => [graph.type_count(type_id); 2].into(),
+    };
     let kind = match index.kind {
         IndexKind::Range => "range",
         IndexKind::Text => "text",

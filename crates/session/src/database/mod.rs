@@ -221,6 +221,10 @@ impl Database {
     pub fn published(&self) -> Arc<Published> {
         self.replica.published()
     }
+
+    pub fn schema_fingerprint(&self) -> u128 {
+        self.replica.with_published(|published| published.view.schema_fingerprint())
+    }
 }
 
 /// Returns the function that asks for a read index. A closed database applies nothing more, so its reads time out at once.

@@ -500,9 +500,12 @@ impl ClientSession {
                     }
                     Err(attempt_error) => attempt_error,
                 },
-                Ok(WritePlace::Here) => match self.run_batches(&pending).await {
-                    Ok(running) => return Ok(ResultState::Running(Box::new(running))),
-                    Err(attempt_error) => attempt_error,
+                Ok(WritePlace::Here) => match self.client.replan_on_leader(&mut pending.admitted).await {
+                    Ok(()) => match self.run_batches(&pending).await {
+                        Ok(running) => return Ok(ResultState::Running(Box::new(running))),
+                        Err(attempt_error) => attempt_error,
+                    },
+                    Err(failure) => AttemptError::Failed(failure),
                 },
                 Err(attempt_error) => attempt_error,
             };

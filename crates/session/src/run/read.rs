@@ -9,7 +9,7 @@ use samyama_base::clock::now_ns;
 use samyama_config::ReadLevel;
 use samyama_exec::ExecError;
 use samyama_raft::LogIndex;
-use samyama_replica::engine::Statement;
+use samyama_replica::engine::{Program, Statement};
 use samyama_replica::state::{Published, ReadPosition};
 
 use super::ClientSession;
@@ -18,6 +18,7 @@ use super::statement::{Pending, Running};
 use crate::admit::Admitted;
 use crate::admit::databases::closed;
 use crate::admit::options::TransactionSettings;
+use crate::compile::plan_cache::Prepared;
 use crate::failures::{of_execution, of_read};
 
 impl ClientSession {
@@ -85,7 +86,7 @@ impl ClientSession {
 
     /// Runs an auto-commit read. If the published view is fresh enough, it runs at once on this thread. If it
     /// takes too long there, it runs again on the pool.
-    pub(super) async fn read(&self, pending: Box<Pending>) -> Result<Box<Running>, Failure> {
+    pub(super) async fn read(&self, mut pending: Box<Pending>) -> Result<Box<Running>, Failure> {
         let mut statement = self.statement(&pending, now_ns());
         let timeout = pending.admitted.settings.client_timeout;
         let since = self.read_since(&pending);
@@ -101,6 +102,10 @@ impl ClientSession {
             }
         };
         let (published, position) = self.read_view(&pending.admitted.settings, since).await?;
+        self.client.replan(&mut pending.admitted).await?;
+        let Admitted { prepared, parameters, .. } = &pending.admitted;
+        (statement.program, statement.parameters) =
+            (Program::Cached(Arc::<Prepared>::clone(prepared)), prepared.bind(parameters));
         statement.security = self.client.security_now(&pending.admitted)?;
         if pending.admitted.settings.history.is_some() {
             // Building the view may have taken the place of this statement's flag.

@@ -213,14 +213,14 @@ impl ClientSession {
     /// Starts a statement in the open transaction. If it fails, the transaction ends.
     pub(super) async fn start_in_transaction(
         &mut self,
-        pending: Box<Pending>,
+        mut pending: Box<Pending>,
     ) -> Result<ResultState, Failure> {
         let Some(mut open) = self.open.take() else {
             return Err(failures::invalid("There is no open transaction."));
         };
         let state = match &open.mode {
             Mode::Reading(_) => self.read_in_transaction(&mut open, pending).await,
-            Mode::Writing(_) => self.write_in_transaction(&mut open, &pending).await,
+            Mode::Writing(_) => self.write_in_transaction(&mut open, &mut pending).await,
             Mode::Composite(_) => Err(failures::invalid("A composite database has no graph of its own.")),
         };
         // After a failure the transaction is dropped, which gives up everything that it holds.
@@ -233,13 +233,14 @@ impl ClientSession {
     async fn read_in_transaction(
         &mut self,
         open: &mut ExplicitTransaction,
-        pending: Box<Pending>,
+        mut pending: Box<Pending>,
     ) -> Result<ResultState, Failure> {
         let published = match &open.mode {
             Mode::Reading(Some(published)) => Arc::clone(published),
             _ => self.read_view(&open.settings, Instant::now()).await?.0,
         };
         open.mode = Mode::Reading(Some(Arc::clone(&published)));
+        self.client.replan(&mut pending.admitted).await?;
         let mut statement = self.statement(&pending, open.began_ns);
         statement.security = self.client.security_now(&pending.admitted)?;
         let scope = statement.security.read_scope();
@@ -264,7 +265,7 @@ impl ClientSession {
     async fn write_in_transaction(
         &mut self,
         open: &mut ExplicitTransaction,
-        pending: &Pending,
+        pending: &mut Pending,
     ) -> Result<ResultState, Failure> {
         let database = Arc::clone(&open.settings.database);
         let mut submission = Submission::uncommitted();
@@ -287,7 +288,7 @@ impl ClientSession {
     async fn step(
         &self,
         open: &mut ExplicitTransaction,
-        pending: &Pending,
+        pending: &mut Pending,
     ) -> Result<ResultState, AttemptError<Failure>> {
         let database = &open.settings.database;
         let Mode::Writing(writing) = &mut open.mode else {
@@ -309,6 +310,9 @@ impl ClientSession {
             Writing::Here(held) => held.take(),
         };
         let is_first = matches!(writing, Writing::Nowhere);
+        if is_first {
+            self.client.replan_on_leader(&mut pending.admitted).await?;
+        }
         let statement = Arc::new(self.statement(pending, open.began_ns));
         let reply = database.writer.run(JobKind::Step { statement, transaction });
         match self.client.interrupt.guard(reply).await? {

@@ -72,6 +72,7 @@ impl ClientSession {
         match self.place_of_writes(&pending.admitted.settings.database)? {
             WritePlace::There(node) => self.forward_write(node, pending).await,
             WritePlace::Here => {
+                self.client.replan_on_leader(&mut pending.admitted).await.map_err(AttemptError::Failed)?;
                 let reply = self.submit(pending).await;
                 self.replied(pending, reply).await
             }

@@ -54,7 +54,7 @@ impl DynamicLookup {
         let equal =
             positions.iter().map(|at| self.values[*at].evaluate(row, context)).collect::<Result<_, _>>()?;
         let range = IndexRange { equal, ..IndexRange::default() };
-        context.graph().index_seek(index, &range, &mut found);
+        context.graph_with_index(index)?.index_seek(index, &range, &mut found);
         context.note(|| {
             let keys = positions.iter().map(|at| Arc::clone(&self.keys[*at])).collect();
             Read::NodesMatching(Some(Arc::clone(label)), Lookup { keys, range })

@@ -2,7 +2,8 @@
 //! many entities match.
 //!
 //! If the index was dropped after the plan was made, or is populating in this version of the graph,
-//! the cursor scans the label or the type and applies the same predicates.
+//! the cursor scans the label or the type and applies the same predicates. For the index of a constraint it does so only once, and
+//! waits for the build if there is a second lookup.
 
 use samyama_graph::compare::order;
 use samyama_graph::{
@@ -36,6 +37,7 @@ struct Target {
 pub(crate) struct IndexCursor {
     /// The target of the last row, with the schema epoch at that time.
     target: Option<(Target, u64)>,
+    has_scanned: bool,
     /// The ids that were read. `at` is the next one to return.
     found: Vec<u64>,
     at: usize,
@@ -66,10 +68,16 @@ impl IndexCursor {
             });
         }
         let Some((target, _)) = &self.target else { return Ok(()) };
-        match target.index {
-            None => self.found = target.scan(&ranges, context)?,
-            Some(index) if target.read(index, graph, &ranges, FIRST_COUNT, &mut self.found) => {}
-            Some(index) => self.rest = Some(Box::new((index, graph.clone(), ranges))),
+        let Some(index) = target.index.filter(|index| self.has_scanned || !graph.is_populating(*index))
+        else {
+            (self.found, self.has_scanned) = (target.scan(&ranges, context)?, true);
+            return Ok(());
+        };
+        let installed =
+            if graph.is_populating(index) { Some(Box::new(context.graph_with_index(index)?)) } else { None };
+        let graph = installed.as_ref().map_or(graph, |graph| graph);
+        if !target.read(index, graph, &ranges, FIRST_COUNT, &mut self.found) {
+            self.rest = Some(Box::new((index, graph.clone(), ranges)));
         }
         Ok(())
     }

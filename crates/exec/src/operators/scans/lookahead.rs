@@ -64,7 +64,8 @@ impl Seek {
             return None;
         }
         let entity = EntityKind::Node(graph.label(&seek.label)?);
-        let index = ordered_index(graph, entity, &[graph.property_key(key)?])?;
+        let index = ordered_index(graph, entity, &[graph.property_key(key)?])
+            .filter(|index| !graph.is_populating(*index))?;
         // A restricted graph would have to count its entries.
         let is_large = graph.is_restricted() || graph.index_statistics(index).0 >= INDEX_ENTRIES_MIN;
         is_large.then(|| Seek { index, entry, links: links_at(seek.slot, plan, graph) })

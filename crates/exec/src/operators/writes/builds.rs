@@ -1,11 +1,12 @@
 //! The builds that a statement starts or has to wait for.
 
+use std::borrow::Cow;
 use std::cell::OnceCell;
 use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_base::allocator::untracked;
-use samyama_graph::{ApplyError, BuildRound, Effect, Graph, SchemaBuild};
+use samyama_graph::{ApplyError, BuildRound, Effect, Graph, IndexId, SchemaBuild};
 
 use crate::expression::Context;
 use crate::expression::shared_memory::overwritten_by;
@@ -93,8 +94,14 @@ impl Context<'_> {
             .try_for_each(|memory| reserve_for_builds(&fed, self.graph(), effect, memory))
     }
 
+    /// Returns the statement's graph with an index installed, after waiting for its build if it is populating.
+    pub(crate) fn graph_with_index(&self, index: IndexId) -> Result<Cow<'_, Graph>, ExecError> {
+        self.graph().population(index).map_or(Ok(()), |build| self.await_index(build))?;
+        Ok(self.graph().with_index(index))
+    }
+
     /// Waits until installing an index in the statement's graph is a short step.
-    pub(crate) fn await_index(&self, build: &SchemaBuild) -> Result<(), ExecError> {
+    fn await_index(&self, build: &SchemaBuild) -> Result<(), ExecError> {
         self.move_to_pool_if(|| true)?;
         self.await_content(build, |error| ExecError::internal(error.to_string()))
     }
