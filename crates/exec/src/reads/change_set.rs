@@ -12,6 +12,9 @@ use super::predicates::{Coverage, Domain, PredicateGroup, PredicateShape, hash_v
 use super::read::Entity;
 use super::set::{ByName, ReadSet, Reads, side_number};
 use crate::limits::{SUMMARIZED_INDEXES_MAX, UNSUMMARIZED_CHANGES_MAX};
+use crate::value_size::value_bytes;
+
+const LARGE_KEY_BYTES: usize = 4_096;
 
 /// It is cheap to clone.
 #[derive(Clone)]
@@ -45,19 +48,34 @@ struct IndexKeys {
     keys: Vec<KeyId>,
     /// Sorted.
     hashes: Vec<u64>,
+    /// The entities whose keys are too large to hash for each of their changes.
+    large: FxHashSet<Entity>,
 }
 
 impl IndexKeys {
     fn new(index: &IndexDefinition, graph: &Graph) -> Self {
         let shape = PredicateShape::of_index(index, graph);
-        Self { seed: shape.seed(), shape, keys: index.keys.clone(), hashes: Vec::new() }
+        Self {
+            seed: shape.seed(),
+            shape,
+            keys: index.keys.clone(),
+            hashes: Vec::new(),
+            large: FxHashSet::default(),
+        }
     }
 
-    fn add(&mut self, change: GraphChange, entity: Entity, graph: &Graph) {
-        if !matches!(change, GraphChange::Property(_, key) if !self.keys.contains(&key)) {
+    fn add(&mut self, entity: Entity, changes: &[GraphChange], graphs: [&Graph; 2]) {
+        let is_unrelated = |change: &GraphChange| matches!(change, GraphChange::Property(_, key) if !self.keys.contains(key));
+        if changes.iter().all(is_unrelated) || self.large.contains(&entity) {
+            return;
+        }
+        for graph in graphs.into_iter().filter(|graph| entity.exists(graph)) {
             let values: SmallVec<[Value; 2]> =
                 self.keys.iter().map(|key| entity.property(graph, *key)).collect();
             self.hashes.push(hash_values(self.seed, &values));
+            if values.iter().map(value_bytes).sum::<usize>() > LARGE_KEY_BYTES {
+                self.large.insert(entity);
+            }
         }
     }
 }
@@ -98,15 +116,26 @@ impl Footprint {
                 GraphChange::Property(_, key) => _ = keys.insert(*key),
                 _ => footprint.changes_schema = true,
             }
-            let Some(entity) = change.entity() else { continue };
+        }
+        for of_entity in changes.chunk_by(|one, next| one.entity() == next.entity()) {
+            let Some(entity) = of_entity[0].entity() else { continue };
             footprint.entities.insert(entity.number(), entries_max);
             has_nodes |= matches!(entity, Entity::Node(_));
-            for graph in [before, after] {
-                footprint.add_ends(*change, graph, entries_max);
-                for kind in entity.kinds(graph) {
-                    let indexes = kinds.entry(kind).or_insert_with(|| indexes_on(kind));
-                    indexes.iter_mut().for_each(|index| index.add(*change, entity, graph));
-                }
+            if let Entity::Relationship(id) = entity
+                && let (Some(ends), None) | (None, Some(ends)) =
+                    (before.relationship(id), after.relationship(id))
+            {
+                footprint.sides.insert(side_number(ends.start, Direction::Outgoing), entries_max);
+                footprint.sides.insert(side_number(ends.end, Direction::Incoming), entries_max);
+                footprint.pairs.push(hash_of((ends.start, ends.end)));
+            }
+            let mut own: SmallVec<[EntityKind; 8]> =
+                entity.kinds(before).chain(entity.kinds(after)).collect();
+            own.sort_unstable();
+            own.dedup();
+            for kind in own {
+                let indexes = kinds.entry(kind).or_insert_with(|| indexes_on(kind));
+                indexes.iter_mut().for_each(|index| index.add(entity, of_entity, [before, after]));
             }
         }
         keys.into_iter()
@@ -123,16 +152,6 @@ impl Footprint {
         footprint.index_keys.iter_mut().for_each(|index| sort_unique(&mut index.hashes));
         sort_unique(&mut footprint.pairs);
         footprint
-    }
-
-    fn add_ends(&mut self, change: GraphChange, graph: &Graph, entries_max: usize) {
-        if let GraphChange::Existence(Entity::Relationship(id)) = change
-            && let Some(ends) = graph.relationship(id)
-        {
-            self.sides.insert(side_number(ends.start, Direction::Outgoing), entries_max);
-            self.sides.insert(side_number(ends.end, Direction::Incoming), entries_max);
-            self.pairs.push(hash_of((ends.start, ends.end)));
-        }
     }
 
     /// Returns false only if none of the changes affects the reads.

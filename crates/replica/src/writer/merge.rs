@@ -121,7 +121,7 @@ impl OpenEpoch {
         }
     }
 
-    /// Returns how many effects the writer applies itself. It doubles with each rebase, so that every transaction commits.
+    /// Returns how many effects the writer applies itself. Its users double that with each rebase, so that every transaction commits.
     fn light_effects_max(&self) -> usize {
         LIGHT_EFFECTS_MAX.min(self.context.read_set_entries_max)
     }
