@@ -8,7 +8,7 @@ use super::history::History;
 use crate::limits::{CHECKPOINT_ROUNDS_MAX, LIGHT_CHANGES_MAX};
 
 /// The outcome of validating one read set up to a version that is newer than its snapshot.
-struct Checkpoint {
+struct ValidationCheckpoint {
     reads: ReadSet,
     validated_until: View,
     conflict: Option<Conflict>,
@@ -19,7 +19,7 @@ struct Checkpoint {
 
 /// The checkpoints of one transaction. They belong to its current snapshot.
 #[derive(Default)]
-pub(super) struct Checkpoints(Vec<Checkpoint>);
+pub(super) struct Checkpoints(Vec<ValidationCheckpoint>);
 
 impl Checkpoints {
     /// Returns the newest version in which the reads are known to hold.
@@ -29,7 +29,7 @@ impl Checkpoints {
         snapshot: &'g Graph,
     ) -> Result<&'g Graph, &'g Conflict> {
         match self.0.iter().find(|checkpoint| checkpoint.reads.is_clone_of(reads)) {
-            Some(Checkpoint { conflict: Some(conflict), .. }) => Err(conflict),
+            Some(ValidationCheckpoint { conflict: Some(conflict), .. }) => Err(conflict),
             Some(checkpoint) => Ok(&checkpoint.validated_until),
             None => Ok(snapshot),
         }
@@ -50,7 +50,13 @@ impl Checkpoints {
         let at =
             self.0.iter().position(|checkpoint| checkpoint.reads.is_clone_of(reads)).unwrap_or_else(|| {
                 let (reads, validated_until) = (reads.clone(), snapshot.view());
-                self.0.push(Checkpoint { reads, validated_until, conflict: None, target: None, rounds: 0 });
+                self.0.push(ValidationCheckpoint {
+                    reads,
+                    validated_until,
+                    conflict: None,
+                    target: None,
+                    rounds: 0,
+                });
                 self.0.len() - 1
             });
         let checkpoint = &mut self.0[at];
