@@ -380,7 +380,7 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
 /// A new function that reads must be compared above, or be listed here with those that show no content.
 #[test]
 fn every_public_function_that_reads_is_compared() {
-    const SHOW_NO_CONTENT: [&str; 13] = [
+    const SHOW_NO_CONTENT: [&str; 14] = [
         "prefetch_adjacency",
         "prefetch_nodes_by_key",
         "transaction_number",
@@ -389,6 +389,7 @@ fn every_public_function_that_reads_is_compared() {
         "verify",
         "is_restricted",
         "is_outline",
+        "is_available",
         "shows_property_key",
         "node_violation",
         "relationship_violation",
