@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use samyama_raft::replicas::ReplicaStatus;
-use samyama_raft::{GroupId, MemberId};
+use samyama_raft::{Change, GroupId, MemberId};
 use samyama_sim::cluster::{Cluster, End, until};
 use samyama_sim::platform::runtime::{now, sleep};
 use samyama_sim::run::moves::{LARGE_BYTES, begin, conclude, operator, served, settles, write, write_bytes};
@@ -99,6 +99,31 @@ fn a_returning_node_does_not_lead_while_it_replays_the_time_when_it_was_the_only
         place(&cluster, &[2]).await;
         settles(&cluster).await;
         place(&cluster, &[1]).await;
+    });
+}
+
+/// A replica behind its tombstone does not vote. If the majority needed it, no leader could be elected to bring it up to date.
+#[test]
+fn a_returning_node_is_promoted_only_when_it_can_vote() {
+    tell(3, |cluster| async move {
+        place(&cluster, &[1]).await;
+        settles(&cluster).await;
+        for _ in 0..12 {
+            assert!(write_bytes(&cluster, GROUP, LARGE_BYTES).await.is_some());
+        }
+        place(&cluster, &[2]).await;
+        settles(&cluster).await;
+        let leader = served(&cluster.running(2).unwrap(), GROUP).unwrap();
+        place(&cluster, &[2, 1]).await;
+        while !leader.status().members.iter().any(|member| member.id == 1 && member.voter) {
+            drop(leader.change_members(Change::Promote { id: 1, instead_of: None }));
+            sleep(Duration::from_micros(200)).await;
+        }
+        // The promotion becomes durable on the leader, while node 1 receives nothing more.
+        cluster.crash(1, End::Killed);
+        sleep(Duration::from_millis(100)).await;
+        drop(leader);
+        cluster.crash(2, End::Killed);
     });
 }
 

@@ -416,7 +416,12 @@ fn check_caught_up<T: Runtime>(roll: &Roll<T>, id: MemberId) -> ChangeOutcome {
     let last = roll.metrics.last_log_index.unwrap_or(0);
     let matched =
         roll.metrics.replication.as_ref().and_then(|all| all.get(&id)?.as_ref().map(|id| id.index()));
+    let membership_index = roll.metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index());
     match matched {
+        // Until then it may refuse to vote (`admission.rs`), and a majority that needs it could never elect another leader.
+        Some(matched) if matched < membership_index => Err(ChangeError::NotNow(format!(
+            "node {id} has {matched} of {last} entries: it votes when it has the current membership, entry {membership_index}"
+        ))),
         Some(matched) if last.saturating_sub(matched) <= PROMOTION_LAG_ENTRIES_MAX => Ok(()),
         Some(matched) => Err(ChangeError::NotNow(format!(
             "node {id} has {matched} of {last} entries: it votes when at most {PROMOTION_LAG_ENTRIES_MAX} are missing"

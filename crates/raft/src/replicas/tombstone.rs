@@ -9,7 +9,7 @@
 //! 2. The next replica begins with the old one's vote, or the confirming leader's if that is later. So it accepts no deposed
 //!    leader, and gives no vote twice.
 //! 3. The next replica takes no part in elections until its log contains the removal. From then on it has everything that was
-//!    committed with the help of the old one.
+//!    committed with the help of the old one. The leader does not promote it before that.
 
 use std::sync::Arc;
 
