@@ -33,6 +33,7 @@ pub use batch::Batch;
 pub use error::{ErrorKind, ExecError};
 pub use execution::{Concurrency, Execution, Finished};
 pub use interface::id_allocator::{IdAllocator, IdLease};
+pub use interface::memory_waiters::MemoryWaiters;
 pub use interface::procedure;
 pub use interface::resources::{
     CompiledText, Constituents, DatabaseNames, FileSource, GraphQuery, GraphRows, Growth, InnerOutcome,

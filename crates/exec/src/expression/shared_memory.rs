@@ -5,12 +5,12 @@
 //! is left, the statement waits a moment for others to end, and fails if they do not.
 
 use std::cell::Cell;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use samyama_graph::{Effect, Graph, Value};
 
 use super::value_bytes;
+use crate::interface::memory_waiters::MemoryWaiter;
 use crate::interface::resources::{Growth, SharedMemory};
 use crate::{ExecError, WaitLimits};
 
@@ -23,6 +23,8 @@ const GROWTH_STEP_BYTES: usize = 4 << 20;
 /// How long the first statement that waits does so. Later ones wait shorter, because one of them has to give
 /// up first, so that the others can go on.
 const TIMEOUT: Duration = Duration::from_secs(2);
+/// The largest waiter outlasts the others, but new ones may keep arriving.
+const WAIT_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The part of one statement in the shared memory. Dropping it gives back what was taken.
@@ -38,12 +40,14 @@ pub struct Share<'a> {
     growth_allowed: Cell<usize>,
     /// What was taken for that. Otherwise, statements that run together would all be promised the same memory.
     growth_taken: Cell<usize>,
+    /// Tells other waiters that this memory is about to be freed.
+    timed_out: Cell<Option<MemoryWaiter>>,
 }
 
 impl<'a> Share<'a> {
     pub(crate) fn new(memory: &'a dyn SharedMemory, wait_limits: WaitLimits, may_move: bool) -> Self {
-        let (taken, growth, growth_allowed, growth_taken) = Default::default();
-        Self { memory, wait_limits, may_move, taken, growth, growth_allowed, growth_taken }
+        let (taken, growth, growth_allowed, growth_taken, timed_out) = Default::default();
+        Self { memory, wait_limits, may_move, taken, growth, growth_allowed, growth_taken, timed_out }
     }
 
     /// Makes sure that `bytes` in all are taken, apart from those that are free. Returns how much the
@@ -62,17 +66,25 @@ impl<'a> Share<'a> {
         if !self.wait_limits.may_wait {
             return Err(if self.may_move { ExecError::budget_spent() } else { self.memory.refusal() });
         }
-        let others = self.memory.waiting().fetch_add(1, Ordering::Relaxed);
-        let until = Instant::now() + TIMEOUT / (others as u32 + 1);
-        let mut waited = Ok(());
-        let mut is_taken = false;
-        while waited.is_ok() && !is_taken && Instant::now() < until {
-            waited = self.wait_limits.wait(POLL_INTERVAL);
-            is_taken = waited.is_ok() && self.memory.take(bytes);
+        self.timed_out.set(None);
+        let (waiters, began) = (self.memory.waiters(), Instant::now());
+        let mut waiter = waiters.join(self.taken.get());
+        let mut until = began + TIMEOUT / waiters.count() as u32;
+        loop {
+            self.wait_limits.wait(POLL_INTERVAL)?;
+            let now = Instant::now();
+            if waiter.should_outlast_others() {
+                until = (now + TIMEOUT).min(began + WAIT_MAX);
+            }
+            if self.memory.take(bytes) {
+                return Ok(());
+            }
+            if now >= until {
+                waiter.time_out();
+                self.timed_out.set(Some(waiter));
+                return Err(self.memory.refusal());
+            }
         }
-        self.memory.waiting().fetch_sub(1, Ordering::Relaxed);
-        waited?;
-        if is_taken { Ok(()) } else { Err(self.memory.refusal()) }
     }
 
     /// Asks whether an effect may add `bytes` to the graph and `index_bytes` to its indexes. The latter do not add up, because they

@@ -2,6 +2,7 @@
 //! and the resources of the node. Nothing here depends on how plans run.
 
 pub(crate) mod id_allocator;
+pub(crate) mod memory_waiters;
 pub mod procedure;
 pub(crate) mod resources;
 pub mod security;

@@ -3,7 +3,6 @@
 use std::any::Any;
 use std::io::Read;
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use samyama_graph::{Graph, Map, Value};
@@ -12,7 +11,7 @@ use super::WaitLimits;
 use super::procedure::ProcedureRegistry;
 use super::security::SecurityContext;
 use super::waits::Downloads;
-use crate::{Counters, ExecError, Parameters, Plan};
+use crate::{Counters, ExecError, MemoryWaiters, Parameters, Plan};
 
 /// The resources of one session on one database. The default has none, and can still run any plain query.
 #[derive(Clone, Default)]
@@ -230,6 +229,5 @@ pub trait SharedMemory: Send + Sync {
     fn may_overwrite(&self, graph: &Graph) -> bool;
     /// Counts a statement that fails because `take` gave it nothing, and returns its error.
     fn refusal(&self) -> ExecError;
-    /// Returns the number of statements that wait for memory. The statements count themselves.
-    fn waiting(&self) -> &AtomicUsize;
+    fn waiters(&self) -> &MemoryWaiters;
 }

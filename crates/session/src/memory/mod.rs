@@ -9,11 +9,12 @@
 
 pub mod meter;
 
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, Weak, mpsc};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use samyama_exec::MemoryWaiters;
 
 use self::meter::Meter;
 
@@ -96,8 +97,7 @@ pub struct MemoryManager {
     entities_peak: AtomicU64,
     /// Whether there are fewer now.
     may_refill: AtomicBool,
-    /// The number of statements that wait for memory.
-    pub(crate) waiting: AtomicUsize,
+    pub(crate) waiters: MemoryWaiters,
     refused: AtomicU64,
     growth_refused: AtomicU64,
 }
@@ -129,7 +129,7 @@ impl MemoryManager {
             headroom: AtomicI64::new(0),
             entities_peak: AtomicU64::new(0),
             may_refill: AtomicBool::new(false),
-            waiting: AtomicUsize::new(0),
+            waiters: MemoryWaiters::default(),
             refused: AtomicU64::new(0),
             growth_refused: AtomicU64::new(0),
         };

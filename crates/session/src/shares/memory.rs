@@ -4,11 +4,11 @@
 //! of the others.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::Ordering;
 
 use parking_lot::Mutex;
 use samyama_api::OutputMemory;
-use samyama_exec::{ExecError, Growth, Reservation, SharedMemory};
+use samyama_exec::{ExecError, Growth, MemoryWaiters, Reservation, SharedMemory};
 use samyama_graph::Graph;
 
 use super::Shares;
@@ -269,8 +269,8 @@ impl SharedMemory for TenantMemory {
         error
     }
 
-    fn waiting(&self) -> &AtomicUsize {
-        &self.shares.memory.waiting
+    fn waiters(&self) -> &MemoryWaiters {
+        &self.shares.memory.waiters
     }
 }
 
