@@ -35,6 +35,8 @@ pub trait Host: Send + Sync + 'static {
     fn on_pool(&self, work: Box<dyn FnOnce() + Send>);
     /// Runs something long at a low priority. Any thread may call it, and shutdown does not wait for it.
     fn in_background(&self, work: Box<dyn FnOnce() + Send>);
+    /// Delays the end of background work that is about to be repeated.
+    fn pause(&self, time: Duration);
     /// Runs something long on this thread, after its other tasks were moved away.
     fn in_place(&self, work: &mut dyn FnMut());
     /// Returns the time until which a statement that begins now may run on the writer.
@@ -91,6 +93,10 @@ impl Host for Tokio {
         if let Err(error) = spawned {
             tracing::warn!(%error, "background work got no thread; it is retried after the next write");
         }
+    }
+
+    fn pause(&self, time: Duration) {
+        std::thread::sleep(time);
     }
 
     fn in_place(&self, work: &mut dyn FnMut()) {

@@ -50,6 +50,15 @@ SCHEDULES = {
         a: commit
         auto: ...
     """,
+    "large write beside range locks": """
+        a: MATCH (n:T) WHERE n.v < 0 WITH count(*) AS found CREATE ()
+        b: MATCH (n:T) WHERE n.v > 5000 WITH count(*) AS found CREATE ()
+        auto: UNWIND range(1, 5000) AS v CREATE (:T {v: v}) -> ends
+        auto: UNWIND range(1, 5001) AS v CREATE (:T {v: v}) -> waits
+        b: commit
+        auto: ...
+        a: commit
+    """,
     "unique key": """
         auto: CREATE CONSTRAINT FOR (n:T) REQUIRE n.id IS UNIQUE
         a: CREATE (:T {id: 4, v: 40})

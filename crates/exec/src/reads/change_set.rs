@@ -103,20 +103,13 @@ impl ChangeSet {
 
 impl Footprint {
     fn new(changes: &[GraphChange], before: &Graph, after: &Graph, entries_max: usize) -> Self {
-        let (mut footprint, mut keys, mut has_nodes) = (Self::default(), FxHashSet::default(), false);
+        let (mut footprint, mut has_nodes) = (Self::default(), false);
         let mut kinds = FxHashMap::<EntityKind, Vec<IndexKeys>>::default();
         let indexes_on = |kind| {
             let ordered = after.indexes_on(kind).filter(|index| index.kind.is_ordered());
             ordered.take(SUMMARIZED_INDEXES_MAX).map(|index| IndexKeys::new(index, after)).collect()
         };
-        for change in changes {
-            match change {
-                GraphChange::Existence(_) => footprint.changes_existence = true,
-                GraphChange::Label(..) => footprint.changes_labels = true,
-                GraphChange::Property(_, key) => _ = keys.insert(*key),
-                _ => footprint.changes_schema = true,
-            }
-        }
+        footprint.classify(changes, after);
         for of_entity in changes.chunk_by(|one, next| one.entity() == next.entity()) {
             let Some(entity) = of_entity[0].entity() else { continue };
             footprint.entities.insert(entity.number(), entries_max);
@@ -138,20 +131,38 @@ impl Footprint {
                 indexes.iter_mut().for_each(|index| index.add(entity, of_entity, [before, after]));
             }
         }
-        keys.into_iter()
-            .for_each(|key| footprint.keys.insert(hash_of(after.property_key_name(key)), usize::MAX));
         let named = kinds.keys().map(|kind| Domain::of(*kind, after));
-        for domain in named.chain(has_nodes.then_some(Domain::Nodes(None))) {
-            footprint.domains.insert(hash_of(&domain), usize::MAX);
-            if let Domain::Relationships(name) = domain {
-                footprint.domains.insert(hash_of(Domain::Relationships(None)), usize::MAX);
-                footprint.types.extend(name);
-            }
-        }
+        named.chain(has_nodes.then_some(Domain::Nodes(None))).for_each(|domain| footprint.add_domain(domain));
         footprint.index_keys = kinds.into_values().flatten().collect();
         footprint.index_keys.iter_mut().for_each(|index| sort_unique(&mut index.hashes));
         sort_unique(&mut footprint.pairs);
         footprint
+    }
+
+    fn classify(&mut self, changes: &[GraphChange], after: &Graph) {
+        let mut keys = FxHashSet::default();
+        for change in changes {
+            match change {
+                GraphChange::Existence(_) => self.changes_existence = true,
+                GraphChange::Label(..) => self.changes_labels = true,
+                GraphChange::Property(_, key) => _ = keys.insert(*key),
+                _ => self.changes_schema = true,
+            }
+        }
+        keys.into_iter().for_each(|key| self.keys.insert(hash_of(after.property_key_name(key)), usize::MAX));
+    }
+
+    fn add_domain(&mut self, domain: Domain) {
+        self.domains.insert(hash_of(&domain), usize::MAX);
+        if let Domain::Relationships(name) = domain {
+            self.domains.insert(hash_of(Domain::Relationships(None)), usize::MAX);
+            self.types.extend(name);
+        }
+    }
+
+    /// Returns whether entities may have been created, deleted or relabeled.
+    fn changes_membership(&self) -> bool {
+        self.changes_existence || self.changes_labels
     }
 
     /// Returns false only if none of the changes affects the reads.
@@ -175,7 +186,10 @@ impl Footprint {
         else {
             return false;
         };
-        let mut entities = properties.bitmaps(None).chain([existence, content, for_update]);
+        let mut entities = properties
+            .bitmaps_where(|key| self.changes_membership() || self.keys.contains(hash_of(key)))
+            .chain(self.changes_membership().then_some(existence))
+            .chain([content, for_update]);
         let any_of_types = |read: &ByName, test: &dyn Fn(&IdBitmap) -> bool| {
             self.types.iter().flat_map(|name| read.bitmaps(Some(name))).any(test)
         };
@@ -199,8 +213,7 @@ impl Footprint {
         let is_in_domain = self.domains.contains(hash_of(&shape.domain))
             || covers_ends && self.domains.contains(hash_of(Domain::Nodes(None)));
         is_in_domain
-            && (self.changes_existence
-                || self.changes_labels
+            && (self.changes_membership()
                 || shape.coverage != Coverage::Nothing
                 || shape.keys.iter().any(|key| self.keys.contains(hash_of(key))))
     }

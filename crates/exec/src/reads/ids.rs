@@ -14,11 +14,45 @@ pub(super) fn hash_of(value: impl Hash) -> u64 {
     HASHER.hash_one(value)
 }
 
+/// The nonzero words of a bitmap, by position. Most statements need only one, which allocates nothing.
+#[derive(Clone, Debug, Default)]
+struct SparseWords {
+    first_at: u64,
+    first: u64,
+    /// Clients choose the ids, so the table has a random seed. No result depends on its order.
+    rest: Option<Box<HashMap<u64, u64>>>,
+}
+
+impl SparseWords {
+    #[inline]
+    fn add(&mut self, at: u64, bits: u64) {
+        if self.first == 0 || self.first_at == at {
+            (self.first_at, self.first) = (at, self.first | bits);
+        } else {
+            *self.rest.get_or_insert_default().entry(at).or_default() |= bits;
+        }
+    }
+
+    #[inline]
+    fn get(&self, at: u64) -> Option<&u64> {
+        if self.first_at == at { Some(&self.first) } else { self.rest.as_ref()?.get(&at) }
+    }
+
+    #[inline]
+    fn len(&self) -> usize {
+        usize::from(self.first != 0) + self.rest.as_ref().map_or(0, |rest| rest.len())
+    }
+
+    fn iter(&self) -> impl Iterator<Item = (&u64, &u64)> {
+        let first = (self.first != 0).then_some((&self.first_at, &self.first));
+        first.into_iter().chain(self.rest.as_deref().into_iter().flatten())
+    }
+}
+
 /// A superset of the numbers that were inserted. It is exact up to `words_max` words; then each bit covers a range of numbers.
 #[derive(Clone, Debug, Default)]
 pub struct IdBitmap {
-    /// Clients choose the ids, so the table has a random seed. No result depends on its order.
-    words: HashMap<u64, u64>,
+    words: SparseWords,
     /// Each bit covers `1 << shift` numbers.
     shift: u32,
 }
@@ -33,28 +67,28 @@ impl IdBitmap {
     #[inline]
     fn set(&mut self, id: u64) {
         let bit = id >> self.shift;
-        *self.words.entry(bit / 64).or_default() |= 1 << (bit % 64);
+        self.words.add(bit / 64, 1 << (bit % 64));
     }
 
     #[inline]
     pub fn contains(&self, id: u64) -> bool {
         let bit = id >> self.shift;
-        self.words.get(&(bit / 64)).is_some_and(|word| word >> (bit % 64) & 1 == 1)
+        self.words.get(bit / 64).is_some_and(|word| word >> (bit % 64) & 1 == 1)
     }
 
     pub fn is_empty(&self) -> bool {
-        self.words.is_empty()
+        self.words.first == 0
     }
 
     pub fn memory_bytes(&self) -> usize {
         // An entry, a control byte and the spare eighth of the table.
-        self.words.capacity() * 20
+        self.words.rest.as_ref().map_or(0, |rest| size_of_val(&**rest) + rest.capacity() * 20)
     }
 
     pub fn extend(&mut self, other: &Self, words_max: usize) {
         self.coarsen(other.shift);
         if self.shift == other.shift {
-            other.words.iter().for_each(|(at, word)| *self.words.entry(*at).or_default() |= word);
+            other.words.iter().for_each(|(at, word)| self.words.add(*at, *word));
         } else {
             other.ids().for_each(|id| self.set(id));
         }
@@ -100,7 +134,7 @@ impl IdBitmap {
 
     #[cold]
     fn shift_for(&self, words_max: usize) -> u32 {
-        let mut positions: Vec<u64> = self.words.keys().copied().collect();
+        let mut positions: Vec<u64> = self.words.iter().map(|(at, _)| *at).collect();
         positions.sort_unstable();
         let words = |more: u32| positions.chunk_by(|a, b| a >> more == b >> more).count();
         (self.shift..SHIFT_MAX).find(|shift| words(shift - self.shift) <= words_max).unwrap_or(SHIFT_MAX)

@@ -143,6 +143,10 @@ impl PredicateSet {
         let Lookup { keys, range } = lookup;
         let shape =
             PredicateShape { domain, keys: Arc::clone(keys), equalities: range.equal.len(), coverage };
+        self.add_shaped(shape, range, entries_max);
+    }
+
+    pub(super) fn add_shaped(&mut self, shape: PredicateShape, range: &IndexRange, entries_max: usize) {
         if let Some(at) = self.group(shape, entries_max) {
             self.add_range(at, self.groups[at].hash(&range.equal), range, entries_max);
         }

@@ -6,7 +6,7 @@ use samyama_graph::{Direction, EntityKind, Graph, IndexRange, NodeId, Rights, Va
 
 use super::change::GraphChange;
 use super::ids::{IdBitmap, hash_of};
-use super::predicates::{Coverage, Domain, PredicateSet};
+use super::predicates::{Coverage, Domain, PredicateSet, PredicateShape};
 use super::read::{Entity, Lookup, Read, ReadKind, Side};
 use crate::limits::{READ_LIST_MAX, READ_SET_ENTRIES_DEFAULT};
 
@@ -68,7 +68,11 @@ impl ByName {
 
     /// Yields the bitmaps that count for a name, or all of them.
     pub(super) fn bitmaps(&self, name: Option<&str>) -> impl Iterator<Item = &IdBitmap> {
-        let named = self.named.iter().filter(move |(known, _)| name.is_none_or(|name| **known == *name));
+        self.bitmaps_where(move |known| name.is_none_or(|name| known == name))
+    }
+
+    pub(super) fn bitmaps_where(&self, is_chosen: impl Fn(&str) -> bool) -> impl Iterator<Item = &IdBitmap> {
+        let named = self.named.iter().filter(move |(name, _)| is_chosen(name));
         named.map(|(_, ids)| ids).chain([&self.any])
     }
 
@@ -206,12 +210,10 @@ impl ReadSet {
                     continue;
                 }
                 let equal: Vec<Value> = index.keys.iter().map(|key| entity.property(after, *key)).collect();
-                let keys = index.keys.iter().map(|key| Arc::clone(after.property_key_name(*key))).collect();
-                let lookup = Lookup { keys, range: IndexRange { equal, ..IndexRange::default() } };
-                reads.predicates.add(
-                    Domain::of(index.entity, after),
-                    &lookup,
-                    Coverage::Nothing,
+                let range = IndexRange { equal, ..IndexRange::default() };
+                reads.predicates.add_shaped(
+                    PredicateShape::of_index(index, after),
+                    &range,
                     reads.entries_max,
                 );
             }

@@ -7,7 +7,7 @@ use samyama_graph::{
     RelationshipId, TokenKind, TypeId, Value,
 };
 
-use super::{ChangeSet, IdBitmap, Lookup, Read, ReadSet, Side};
+use super::{ChangeSet, Entity, IdBitmap, Lookup, Read, ReadSet, Side};
 
 fn bitmap(ids: &[u64], words_max: usize) -> IdBitmap {
     let mut bitmap = IdBitmap::default();
@@ -94,4 +94,10 @@ fn a_large_commit_affects_only_the_readers_of_its_keys_and_end_nodes() {
     assert_eq!([7, -7, 700].map(|value| affects(lookup(value))), [true, true, false]);
     assert_eq!([7, 500].map(|node| affects(Read::Adjacency(side(node)))), [true, false]);
     assert_eq!([8, 9].map(|end| affects(Read::AdjacencyTowards(side(7), NodeId(end)))), [true, false]);
+
+    let backfill = Vec::from_iter(effects.into_iter().step_by(2));
+    let changes = ChangeSet::new(&backfill, &before, &after, usize::MAX);
+    let property = |key: &str| Read::Property(Entity::Node(NodeId(7)), key.into());
+    let reads = [property("x"), property("y"), Read::Node(NodeId(7))];
+    assert_eq!(reads.map(|read| changes.may_affect(&ReadSet::from_iter([read]))), [true, false, false]);
 }

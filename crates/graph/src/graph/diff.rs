@@ -2,7 +2,7 @@
 
 use crate::store::id_set::IdSet;
 use crate::store::properties::PropertyStore;
-use crate::store::slots::ids_in;
+use crate::store::slots::{ids_in, ids_in_page, sorted_unique};
 use crate::{Graph, KeyId, LabelId, NodeId, RelationshipId};
 
 /// Where two versions differ. Labels and properties are only listed for entities that exist in both.
@@ -57,17 +57,11 @@ fn changed_properties<'g>(
 ) -> impl Iterator<Item = (u64, KeyId)> {
     let mut pages = Vec::new();
     old.diff(new, &mut pages);
-    pages.sort_unstable();
-    pages.dedup();
-    pages.into_iter().flat_map(move |page| {
+    sorted_unique(pages).flat_map(move |page| {
         let in_both = members[0].word(page) & members[1].word(page);
-        let mut keys: Vec<_> =
-            old.columns(page).iter().chain(new.columns(page)).map(|column| column.key).collect();
-        keys.sort_unstable();
-        keys.dedup();
-        keys.into_iter().flat_map(move |key| {
-            ids_in(vec![page], move |page| old.changed_slots(new, page, key, in_both))
-                .map(move |id| (id, key))
+        let keys = old.columns(page).iter().chain(new.columns(page)).map(|column| column.key);
+        sorted_unique(keys.collect()).flat_map(move |key| {
+            ids_in_page(page, old.changed_slots(new, page, key, in_both)).map(move |id| (id, key))
         })
     })
 }

@@ -27,10 +27,18 @@ pub(crate) fn slots_of(mut mask: u64) -> impl Iterator<Item = usize> {
 }
 
 /// Yields the ids of the chosen slots in ascending order. `pages` may have any order, and repetitions.
-pub(crate) fn ids_in(mut pages: Vec<u64>, slots: impl Fn(u64) -> u64) -> impl Iterator<Item = u64> {
-    pages.sort_unstable();
-    pages.dedup();
-    pages.into_iter().flat_map(move |page| slots_of(slots(page)).map(move |slot| page * 64 + slot as u64))
+pub(crate) fn ids_in(pages: Vec<u64>, slots: impl Fn(u64) -> u64) -> impl Iterator<Item = u64> {
+    sorted_unique(pages).flat_map(move |page| ids_in_page(page, slots(page)))
+}
+
+pub(crate) fn ids_in_page(page: u64, slots: u64) -> impl Iterator<Item = u64> {
+    slots_of(slots).map(move |slot| page * SLOTS as u64 + slot as u64)
+}
+
+pub(crate) fn sorted_unique<T: Ord>(mut items: Vec<T>) -> impl Iterator<Item = T> {
+    items.sort_unstable();
+    items.dedup();
+    items.into_iter()
 }
 
 /// Counts the bits that are set below the bit `slot`.

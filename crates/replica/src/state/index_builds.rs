@@ -81,6 +81,6 @@ fn run_round(build: &SchemaBuild, view: View, replica: &Weak<ReplicaState>) {
     if upcoming.is_none_or(|upcoming| build.is_close_to(&upcoming)) {
         build.set_ready(&newest.view);
     } else {
-        std::thread::sleep(BUILD_POLL_INTERVAL);
+        replica.host.pause(BUILD_POLL_INTERVAL);
     }
 }

@@ -16,6 +16,7 @@ use samyama_graph::View;
 use super::job::{Job, LockKey};
 use super::transaction::Transaction;
 use crate::host::find_in_place;
+use crate::limits::{LIGHT_CHANGES_MAX, LIGHT_EFFECTS_MAX};
 
 /// The settings of the same names in `limits`. A timeout of None means no limit.
 #[derive(Clone, Copy, Debug)]
@@ -25,6 +26,13 @@ pub struct LockSettings {
     pub update_lock_window: Duration,
     pub read_set_entries_max: usize,
     pub validation_log_bytes_max: usize,
+}
+
+impl LockSettings {
+    /// Returns how many effects the writer handles without precautions. Tests lower it through the size of read sets.
+    pub(super) fn light_effects_max(&self) -> usize {
+        LIGHT_EFFECTS_MAX.min(self.read_set_entries_max)
+    }
 }
 
 impl Default for LockSettings {
@@ -54,7 +62,7 @@ pub(super) struct Lock {
 }
 
 /// What a statement or a COMMIT wants to do.
-#[derive(Default)]
+#[derive(Clone, Copy, Default)]
 pub(super) struct LockRequest<'a> {
     pub for_update: Option<&'a IdBitmap>,
     pub changes: Option<&'a HeldChanges>,
@@ -85,6 +93,26 @@ fn first_conflict(reads: &ReadSet, changes: Option<&HeldChanges>) -> Option<Wait
         .map(|conflict| WaitCause::Read(conflict.read))
 }
 
+impl HeldChanges {
+    /// Reduces many changes to the first that invalidates any of these locks. That takes one pass instead of one for each lock.
+    fn narrowed_to<'l>(&self, locks: impl Iterator<Item = &'l Lock>) -> Self {
+        let Self { set, before, after } = self;
+        let (mut all, mut each) = (ReadSet::default(), Vec::new());
+        for lock in locks.filter(|lock| set.may_affect(&lock.reads)) {
+            all.extend(&lock.reads);
+            each.extend(Validator::new(&lock.reads, before, after));
+        }
+        let first = Validator::new(&all, before, after).and_then(|all| {
+            // The union can be less precise than its parts.
+            find_in_place(set.list.iter(), |change| {
+                all.test(*change).and_then(|_| each.iter().find_map(|reads| reads.test(*change)))
+            })
+        });
+        let list = Arc::new(first.iter().map(|conflict| conflict.change).collect());
+        Self { set: ChangeSet { list, footprint: None }, before: before.clone(), after: after.clone() }
+    }
+}
+
 impl Lock {
     fn forbids(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
         let entity = self
@@ -103,7 +131,12 @@ impl Lock {
     }
 
     fn invalidates(&self, reads: Option<&ReadSet>) -> Option<WaitCause> {
-        first_conflict(reads?, self.changes.as_ref())
+        let (reads, changes) = (reads?, self.changes.as_ref()?);
+        // Testing that many for each statement would stall the writer, so the footprint decides this optional wait.
+        if changes.set.list.len() > LIGHT_CHANGES_MAX {
+            return changes.set.may_affect(reads).then_some(WaitCause::Read(ReadKind::Global));
+        }
+        first_conflict(reads, Some(changes))
     }
 
     fn is_overtaken_by(&self, request: &LockRequest<'_>) -> Option<WaitCause> {
@@ -166,7 +199,10 @@ impl Locks {
     }
 
     pub(super) fn required_wait(&self, id: u64, request: &LockRequest<'_>) -> Option<LockWait> {
-        find_in_place(self.granted.iter().filter(|(holder, _)| **holder != id), |(&holder, lock)| {
+        let granted = self.granted.iter().filter(|(holder, _)| **holder != id);
+        let narrowed = self.narrow(request, granted.clone().map(|(_, lock)| lock));
+        let request = &LockRequest { changes: narrowed.as_ref().or(request.changes), ..*request };
+        find_in_place(granted, |(&holder, lock)| {
             Some(LockWait { holder, cause: lock.forbids(request)?, is_optional: false })
         })
     }
@@ -176,8 +212,21 @@ impl Locks {
         let granted = granted.map(|(holder, lock)| (*holder, lock.endangers(request)));
         // Youngest first, so that the waiters form a chain and a release wakes only one.
         let pending = self.pending.range(..id).rev();
+        let narrowed = self.narrow(request, pending.clone().map(|(_, lock)| lock));
+        let request = &LockRequest { changes: narrowed.as_ref().or(request.changes), ..*request };
         let pending = pending.map(|(holder, lock)| (*holder, lock.is_overtaken_by(request)));
         find_in_place(granted.chain(pending), |(holder, cause)| self.unless_cyclic(id, holder, cause?))
+    }
+
+    /// Returns None unless the request has many changes.
+    fn narrow<'l>(
+        &self,
+        request: &LockRequest<'_>,
+        locks: impl Iterator<Item = &'l Lock>,
+    ) -> Option<HeldChanges> {
+        let changes =
+            request.changes.filter(|changes| changes.set.list.len() > self.settings.light_effects_max())?;
+        Some(changes.narrowed_to(locks))
     }
 
     /// Returns a wait that is foreseeable from the job's last attempt, and saves running it in vain.

@@ -12,7 +12,7 @@ use super::history::{Effects, effects_bytes};
 use super::job::{AttemptState, Job};
 use super::transaction::Transaction;
 use crate::keys::Keyed;
-use crate::limits::{LIGHT_EFFECTS_MAX, REBASES_MAX, SMALL_EFFECTS_MAX};
+use crate::limits::{REBASES_MAX, SMALL_EFFECTS_MAX};
 
 /// The memory of a new index is estimated again if the graph has grown by more than this. It doubles with each rebase.
 const UNESTIMATED_BYTES_MAX: u64 = 1 << 20;
@@ -81,14 +81,12 @@ impl OpenEpoch {
         self.head.draft_mut().install_ready_indexes();
         let (effects, size_bytes) =
             (if last.is_empty() { &transaction.effects } else { last }, self.head.draft().size_bytes());
-        let is_large = effects.len() > self.light_effects_max();
+        let is_large = effects.len() > self.locks.settings.light_effects_max();
         if is_large && !self.merges.admits(attempts) {
             return Err(Deferral::Turn);
         }
-        let allowed_bytes = UNESTIMATED_BYTES_MAX << transaction.rebases;
-        let has_grown = transaction.estimated_at_bytes.is_some_and(|then| size_bytes > then + allowed_bytes);
         let mut between = None;
-        if has_grown && transaction.rebases < REBASES_MAX {
+        if has_outgrown_estimate(transaction, size_bytes) {
             (transaction.estimated_at_bytes, transaction.needs_memory_check) = (Some(size_bytes), true);
         } else if let Some(draft) = self.merged_draft(transaction, effects) {
             attempts.upcoming = self.head.replica().announce(&draft);
@@ -121,9 +119,9 @@ impl OpenEpoch {
         }
     }
 
-    /// Returns how many effects the writer applies itself. Its users double that with each rebase, so that every transaction commits.
-    fn light_effects_max(&self) -> usize {
-        LIGHT_EFFECTS_MAX.min(self.context.read_set_entries_max)
+    /// Returns how many effects the writer applies itself. That doubles with each rebase, so that every transaction commits.
+    fn effects_max_for(&self, transaction: &Transaction) -> usize {
+        self.locks.settings.light_effects_max() << transaction.rebases
     }
 
     /// Applies the later commits to the transaction's draft, if that is quick.
@@ -135,7 +133,7 @@ impl OpenEpoch {
         if transaction.base() == self.head.number() {
             return Some(draft.clone());
         }
-        let light_bytes = (self.light_effects_max() * USUAL_EFFECT_BYTES) << transaction.rebases;
+        let light_bytes = self.effects_max_for(transaction) * USUAL_EFFECT_BYTES;
         let between = self.smaller_side(transaction, effects, light_bytes)?;
         draft.clone().rebased(before, head, between.iter().flat_map(|effects| effects.iter()))
     }
@@ -155,7 +153,7 @@ impl OpenEpoch {
     }
 
     fn needs_rebase(&self, transaction: &Transaction, count: usize) -> bool {
-        let light_max = self.light_effects_max() << transaction.rebases;
+        let light_max = self.effects_max_for(transaction);
         let is_worthwhile = if transaction.changes_schema() {
             // A new constraint has to catch up.
             self.history.safe_lag(transaction.base()).is_none_or(|lag| lag > count + light_max)
@@ -164,4 +162,10 @@ impl OpenEpoch {
         };
         (transaction.misses_index_of(self.head.draft()) || is_worthwhile) && transaction.rebases < REBASES_MAX
     }
+}
+
+fn has_outgrown_estimate(transaction: &Transaction, graph_bytes: u64) -> bool {
+    let allowed_bytes = UNESTIMATED_BYTES_MAX << transaction.rebases;
+    transaction.rebases < REBASES_MAX
+        && transaction.estimated_at_bytes.is_some_and(|then| graph_bytes > then + allowed_bytes)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use samyama_base::allocator::measured;
-use samyama_exec::{ExecError, IdBitmap, PlanKind, ReadSet};
+use samyama_exec::{ExecError, IdBitmap};
 use samyama_graph::{Draft, Effect};
 
 use super::core::{Core, has_many_rows};
@@ -13,6 +13,7 @@ use super::history::{added_bytes, effects_bytes};
 use super::job::{Job, JobKind, Refusal};
 use super::locks::{HeldChanges, LockRequest, LockWait};
 use super::transaction::Transaction;
+use super::validation::SnapshotState;
 use crate::answer;
 use crate::engine::{self, RunOn, Statement, WriteResult};
 use crate::keys::TransactionKeys;
@@ -119,30 +120,14 @@ impl Core {
             return self.give_up(job, Refusal::TooLarge { what });
         }
         (transaction.security, transaction.listing) = (statement.security.clone(), statement.listing.clone());
-        // Validation occupies the writer, so a user who cannot write keeps the first snapshot.
-        let should_advance =
-            job.attempts.reruns > 0 || statement.may_lock() && open.should_advance(&mut transaction);
-        if should_advance && transaction.pinned_by.is_none() {
-            let snapshot_reads = transaction.snapshot_reads.clone();
-            if open.needs_checkpoint(&mut transaction, &snapshot_reads) {
-                job.keep(transaction);
-                return self.preparing.push(job);
-            }
-            open.advance(&mut transaction);
-        }
         transaction.is_explicit = true;
-        open.prepare(&mut transaction);
-        // A write that cannot commit must fail with the retryable error, and not with one that its stale snapshot causes.
-        if transaction.pinned_by.is_some()
-            && statement.plan().is_some_and(|plan| plan.kind() != PlanKind::Read)
-        {
-            if open.needs_checkpoint(&mut transaction, &ReadSet::default()) {
+        match open.choose_snapshot(&mut transaction, &statement, job.attempts.reruns > 0) {
+            SnapshotState::Ready => {}
+            SnapshotState::NeedsCheckpoint => {
                 job.keep(transaction);
                 return self.preparing.push(job);
             }
-            if let Err(cause) = open.validate_unlocked(&transaction) {
-                return self.abort(job, &transaction, &cause);
-            }
+            SnapshotState::Invalid(cause) => return self.abort(job, &transaction, &cause),
         }
         if job.attempts.is_long || transaction.needs_pool() || has_many_rows(&statement) {
             return self.move_to_pool(job, statement, transaction, todo);

@@ -2,18 +2,54 @@
 
 use std::sync::Arc;
 
-use samyama_exec::{Conflict, GraphChange, ReadSet, Validator};
+use samyama_exec::{Conflict, GraphChange, PlanKind, ReadSet, Validator};
 use samyama_graph::{Draft, Effect, Graph, KeyId, LabelId, TokenKind, TypeId};
 
 use super::epoch::OpenEpoch;
 use super::transaction::{Invalidation, Transaction};
+use crate::engine::Statement;
 use crate::history::record::Origin;
 use crate::host::find_in_place;
 
 /// Applying an effect takes about as long as testing this many changes.
 const TESTS_PER_EFFECT: usize = 16;
 
+pub(super) enum SnapshotState {
+    Ready,
+    NeedsCheckpoint,
+    Invalid(Invalidation),
+}
+
 impl OpenEpoch {
+    /// Prepares the snapshot of an explicit transaction for its next statement.
+    pub(super) fn choose_snapshot(
+        &mut self,
+        transaction: &mut Transaction,
+        statement: &Statement,
+        is_rerun: bool,
+    ) -> SnapshotState {
+        // Validation occupies the writer, so a user who cannot write keeps the first snapshot.
+        let should_advance = is_rerun || statement.may_lock() && self.should_advance(transaction);
+        if should_advance && transaction.pinned_by.is_none() {
+            let snapshot_reads = transaction.snapshot_reads.clone();
+            if self.needs_checkpoint(transaction, &snapshot_reads) {
+                return SnapshotState::NeedsCheckpoint;
+            }
+            self.advance(transaction);
+        }
+        self.prepare(transaction);
+        // A write that cannot commit must fail with the retryable error, and not with one that its stale snapshot causes.
+        if transaction.pinned_by.is_none()
+            || statement.plan().is_none_or(|plan| plan.kind() == PlanKind::Read)
+        {
+            SnapshotState::Ready
+        } else if self.needs_checkpoint(transaction, &ReadSet::default()) {
+            SnapshotState::NeedsCheckpoint
+        } else {
+            self.validate_unlocked(transaction).map_or_else(SnapshotState::Invalid, |()| SnapshotState::Ready)
+        }
+    }
+
     /// Checks that no commit after the transaction's snapshot has changed what these reads found, or what these effects cost. The writer applies
     /// effects without limits on time and memory.
     pub(super) fn validate(
@@ -63,7 +99,7 @@ impl OpenEpoch {
 
     /// Advancing rebuilds the draft, so a large transaction does it only when validation has cost as much, or before the history
     /// overflows.
-    pub(super) fn should_advance(&self, transaction: &mut Transaction) -> bool {
+    fn should_advance(&self, transaction: &mut Transaction) -> bool {
         let Some(lag) = self.history.safe_lag(transaction.base()).filter(|_| transaction.is_large()) else {
             return true;
         };
@@ -72,7 +108,7 @@ impl OpenEpoch {
     }
 
     /// Moves the snapshot to the head if the transaction cannot tell the difference, and pins it otherwise.
-    pub(super) fn advance(&self, transaction: &mut Transaction) {
+    fn advance(&self, transaction: &mut Transaction) {
         if transaction.base() != self.head.number() {
             let valid = self
                 .validate(transaction, &transaction.snapshot_reads, &[])
@@ -85,7 +121,7 @@ impl OpenEpoch {
     }
 
     /// Comes before each statement. Tokens and ids are not part of the snapshot.
-    pub(super) fn prepare(&mut self, transaction: &mut Transaction) {
+    fn prepare(&mut self, transaction: &mut Transaction) {
         let (node, relationship) = self.head.reserved();
         for draft in [&mut transaction.before, &mut transaction.draft] {
             adopt_tokens(draft, self.head.draft());

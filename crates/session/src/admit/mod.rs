@@ -29,7 +29,7 @@ use self::options::TransactionSettings;
 use crate::compile::plan_cache::Prepared;
 use crate::database::Database;
 use crate::failures;
-use crate::limits::{OPEN_STATEMENT_BYTES, PLAN_BYTES_FREE, REPLAN_WAIT};
+use crate::limits::{OPEN_STATEMENT_BYTES, PLAN_BYTES_FREE};
 use crate::shares::memory::Charge;
 
 /// A statement that may run.
@@ -45,7 +45,7 @@ pub struct Admitted {
     /// The memory of its text, parameters, options and plan.
     pub charge: Arc<Charge>,
     /// That of its database before the plan was made. Being private, it also prevents other modules from constructing this type.
-    schema_fingerprint: u128,
+    pub(crate) schema_fingerprint: u128,
 }
 
 /// What the admission of a statement has to know about its explicit transaction.
@@ -209,32 +209,19 @@ impl ClientContext {
 
     /// Plans a statement again if its replica has applied a schema change since. It was admitted before the replica had caught up, and
     /// without a new index it could scan a label for each of its rows.
-    pub(crate) async fn replan(&self, admitted: &mut Admitted) -> Result<(), Failure> {
+    /// Returns whether it has a new plan.
+    pub(crate) async fn replan(&self, admitted: &mut Admitted) -> Result<bool, Failure> {
         let Admitted { prepared, query, parameters, settings, schema_fingerprint, .. } = admitted;
         let current = settings.database.schema_fingerprint();
-        if std::mem::replace(schema_fingerprint, current) != current
+        let is_outdated = std::mem::replace(schema_fingerprint, current) != current
             && prepared.plan.kind() != PlanKind::Schema
-            && !changes_system(&prepared.plan)
-        {
+            && !changes_system(&prepared.plan);
+        if is_outdated {
             let replanned = Box::pin(self.prepare(settings, query, parameters)).await?;
             check(&replanned, parameters, settings, self)?;
             *prepared = replanned;
         }
-        Ok(())
-    }
-
-    /// Like [`ClientContext::replan`], on a leader that may not have applied the log of its predecessor yet.
-    pub(crate) async fn replan_on_leader(&self, admitted: &mut Admitted) -> Result<(), Failure> {
-        let (replica, own) = (&admitted.settings.database.replica, self.node_context.settings.node);
-        let has_caught_up =
-            || replica.with_published(|now| now.leader.is_none_or(|leader| leader.node == own));
-        if !has_caught_up() {
-            let mut applied = replica.changed();
-            // The writer decides what happens if that takes longer.
-            let waiting = tokio::time::timeout(REPLAN_WAIT, applied.wait_for(|_| has_caught_up()));
-            drop(self.interrupt.guard(Box::pin(waiting)).await?);
-        }
-        self.replan(admitted).await
+        Ok(is_outdated)
     }
 
     /// Waits until `system` is recent enough on this node for a plan that reads or changes it.

@@ -491,21 +491,17 @@ impl ClientSession {
             return Err(failures::key_on_batches());
         }
         loop {
-            let database = &pending.admitted.settings.database;
-            let asked = database.raft.leader_now();
-            let attempt_error = match self.place_of_writes(database) {
+            let asked = pending.admitted.settings.database.raft.leader_now();
+            let attempt_error = match self.route_write(&mut pending.admitted).await {
                 Ok(WritePlace::There(node)) => match self.forward_batches(node, &pending).await {
                     Ok(forward) => {
                         return Ok(ResultState::Forwarded(Box::new(Forwarded::new(forward, pending))));
                     }
                     Err(attempt_error) => attempt_error,
                 },
-                Ok(WritePlace::Here) => match self.client.replan_on_leader(&mut pending.admitted).await {
-                    Ok(()) => match self.run_batches(&pending).await {
-                        Ok(running) => return Ok(ResultState::Running(Box::new(running))),
-                        Err(attempt_error) => attempt_error,
-                    },
-                    Err(failure) => AttemptError::Failed(failure),
+                Ok(WritePlace::Here) => match self.run_batches(&pending).await {
+                    Ok(running) => return Ok(ResultState::Running(Box::new(running))),
+                    Err(attempt_error) => attempt_error,
                 },
                 Err(attempt_error) => attempt_error,
             };

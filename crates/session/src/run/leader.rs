@@ -12,10 +12,12 @@ use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
 use samyama_replica::submit::{self, AttemptError, Leader, Resolution};
 
 use super::ClientSession;
+use crate::admit::Admitted;
 use crate::admit::databases::SessionDatabase;
 use crate::database::Database;
 use crate::failures;
 use crate::forward::{ForwardConnection, ForwardError};
+use crate::limits::REPLAN_WAIT;
 
 /// The node to which writes go now.
 pub(super) enum WritePlace {
@@ -62,6 +64,27 @@ impl Leader for LeaderLocator<'_> {
 }
 
 impl ClientSession {
+    /// Returns where a write runs. If that is here, its plan reflects the schema changes of earlier leaders afterwards.
+    pub(super) async fn route_write(
+        &self,
+        admitted: &mut Admitted,
+    ) -> Result<WritePlace, AttemptError<Failure>> {
+        if let there @ WritePlace::There(_) = self.place_of_writes(&admitted.settings.database)? {
+            return Ok(there);
+        }
+        let (replica, own) = (&admitted.settings.database.replica, self.client.node_context.settings.node);
+        let has_caught_up =
+            || replica.with_published(|now| now.leader.is_none_or(|leader| leader.node == own));
+        if !has_caught_up() {
+            let mut applied = replica.changed();
+            // The writer decides what happens if that takes longer.
+            let waiting = tokio::time::timeout(REPLAN_WAIT, applied.wait_for(|_| has_caught_up()));
+            drop(self.client.interrupt.guard(Box::pin(waiting)).await.map_err(AttemptError::Failed)?);
+        }
+        self.client.replan(admitted).await.map_err(AttemptError::Failed)?;
+        Ok(WritePlace::Here)
+    }
+
     /// Returns where writes to a database go now. Fails with `NotDone` if no leader is known.
     pub(super) fn place_of_writes(&self, database: &Database) -> Result<WritePlace, AttemptError<Failure>> {
         let own = self.client.node_context.settings.node;

@@ -102,10 +102,11 @@ impl ClientSession {
             }
         };
         let (published, position) = self.read_view(&pending.admitted.settings, since).await?;
-        self.client.replan(&mut pending.admitted).await?;
-        let Admitted { prepared, parameters, .. } = &pending.admitted;
-        (statement.program, statement.parameters) =
-            (Program::Cached(Arc::<Prepared>::clone(prepared)), prepared.bind(parameters));
+        if self.client.replan(&mut pending.admitted).await? {
+            let Admitted { prepared, parameters, .. } = &pending.admitted;
+            (statement.program, statement.parameters) =
+                (Program::Cached(Arc::<Prepared>::clone(prepared)), prepared.bind(parameters));
+        }
         statement.security = self.client.security_now(&pending.admitted)?;
         if pending.admitted.settings.history.is_some() {
             // Building the view may have taken the place of this statement's flag.
@@ -159,7 +160,8 @@ impl ClientSession {
         let (asked, staleness) =
             admitted.settings.known_read_index(since).filter(|_| admitted.settings.history.is_none())?;
         database.replica.with_published(|published| {
-            if published.index < published.needed_for(asked) || published.is_closed {
+            let has_new_schema = published.view.schema_fingerprint() != admitted.schema_fingerprint;
+            if published.index < published.needed_for(asked) || published.is_closed || has_new_schema {
                 return None;
             }
             if statement.security.user.is_some() {

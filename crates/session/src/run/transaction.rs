@@ -295,7 +295,7 @@ impl ClientSession {
             return Err(failures::write_in_read_mode().into());
         };
         if matches!(writing, Writing::Nowhere)
-            && let WritePlace::There(node) = self.place_of_writes(database)?
+            && let WritePlace::There(node) = self.route_write(&mut pending.admitted).await?
         {
             *writing = Writing::There(Box::new(self.begin_at(node, database, &open.options).await?));
         }
@@ -310,9 +310,6 @@ impl ClientSession {
             Writing::Here(held) => held.take(),
         };
         let is_first = matches!(writing, Writing::Nowhere);
-        if is_first {
-            self.client.replan_on_leader(&mut pending.admitted).await?;
-        }
         let statement = Arc::new(self.statement(pending, open.began_ns));
         let reply = database.writer.run(JobKind::Step { statement, transaction });
         match self.client.interrupt.guard(reply).await? {

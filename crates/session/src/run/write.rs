@@ -69,10 +69,9 @@ impl ClientSession {
                 return self.replied(pending, reply).await;
             }
         }
-        match self.place_of_writes(&pending.admitted.settings.database)? {
+        match self.route_write(&mut pending.admitted).await? {
             WritePlace::There(node) => self.forward_write(node, pending).await,
             WritePlace::Here => {
-                self.client.replan_on_leader(&mut pending.admitted).await.map_err(AttemptError::Failed)?;
                 let reply = self.submit(pending).await;
                 self.replied(pending, reply).await
             }

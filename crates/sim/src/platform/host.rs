@@ -75,6 +75,9 @@ impl Host for SimHost {
         self.run_later(work, Duration::from_millis(500), "rounds of index builds");
     }
 
+    /// [`Host::in_background`] delays the repetition anyway.
+    fn pause(&self, _: Duration) {}
+
     fn in_place(&self, work: &mut dyn FnMut()) {
         work();
     }
