@@ -138,7 +138,9 @@ def main() -> None:
     parser.add_argument("--degree", type=int, default=5, help="relationships per node there")
     parser.add_argument("--to", type=Path, default=ROOT / "target" / "bench-live")
     options = parser.parse_args()
-    logging.getLogger("neo4j").setLevel(logging.ERROR)
+    logging.basicConfig(format="%(asctime)s %(message)s", level=logging.ERROR)
+    # The driver logs the cause of each retry.
+    logging.getLogger("neo4j.session").setLevel(logging.WARNING)
     results: dict[str, dict[str, Samples]] = defaultdict(dict)
     tables: dict[str, list[str]] = defaultdict(list)
     for system in options.systems:
