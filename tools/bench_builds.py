@@ -1,4 +1,4 @@
-"""Compares the single-statement throughput of this build with that of another, in alternating rounds on one node each."""
+"""Compares the single-statement throughput of this build with that of another, in alternating rounds."""
 
 from __future__ import annotations
 

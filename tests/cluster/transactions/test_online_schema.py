@@ -67,6 +67,14 @@ SCHEDULES = {
         a: CALL db.index.vector.queryNodes('v', 1000, [1, 1]) YIELD node RETURN count(*) -> [900]
         a: rollback
     """,
+    "searches of a populating index see the writes between them": """
+        a: CREATE FULLTEXT INDEX f FOR (n:T) ON EACH [n.s]
+        a: UNWIND [1, 2, 3] AS i CALL () {\
+            CALL db.index.fulltext.queryNodes('f', 'word123') YIELD node WITH count(node) AS found\
+            CREATE (:T {s: 'word123'}) RETURN found } RETURN found -> [1, 2, 3]
+        a: commit
+        auto: CALL db.index.fulltext.queryNodes('f', 'word123') YIELD node RETURN count(*) -> [4]
+    """,
     "a constraint catches up": """
         a: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS UNIQUE
         auto: @x @y @z SET x.v = 20, y.v = 10 DELETE z CREATE (:T {v: 40})

@@ -23,6 +23,8 @@ pub struct Statement<'a> {
     /// The changes that the statement made, in order.
     pub effects: Vec<Effect>,
     pub(crate) builds: Vec<std::sync::Arc<samyama_graph::SchemaBuild>>,
+    /// Its current graph, with the populating indexes that it has read installed. Otherwise each lookup would catch up again.
+    pub(crate) indexed_graph: RefCell<Option<Box<samyama_graph::Graph>>>,
     /// The position in `effects` of the last large value that was written to each property.
     pub(crate) large_values: FxHashMap<(Entity, KeyId), usize>,
     /// What applying them has allocated, minus what it has freed.

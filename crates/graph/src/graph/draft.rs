@@ -159,6 +159,12 @@ impl Draft {
         ready.into_iter().for_each(|index| self.graph.finish_population(index));
     }
 
+    /// Installs the populating indexes that a nearby version has installed.
+    pub fn install_indexes_of(&mut self, other: &Graph) {
+        let missing: Vec<_> = self.indexes_installed_only_in(other).collect();
+        missing.into_iter().for_each(|index| self.graph.finish_population(index));
+    }
+
     /// Moves a validated transaction from `base` to `head` by applying the effects between those, rather than its own again.
     /// Returns None if the result, or the success of any effect, could depend on that order.
     ///

@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use samyama_base::ticks::TimeSlice;
+use samyama_exec::PlanKind;
 use samyama_graph::{NodeId, RelationshipId, Value};
 
 use super::Bounds;
@@ -246,7 +247,9 @@ impl Core {
             self.give_up(job, Refusal::ReadOnly);
             return false;
         }
-        if job.attempts.is_long || has_many_rows(&statement) {
+        let needs_turn =
+            open.merges.is_taken() && statement.plan().is_some_and(|plan| plan.kind() == PlanKind::Schema);
+        if job.attempts.is_long || needs_turn || has_many_rows(&statement) {
             open.keys.note_running(statement.keys.forward, &statement);
             let transaction = open.begin(job.id, None);
             open.history.set_base(transaction.id, transaction.base());
@@ -346,7 +349,10 @@ impl Core {
         self.drop_overdue(now);
         self.expire_locks(now);
         let Some(open) = &mut self.open else { return };
-        for job in open.locks.unpark(|_, job| over(job, &*self.host).is_some()) {
+        let is_over = |job: &Job| over(job, &*self.host).is_some();
+        let (ended, waiting) = open.merges.waiting.drain(..).partition(is_over);
+        open.merges.waiting = waiting;
+        for job in open.locks.unpark(|_, job| is_over(job)).into_iter().chain(ended) {
             let refusal = over(&job, &*self.host).unwrap_or(Refusal::Cancelled);
             self.give_up(job, refusal);
         }

@@ -37,7 +37,7 @@ pub(super) enum Deferral {
     Turn,
 }
 
-/// Large transactions merge one at a time. Otherwise each commit would make the rebases of all others useless.
+/// Large transactions and schema changes merge one at a time. Otherwise each commit would make the rebases of all others useless.
 #[derive(Default)]
 pub(super) struct MergeQueue {
     /// Exists while one of them is being rebased.
@@ -46,8 +46,12 @@ pub(super) struct MergeQueue {
 }
 
 impl MergeQueue {
+    pub(super) fn is_taken(&self) -> bool {
+        self.turn.strong_count() > 0
+    }
+
     pub(super) fn is_due(&self) -> bool {
-        !self.waiting.is_empty() && self.turn.strong_count() == 0
+        !self.waiting.is_empty() && !self.is_taken()
     }
 
     pub(super) fn pop_due(&mut self) -> Option<Job> {
@@ -57,7 +61,7 @@ impl MergeQueue {
     /// Returns whether a job may merge now. One that has asked before does not go to the back again.
     fn admits(&self, attempts: &mut AttemptState) -> bool {
         let is_first = std::mem::replace(&mut attempts.has_asked_to_merge, true) || self.waiting.is_empty();
-        is_first && self.turn.strong_count() == 0
+        is_first && !self.is_taken()
     }
 }
 
@@ -82,7 +86,7 @@ impl OpenEpoch {
         let (effects, size_bytes) =
             (if last.is_empty() { &transaction.effects } else { last }, self.head.draft().size_bytes());
         let is_large = effects.len() > self.locks.settings.light_effects_max();
-        if is_large && !self.merges.admits(attempts) {
+        if (is_large || transaction.changes_schema()) && !self.merges.admits(attempts) {
             return Err(Deferral::Turn);
         }
         let mut between = None;
@@ -96,7 +100,8 @@ impl OpenEpoch {
         } else {
             return Ok(CommitPath::Reapply);
         }
-        if is_large {
+        // Unless large commits have already overtaken it, the first attempt delays nobody.
+        if is_large && (transaction.rebases > 0 || between.is_none()) {
             self.merges.turn = Arc::downgrade(attempts.merge_turn.insert(Arc::default()));
         }
         transaction.rebase(self.head.draft(), between);

@@ -74,7 +74,7 @@ pub struct Transaction {
     /// How often its commit has moved it to a newer head, and why that has failed.
     pub(super) rebases: u32,
     pub(super) rebuild_error: Option<ExecError>,
-    /// How many of those moves have rebuilt the whole draft.
+    /// How many of those moves have rebuilt the whole draft, other than for a new index.
     pub(super) rebuilds: u32,
     /// The previous snapshot and the commits since, if the draft can catch up by applying those.
     catch_up: Option<Box<(Draft, Vec<Effects>)>>,
@@ -214,7 +214,7 @@ impl Transaction {
                 (self.draft, self.needs_rebuild) = (draft, false);
             }
         }
-        self.rebuilds += u32::from(self.needs_rebuild);
+        self.rebuilds += u32::from(self.needs_rebuild && !self.needs_memory_check);
         self.rebuild_error = self.rebuild(last).err();
     }
 

@@ -152,7 +152,7 @@ impl ClientContext {
         let bytes = query.len() + map_bytes(parameters) + given.map_or(0, options::memory_bytes);
         let mut charge = settings.database.charge(bytes)?;
         self.wait_for_turn(&settings.database).await?;
-        let schema_fingerprint = settings.database.schema_fingerprint();
+        let mut schema_fingerprint = settings.database.schema_fingerprint();
         let (mut prepared, mut is_final) = self.prepare_for_routing(&settings, query, parameters).await?;
         // The home database of a stale read may be an old one. Only the plan tells that this statement is a write.
         if let Some(given) = given
@@ -177,6 +177,7 @@ impl ClientContext {
             }
         }
         if !is_final {
+            schema_fingerprint = settings.database.schema_fingerprint();
             prepared = Box::pin(self.prepare(&settings, query, parameters)).await?;
         }
         if !self.identity.is_forwarded() {

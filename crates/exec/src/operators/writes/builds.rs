@@ -11,7 +11,7 @@ use samyama_graph::{ApplyError, BuildRound, Effect, Graph, IndexId, SchemaBuild}
 use crate::expression::Context;
 use crate::expression::shared_memory::overwritten_by;
 use crate::operators::schema::errors;
-use crate::{ExecError, Growth, Reservation, SharedMemory};
+use crate::{Access, ExecError, Growth, Reservation, SharedMemory};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// Writes do not pay for a populating index, so they can outrun its build. After this many rounds, bulk writes wait for it.
@@ -96,8 +96,25 @@ impl Context<'_> {
 
     /// Returns the statement's graph with an index installed, after waiting for its build if it is populating.
     pub(crate) fn graph_with_index(&self, index: IndexId) -> Result<Cow<'_, Graph>, ExecError> {
-        self.graph().population(index).map_or(Ok(()), |build| self.await_index(build))?;
-        Ok(self.graph().with_index(index))
+        if !self.graph().is_populating(index) {
+            return Ok(Cow::Borrowed(self.graph()));
+        }
+        let mut cached = self.statement.indexed_graph.borrow_mut();
+        let graph = cached.get_or_insert_with(|| Box::new(self.graph().clone()));
+        if let Some(build) = graph.population(index) {
+            self.await_index(build)?;
+            **graph = graph.with_index(index).into_owned();
+        }
+        Ok(Cow::Owned(Graph::clone(graph)))
+    }
+
+    /// Comes before each effect. The draft takes over the indexes that the statement has read, and maintains them from then on.
+    pub(super) fn adopt_indexes(&mut self) {
+        if let (Some(indexed), Access::Write(draft)) =
+            (self.statement.indexed_graph.get_mut().take(), &mut self.access)
+        {
+            untracked(|| draft.install_indexes_of(&indexed));
+        }
     }
 
     /// Waits until installing an index in the statement's graph is a short step.

@@ -69,6 +69,7 @@ impl Context<'_> {
     /// Changes the graph and keeps the effect.
     pub(crate) fn apply(&mut self, mut effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
+        self.adopt_indexes();
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
         let build = self.graph().build_for(&effect);
         self.move_to_pool_if(|| {

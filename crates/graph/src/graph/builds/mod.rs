@@ -118,7 +118,13 @@ impl Graph {
 
     /// Returns whether an index is still populating here that another version has installed.
     pub fn lacks_index_of(&self, other: &Graph) -> bool {
-        self.populations().any(|(id, _)| other.index(id).is_some() && !other.is_populating(id))
+        self.indexes_installed_only_in(other).next().is_some()
+    }
+
+    pub(super) fn indexes_installed_only_in(&self, other: &Graph) -> impl Iterator<Item = IndexId> {
+        self.populations()
+            .map(|(id, _)| id)
+            .filter(|id| other.index(*id).is_some() && !other.is_populating(*id))
     }
 
     /// Returns this graph with an index installed. That takes long unless its build is close to it.

@@ -26,6 +26,7 @@ use crate::state_machine::Machine;
 
 mod keys;
 mod large;
+mod merges;
 mod outcomes;
 mod overdue;
 mod panics;
@@ -163,13 +164,6 @@ impl Bench {
     }
 
     async fn with_uncommitted_max(nodes: u64, uncommitted_bytes_max: usize) -> Self {
-        let bounds = Bounds {
-            uncommitted_bytes_max,
-            entity_id_min: 0,
-            retained_bytes_max: 64 << 20,
-            commit_timeout: COMMIT_TIMEOUT,
-            locks: LockSettings::default(),
-        };
         let replica = ReplicaState::new();
         let machine = Machine::new(Arc::clone(&replica), true);
         let state = LogState {
@@ -185,7 +179,7 @@ impl Bench {
         };
         let log = Arc::new(FakeLog { state: Mutex::new(state), ready: watch::Sender::new(None) });
         let log_of_writer = Arc::clone(&log) as Arc<dyn ProposalLog>;
-        let writer = WriterHandle::start(log_of_writer, Arc::clone(&replica), bounds);
+        let writer = WriterHandle::start(log_of_writer, Arc::clone(&replica), bounds(uncommitted_bytes_max));
         let bench = Self { log, replica, writer };
         bench.elect(1, None);
         let set_up = bench.write(move |draft: &mut Draft| {
@@ -301,6 +295,16 @@ impl Bench {
         );
         here.view.verify().expect("the leader's graph is sound");
         assert_eq!(*self.replica.keys.lock(), *follower.keys.lock(), "leader and follower know other keys");
+    }
+}
+
+fn bounds(uncommitted_bytes_max: usize) -> Bounds {
+    Bounds {
+        uncommitted_bytes_max,
+        entity_id_min: 0,
+        retained_bytes_max: 64 << 20,
+        commit_timeout: COMMIT_TIMEOUT,
+        locks: LockSettings::default(),
     }
 }
 

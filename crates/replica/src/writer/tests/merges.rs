@@ -1,0 +1,75 @@
+//! The turns of large commits. The test plays the pool, so it decides what happens during a rebase.
+
+use samyama_graph::{EntityKind, IndexDefinition, IndexKind};
+
+use super::super::core::Core;
+use super::super::epoch::{PendingActions, PoolRun};
+use super::super::job::Job;
+use super::*;
+use crate::engine::RunOn;
+use crate::entry::WriterEpoch;
+use crate::host::Tokio;
+use crate::limits::LIGHT_EFFECTS_MAX;
+
+fn create_index(draft: &mut Draft) -> Result<WriteResult, Failed> {
+    let (id, entity) = (draft.next_index_id(), EntityKind::Node(LABEL));
+    let name = id.0.to_string().into();
+    let index = IndexDefinition { id, name, kind: IndexKind::Range, entity, keys: vec![KEY], owner: None };
+    done(draft, ReadSet::default(), vec![Effect::CreateIndex(index)])
+}
+
+/// Starts a write on the current head. The result runs it, and hands it to the writer for its commit.
+fn start(
+    core: &mut Core,
+    statement: Arc<Statement>,
+) -> impl FnOnce(&mut Core) -> oneshot::Receiver<Reply> + use<> {
+    let ((mut job, reply), mut actions) = (Job::new(JobKind::Write { statement }), PendingActions::default());
+    job.attempts.is_long = true;
+    core.push(job);
+    core.run_next(&mut actions);
+    let PoolRun { job, statement, mut transaction, context } = actions.pool.remove(0);
+    move |core: &mut Core| {
+        let result = transaction.run(&Tokio, &statement, RunOn::Pool, &context);
+        core.finish(job, transaction, result.map_err(|failed| failed.error));
+        reply
+    }
+}
+
+fn finish_rebase(core: &mut Core) {
+    let mut job = core.preparing.remove(0);
+    job.prepare(usize::MAX);
+    core.resume(job);
+    while core.run_next(&mut PendingActions::default()) {}
+}
+
+#[tokio::test]
+async fn schema_changes_overtake_only_the_first_rebase_of_a_large_commit() {
+    const NODES: u64 = 2 * LIGHT_EFFECTS_MAX as u64;
+    let replica = Bench::new(0).await.replica;
+    let core = &mut Core::new(Arc::clone(&replica), Arc::default());
+    let epoch = WriterEpoch { leader: Leadership { term: 2, node: 1 }, opened_at: 0 };
+    core.open(epoch, &replica.published(), bounds(usize::MAX));
+    let nodes_and_indexes = |core: &Core| {
+        let head = core.open.as_ref().expect("it is open").head.draft();
+        (head.node_count(), head.indexes().count())
+    };
+    let migrate = |core: &mut Core| start(core, statement(create_index))(core);
+    let load = statement(|draft| {
+        done(draft, ReadSet::default(), (0..NODES).map(|id| create(NodeId(id), 0)).collect())
+    });
+
+    let commit_load = start(core, load);
+    let _replies = [migrate(core), commit_load(core), migrate(core)];
+    assert_eq!(nodes_and_indexes(core), (0, 2));
+    finish_rebase(core);
+
+    drop(migrate(core));
+    let _reply = migrate(core);
+    core.tick(Instant::now());
+    assert_eq!(core.open.as_ref().map(|open| open.merges.waiting.len()), Some(1), "one client has left");
+    assert_eq!(nodes_and_indexes(core), (0, 2));
+    while !core.preparing.is_empty() {
+        finish_rebase(core);
+    }
+    assert_eq!(nodes_and_indexes(core), (NODES, 3));
+}
