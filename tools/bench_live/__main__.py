@@ -16,6 +16,7 @@ import neo4j
 from tests.language.against_neo4j.neo4j import CURRENT, Neo4j
 from tests.paths import ROOT
 from tools.bench_live.chart import draw
+from tools.bench_live.disk import longest_fsync_s
 from tools.bench_live.failover import failovers_s
 from tools.bench_live.jobs import JOBS, ORDERS, SIGNUPS, Job, graph
 from tools.bench_live.load import LiveLoad, Samples, execute, reset
@@ -29,7 +30,7 @@ _SYSTEMS = ["1-node", "3-nodes", "neo4j", "failover"]
 _PATTERN_COLUMNS = (
     "pattern | system | tx/s, 1 worker | tx/s | p99 ms | max ms | retries | failures | serializable"
 )
-_JOB_COLUMNS = "job | system | duration s | p99 ms | max ms | retries | failures"
+_JOB_COLUMNS = "job | system | duration s | p99 ms | max ms | retries | failures | max fsync ms"
 _FAILOVER_COLUMNS = "job | system | during it, s | right after it, s"
 #: The name of a workload, its samples in the open loop, and the cells of its row.
 _Measured = Iterator[tuple[str, Samples | None, list[object]]]
@@ -76,7 +77,7 @@ def _patterns(
                 round(load.during(wait, workers).throughput_per_s())
                 for workers in (1, options.workers)
             ]
-            timed = load.during(wait, options.workers, pattern.rate_per_s)
+            timed = load.during(wait, options.workers, options.rate * pattern.rate_per_s)
             name = pattern.name + " (snapshot)" * (level == "snapshot")
             yield (
                 name,
@@ -109,10 +110,12 @@ def _jobs(
         for load in loads.values():
             load.during(partial(time.sleep, options.seconds), options.workers)
         for job in jobs:
-            timed = loads[job.traffic].during(
-                partial(run, job), options.workers, job.traffic.rate_per_s
-            )
-            yield job.name, timed, [f"{timed.duration_s - 1:.1f}", *_waits(timed, [timed])]
+            with longest_fsync_s() as fsync_s:
+                timed = loads[job.traffic].during(
+                    partial(run, job), options.workers, job.traffic.rate_per_s
+                )
+            cells = [f"{timed.duration_s - 1:.1f}", *_waits(timed, [timed])]
+            yield job.name, timed, [*cells, round(1_000 * fsync_s.result())]
 
 
 def _failovers(
@@ -133,6 +136,7 @@ def main() -> None:
     parser.add_argument("--patterns", default="", help="a regular expression for their names")
     parser.add_argument("--jobs", default="", help="a regular expression for their names")
     parser.add_argument("--seconds", type=float, default=10, help="of each phase of a pattern")
+    parser.add_argument("--rate", type=float, default=1, help="scales the patterns' arrival rates")
     parser.add_argument("--workers", type=int, default=16)
     parser.add_argument("--nodes", type=int, default=2_000_000, help="in the graph of the jobs")
     parser.add_argument("--degree", type=int, default=5, help="relationships per node there")

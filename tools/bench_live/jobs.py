@@ -78,9 +78,10 @@ def _snapshot(cluster: Cluster) -> None:
 
 
 def _backup(cluster: Cluster) -> None:
-    with tempfile.TemporaryDirectory() as directory:
-        command = ["-m", "samyama", "backup", cluster.uri, "--to", f"{directory}/backup"]
-        subprocess.run([sys.executable, *command], check=True, stdout=subprocess.DEVNULL)
+    # It is deleted with the cluster, because deleting it is no part of the job.
+    directory = tempfile.mkdtemp(dir=cluster.directory)
+    command = ["-m", "samyama", "backup", cluster.uri, "--to", f"{directory}/backup"]
+    subprocess.run([sys.executable, *command], check=True, stdout=subprocess.DEVNULL)
 
 
 def _add_member(cluster: Cluster) -> None:

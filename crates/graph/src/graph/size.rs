@@ -137,6 +137,11 @@ impl Graph {
         columns.len().saturating_sub(FEW_KEYS_MAX)
     }
 
+    /// Returns false if there are too few labels and types for [`Graph::costs_more_than_on`] to hold for any effect.
+    pub fn may_cost_more(&self) -> bool {
+        self.by_label.len().max(self.sides.len() * self.by_type.len()) > FEW_PAIRS_MAX
+    }
+
     /// Returns whether an effect that was checked against limits on `before` can take much more time and memory on this graph.
     ///
     /// For example, one transaction gives a node 5,000 labels while another gives it 4,000 types of relationships.

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use samyama_base::failpoints::{self, Place};
 use samyama_base::panics;
+use samyama_exec::expression::growth_of;
 use samyama_exec::{
     Access, Batch, Caller, CancelFlag, ChangeSet, ClockAndSeed, CompletedWaits, Concurrency, Counters,
     ErrorKind, ExecError, Execution, IdAllocator, IdLease, IsolationLevel, Limits, Parameters, Plan,
@@ -219,6 +220,8 @@ pub struct WriteResult {
     /// any.
     pub entities: Option<View>,
     pub effects: Vec<Effect>,
+    /// Measured where the statement runs, so that the writer need not read the effects for it.
+    pub effects_bytes: usize,
     /// Those of the effects, once they were needed.
     pub changes: Option<ChangeSet>,
     /// See [`samyama_exec::Finished::builds`].
@@ -235,7 +238,17 @@ pub struct WriteResult {
     pub metadata: Map,
 }
 
+/// Estimates the memory of effects with their values.
+pub(crate) fn effects_bytes(effects: &[Effect]) -> usize {
+    effects.iter().map(|effect| size_of::<Effect>() + growth_of(effect)).sum()
+}
+
 impl WriteResult {
+    /// Estimates the memory that it has added: what applying its effects has allocated, and their values, which existed before.
+    pub(crate) fn added_bytes(&self) -> isize {
+        self.draft_bytes.max(0).saturating_add_unsigned(self.effects_bytes)
+    }
+
     /// Frees the ids of a result that is discarded.
     pub(crate) fn release_ids(&mut self) {
         self.ids.take().into_iter().for_each(IdLease::release);
@@ -282,7 +295,9 @@ pub fn run_write(
     // Whatever has happened, the next statement on this draft may be that of another user.
     draft.act_for(None);
     match result.unwrap_or_else(|id| Err(Failed { error: error_unchanged(id), dirty: true })) {
-        Ok(result) => Ok(WriteResult { ids: Some(ids), ..result }),
+        Ok(result) => {
+            Ok(WriteResult { ids: Some(ids), effects_bytes: effects_bytes(&result.effects), ..result })
+        }
         Err(failed) => {
             ids.release();
             Err(failed)

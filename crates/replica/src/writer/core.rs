@@ -15,7 +15,7 @@ use samyama_graph::{NodeId, RelationshipId, Value};
 use super::Bounds;
 use super::epoch::{OpenEpoch, PendingActions, Waiter, keyed};
 use super::head::Head;
-use super::history::{Effects, added_bytes};
+use super::history::Effects;
 use super::job::{Job, JobKind, Refusal, refuse};
 use super::locks::LockRequest;
 use super::metrics::WriterMetrics;
@@ -276,7 +276,7 @@ impl Core {
                 true
             }
             Ok(mut result) => {
-                self.replica.note_allocated(added_bytes(result.draft_bytes, &result.effects));
+                self.replica.note_allocated(result.added_bytes());
                 let effects: Effects = std::mem::take(&mut result.effects).into();
                 let keyed = keyed(&open.keys, &statement, &result, &*self.host);
                 let origin = statement.origin_with(&result.metadata);

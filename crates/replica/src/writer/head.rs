@@ -19,6 +19,7 @@ use super::history::Effects;
 use crate::entry::{EntryBuilder, EntryHeader, WriterEpoch, checksum_of};
 use crate::history::record::{Description, Origin};
 use crate::keys::Keyed;
+use crate::limits::LIGHT_CHANGES_MAX;
 use crate::state::{PreparedView, ReplicaState};
 
 /// The head of one epoch.
@@ -231,7 +232,9 @@ impl Head {
             self.number()
         );
         let crc = payloads.last().map_or(0, |payload| checksum_of(payload));
-        self.batch.clear();
+        for large in self.batch.drain(..).filter(|effects| effects.len() > LIGHT_CHANGES_MAX) {
+            self.replica.host().on_pool(Box::new(move || drop(large)));
+        }
         self.avoids_rebuild = false;
         self.sealed = self.draft.view();
         self.replica.prepare(PreparedView { header, crc, view: self.sealed.clone() });

@@ -15,16 +15,6 @@ const EFFECTS_DIVISOR: usize = 4;
 /// The effects of one transaction. Converting them to a shared slice would copy them on the writer.
 pub(super) type Effects = Arc<Vec<Effect>>;
 
-/// Estimates the memory of effects with their values.
-pub(super) fn effects_bytes(effects: &[Effect]) -> usize {
-    effects.iter().map(|one| size_of::<Effect>() + growth_of(one)).sum()
-}
-
-/// Estimates the memory that a statement has added: what applying its effects has allocated, and their values, which existed before.
-pub(super) fn added_bytes(draft_bytes: isize, effects: &[Effect]) -> isize {
-    draft_bytes.max(0).saturating_add_unsigned(effects_bytes(effects))
-}
-
 /// A transaction with many changes. When memory is short only its footprint is kept, which is enough for unrelated readers.
 struct LargeCommit {
     number: u64,

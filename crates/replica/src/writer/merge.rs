@@ -8,9 +8,10 @@ use samyama_graph::{Draft, Effect};
 use super::core::Core;
 use super::epoch::OpenEpoch;
 use super::head::HeadError;
-use super::history::{Effects, effects_bytes};
+use super::history::Effects;
 use super::job::{AttemptState, Job};
 use super::transaction::Transaction;
+use crate::engine::effects_bytes;
 use crate::keys::Keyed;
 use crate::limits::{REBASES_MAX, SMALL_EFFECTS_MAX};
 

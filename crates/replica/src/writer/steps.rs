@@ -9,7 +9,6 @@ use samyama_graph::{Draft, Effect};
 
 use super::core::{Core, has_many_rows};
 use super::epoch::{OpenEpoch, PendingActions, Waiter};
-use super::history::{added_bytes, effects_bytes};
 use super::job::{Job, JobKind, Refusal};
 use super::locks::{HeldChanges, LockRequest, LockWait};
 use super::transaction::Transaction;
@@ -65,8 +64,7 @@ impl OpenEpoch {
         let may_lock = job.statement().is_some_and(|statement| statement.may_lock());
         let is_locking = transaction.is_writing && may_lock || self.locks.is_granted(job.id);
         let entries_max = self.locks.settings.read_set_entries_max;
-        transaction.changes_bytes +=
-            effects_bytes(&result.effects) + update_locks.map_or(0, IdBitmap::memory_bytes);
+        transaction.changes_bytes += result.effects_bytes + update_locks.map_or(0, IdBitmap::memory_bytes);
         transaction.effects.extend(std::mem::take(&mut result.effects));
         transaction.builds.append(&mut result.builds);
         result.changes = None;
@@ -240,7 +238,7 @@ impl Core {
             return self.give_up(job, Refusal::TooLarge { what });
         }
         job.attempts.memory = None;
-        self.replica.note_allocated(added_bytes(result.draft_bytes, &result.effects));
+        self.replica.note_allocated(result.added_bytes());
         if transaction.effects.is_empty() {
             let added = transaction.origin.metadata.take().unwrap_or_default();
             transaction.origin = statement.origin_with(&added).into_owned();

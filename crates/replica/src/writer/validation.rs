@@ -69,6 +69,9 @@ impl OpenEpoch {
         if let Some(conflict) = conflict {
             return Err(Invalidation::Conflict(conflict));
         }
+        if !head.may_cost_more() {
+            return Ok(());
+        }
         let costs_more = |effect| head.costs_more_than_on(snapshot, effect).then_some(Invalidation::Cost);
         find_in_place(effects.iter(), costs_more).map_or(Ok(()), Err)
     }

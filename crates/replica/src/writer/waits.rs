@@ -8,7 +8,6 @@ use std::time::Instant;
 use samyama_exec::{Reservation, Validator};
 
 use super::core::Core;
-use super::history::added_bytes;
 use super::job::{Job, JobKind, Refusal};
 use super::locks::{HeldChanges, Lock, LockWait, WaitCause};
 use super::transaction::{Invalidation, Transaction};
@@ -69,7 +68,7 @@ impl Core {
     ) -> Option<&mut Lock> {
         let (open, statement) =
             (self.open.as_mut()?, job.statement().filter(|statement| statement.may_lock())?);
-        let draft_bytes = if keeps_draft { added_bytes(result.draft_bytes, &result.effects) } else { 0 };
+        let draft_bytes = if keeps_draft { result.added_bytes() } else { 0 };
         let bytes = draft_bytes.unsigned_abs()
             + result.reads.memory_bytes()
             + result.snapshot_reads.memory_bytes()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import tempfile
 import time
 from collections.abc import Callable
@@ -24,6 +25,8 @@ from samyama.cluster.remote import Member, RemoteCluster
 __all__ = ["Download", "download_catalog"]
 
 RETRY_PAUSE_S = 0.2
+#: One sync at the end would stall the commits of a node that shares the disk.
+UNSYNCED_BYTES_MAX = 4 << 20
 
 
 @dataclass
@@ -90,8 +93,12 @@ class Download:
     def _save(self, member: Member, copy: DatabaseCopy) -> None:
         self.commit_us = copy.commit_us
         with create_private(self.path, may_exist=True) as file:
+            unsynced_bytes = 0
             for piece in copy.pieces:
-                file.write(piece)
+                unsynced_bytes += file.write(piece)
+                if unsynced_bytes >= UNSYNCED_BYTES_MAX:
+                    os.fsync(file.fileno())
+                    unsynced_bytes = 0
                 self.progress(f"{self.database}: {file.tell() / 1e6:,.0f} MB from {member.http}")
         try:
             if copy.last_entry is None:

@@ -1,0 +1,36 @@
+"""Probes the disk beside a job. A stall of the disk delays every commit, whatever the database does."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import contextmanager
+
+__all__ = ["longest_fsync_s"]
+
+_INTERVAL_S = 0.02
+
+
+@contextmanager
+def longest_fsync_s() -> Iterator[Future[float]]:
+    """Sync one byte repeatedly in the file system of the servers. The result is ready after the block."""
+    is_over = threading.Event()
+
+    def probe(descriptor: int) -> float:
+        longest_s = 0.0
+        while not is_over.wait(_INTERVAL_S):
+            began = time.monotonic()
+            os.pwrite(descriptor, b"x", 0)
+            os.fsync(descriptor)
+            longest_s = max(longest_s, time.monotonic() - began)
+        return longest_s
+
+    with tempfile.TemporaryFile() as file, ThreadPoolExecutor(1) as thread:
+        try:
+            yield thread.submit(probe, file.fileno())
+        finally:
+            is_over.set()
