@@ -74,12 +74,15 @@ def _options(index: Map) -> Map:
     return {"indexProvider": index["provider"], "indexConfig": config}
 
 
-def _target(one: Map) -> tuple[str, str]:
+def _target(definition: Map) -> tuple[str, str]:
     """Returns ``name FOR (n:Label)`` or ``name FOR ()-[r:TYPE]-()``, and the list of the properties."""
-    labels, variable = "|".join(map(quoted_name, one["labels"])), one["entityType"][0].lower()
+    labels, variable = (
+        "|".join(map(quoted_name, definition["labels"])),
+        definition["entityType"][0].lower(),
+    )
     pattern = f"(n:{labels})" if variable == "n" else f"()-[r:{labels}]-()"
-    keys = ", ".join(f"{variable}.{quoted_name(key)}" for key in one["keys"])
-    return f"{quoted_name(one['name'])} FOR {pattern}", keys
+    keys = ", ".join(f"{variable}.{quoted_name(key)}" for key in definition["keys"])
+    return f"{quoted_name(definition['name'])} FOR {pattern}", keys
 
 
 class IndexRow(Row, kw_only=True):
@@ -106,33 +109,33 @@ def _all_indexes(context: Context) -> Iterator[tuple[Map, str | None]]:
     for id, (name, entity, target) in enumerate(_LOOKUPS, 1):
         lookup = {"id": id, "name": name, "type": "LOOKUP", "entityType": entity, "progress": 1.0}
         yield lookup | {"provider": "token-lookup-1.0"}, f"CREATE LOOKUP INDEX {name} FOR {target}"
-    for one in context.call("engine.indexes", True):
-        (target, keys), kind = _target(one), one["type"]
+    for index in context.call("engine.indexes", True):
+        (target, keys), kind = _target(index), index["type"]
         keys = f"EACH [{keys}]" if kind == "FULLTEXT" else f"({keys})"
-        options = f" OPTIONS {constant(_options(one))}" if kind in ("FULLTEXT", "VECTOR") else ""
-        statement = None if one["owner"] else f"CREATE {kind} INDEX {target} ON {keys}{options}"
-        yield one | {"id": one["id"] + len(_LOOKUPS) + 1}, statement
+        options = f" OPTIONS {constant(_options(index))}" if kind in ("FULLTEXT", "VECTOR") else ""
+        statement = None if index["owner"] else f"CREATE {kind} INDEX {target} ON {keys}{options}"
+        yield index | {"id": index["id"] + len(_LOOKUPS) + 1}, statement
 
 
 @procedure("show.indexes", is_internal=True)
 def indexes(context: Context, names: list[str], kinds: list[str]) -> Iterator[IndexRow]:
-    for one, statement in sorted(_all_indexes(context), key=lambda pair: pair[0]["name"]):
-        if not kinds or one["type"] in kinds:
+    for index, statement in sorted(_all_indexes(context), key=lambda pair: pair[0]["name"]):
+        if not kinds or index["type"] in kinds:
             yield IndexRow(
-                id=one["id"],
-                name=one["name"],
+                id=index["id"],
+                name=index["name"],
                 # Searches compare all vectors until half of the HNSW graph is built.
                 state="POPULATING"
-                if one.get("isPopulating") or one["progress"] < 0.5
+                if index.get("isPopulating") or index["progress"] < 0.5
                 else "ONLINE",
-                population_percent=one["progress"] * 100 // 1,
-                type=one["type"],
-                entity_type=one["entityType"],
-                labels_or_types=one.get("labels"),
-                properties=one.get("keys"),
-                index_provider=one["provider"],
-                owning_constraint=one.get("owner"),
-                options=_options(one),
+                population_percent=index["progress"] * 100 // 1,
+                type=index["type"],
+                entity_type=index["entityType"],
+                labels_or_types=index.get("labels"),
+                properties=index.get("keys"),
+                index_provider=index["provider"],
+                owning_constraint=index.get("owner"),
+                options=_options(index),
                 create_statement=statement,
             )
 
@@ -153,12 +156,15 @@ class ConstraintRow(Row):
 @procedure("show.constraints", is_internal=True)
 def constraints(context: Context, names: list[str], kinds: list[str]) -> Iterator[ConstraintRow]:
     numbered = enumerate(context.call("engine.constraints"), 1)
-    for id, one in sorted(numbered, key=lambda pair: pair[1]["name"]):
-        name, kind, entity, labels, properties, has_index, value_type = one.values()
+    for id, constraint in sorted(numbered, key=lambda pair: pair[1]["name"]):
+        name, kind, entity, labels, properties, has_index, value_type = constraint.values()
         if not all(word in f"{entity} {kind}" for word in kinds):
             continue
         rules = {"UNIQUENESS": "UNIQUE", "EXISTENCE": "NOT NULL", "KEY": f"{entity} KEY"}
-        (target, keys), rule = _target(one), rules.get(kind.rpartition("_")[2], f":: {value_type}")
+        (target, keys), rule = (
+            _target(constraint),
+            rules.get(kind.rpartition("_")[2], f":: {value_type}"),
+        )
         statement = f"CREATE CONSTRAINT {target} REQUIRE ({keys}) IS {rule}"
         index, options = (name, _options({"provider": "range-1.0"})) if has_index else (None, None)
         yield ConstraintRow(

@@ -71,11 +71,11 @@ def _schema(
     """Yields the constraints and then the indexes. APOC names each by what it covers."""
     if wanted and unwanted:
         raise ProcedureError("`config` can either include or exclude names")
-    figures = {one["name"]: one for one in context.call("engine.indexes", False)}
-    for one in context.call("show.constraints", [], []) + context.call("show.indexes", [], []):
-        names, keys = sorted(one["labelsOrTypes"] or []), one["properties"] or []
+    figures = {index["name"]: index for index in context.call("engine.indexes", False)}
+    for entry in context.call("show.constraints", [], []) + context.call("show.indexes", [], []):
+        names, keys = sorted(entry["labelsOrTypes"] or []), entry["properties"] or []
         if (
-            one["entityType"] != entity
+            entry["entityType"] != entity
             or {*names} & {*unwanted}
             or (wanted and not {*names} & {*wanted})
         ):
@@ -86,13 +86,13 @@ def _schema(
             f":{','.join(covered)}({','.join(keys)})",
             label,
             keys,
-            one.get("state", ""),
-            one["type"],
+            entry.get("state", ""),
+            entry["type"],
         )
-        row.user_description = one["createStatement"] or one["name"]
-        if "state" in one:
-            counted = figures.get(one["name"], {"entries": 0, "distinct": 0})
-            row.population_progress, row.size = one["populationPercent"], counted["entries"]
+        row.user_description = entry["createStatement"] or entry["name"]
+        if "state" in entry:
+            counted = figures.get(entry["name"], {"entries": 0, "distinct": 0})
+            row.population_progress, row.size = entry["populationPercent"], counted["entries"]
             row.values_selectivity = counted["distinct"] / row.size if row.size else 1.0
         yield row
 
@@ -118,10 +118,10 @@ class RelationshipIndex(Row):
 def schema_relationships(context: Context, config: Map = EMPTY) -> Iterator[RelationshipIndex]:
     """Indexes and constraints of relationships. `config`: `relationships` or `excludeRelationships`."""
     options = read_options(config, _OfTypes)
-    for one in _schema(
+    for index in _schema(
         context, "RELATIONSHIP", options.relationships, options.exclude_relationships
     ):
-        yield RelationshipIndex(one.name, one.type, one.properties, one.status, one.label)
+        yield RelationshipIndex(index.name, index.type, index.properties, index.status, index.label)
 
 
 #: The memory of a pair of a label and a key in a set. A full-text index has every such pair.
@@ -165,7 +165,7 @@ class Values(Row):
 def distinct(context: Context, label: str, key: str) -> Iterator[Values]:
     """The values of an indexed property of nodes, each once."""
     counted: Any = distinct_count.function(context, label, key)
-    yield Values([one.value for one in counted])
+    yield Values([row.value for row in counted])
 
 
 class Asserted(Row):
@@ -200,8 +200,8 @@ class _Rule(NamedTuple):
 def _wanted(by_label: Map | None, *, is_unique: bool) -> Iterator[_Rule]:
     """Reads an argument such as ``{Person: ['name', ['born', 'city']]}``."""
     for label, listed in (by_label or {}).items():
-        for one in listed if isinstance(listed, list) else [listed]:
-            keys = tuple(one) if isinstance(one, list) else (one,)
+        for item in listed if isinstance(listed, list) else [listed]:
+            keys = tuple(item) if isinstance(item, list) else (item,)
             if not keys or not all(isinstance(key, str) for key in keys):
                 raise ProcedureError(f"the keys of `{label}` must be strings or lists of strings")
             yield _Rule(label, keys, is_unique)
@@ -209,12 +209,17 @@ def _wanted(by_label: Map | None, *, is_unique: bool) -> Iterator[_Rule]:
 
 def _existing(context: Context) -> Iterator[tuple[str, _Rule]]:
     found = context.call("show.indexes", [], []) + context.call("show.constraints", [], [])
-    for one in sorted(found, key=lambda one: ("ownedIndex" in one, one["id"])):
-        is_unique = one["type"] == "UNIQUENESS"
+    for entry in sorted(found, key=lambda entry: ("ownedIndex" in entry, entry["id"])):
+        is_unique = entry["type"] == "UNIQUENESS"
         if is_unique or (
-            one["type"] == "RANGE" and one["entityType"] == "NODE" and not one["owningConstraint"]
+            entry["type"] == "RANGE"
+            and entry["entityType"] == "NODE"
+            and not entry["owningConstraint"]
         ):
-            yield one["name"], _Rule(one["labelsOrTypes"][0], tuple(one["properties"]), is_unique)
+            yield (
+                entry["name"],
+                _Rule(entry["labelsOrTypes"][0], tuple(entry["properties"]), is_unique),
+            )
 
 
 @procedure(
