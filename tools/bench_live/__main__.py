@@ -142,6 +142,8 @@ def main() -> None:
     parser.add_argument("--degree", type=int, default=5, help="relationships per node there")
     parser.add_argument("--to", type=Path, default=ROOT / "target" / "bench-live")
     options = parser.parse_args()
+    if min(options.rate, options.seconds, options.workers, options.nodes) <= 0:
+        parser.error("--rate, --seconds, --workers and --nodes must be positive")
     logging.basicConfig(format="%(asctime)s %(message)s", level=logging.ERROR)
     # The driver logs the cause of each retry.
     logging.getLogger("neo4j.session").setLevel(logging.WARNING)

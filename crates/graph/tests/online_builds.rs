@@ -90,7 +90,7 @@ proptest! {
             effects.iter().for_each(|effect| drop(draft.apply(effect)));
             let round = draft.population(INDEX).unwrap().run_round(&versions[followed % versions.len()], &|| true);
             prop_assert_eq!(round.unwrap(), BuildRound::Done);
-            let installed = draft.with_index(INDEX).into_owned();
+            let installed = draft.with_index(INDEX);
             prop_assert!(!installed.is_populating(INDEX) && installed.fingerprint() == draft.fingerprint());
             installed.verify().map_err(TestCaseError::fail)?;
             versions.push(draft);

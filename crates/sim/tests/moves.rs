@@ -115,7 +115,9 @@ fn a_returning_node_is_promoted_only_when_it_can_vote() {
         settles(&cluster).await;
         let leader = served(&cluster.running(2).unwrap(), GROUP).unwrap();
         place(&cluster, &[2, 1]).await;
+        let deadline = now() + Duration::from_secs(30);
         while !leader.status().members.iter().any(|member| member.id == 1 && member.voter) {
+            assert!(now() < deadline, "node 1 was not promoted");
             drop(leader.change_members(Change::Promote { id: 1, instead_of: None }));
             sleep(Duration::from_micros(200)).await;
         }

@@ -54,6 +54,16 @@ SCHEDULES = {
         auto: CREATE (:Few)
         a: commit -> !violated the new constraint
     """,
+    "a schema change cannot follow a bulk write": """
+        a: UNWIND range(1, 5000) AS i CREATE (:Bulk)
+        a: CREATE INDEX FOR (n:T) ON n.v -> !combines a schema change
+        auto: RETURN COUNT { (:Bulk) } -> [0]
+    """,
+    "a bulk write cannot follow a schema change": """
+        a: CREATE INDEX FOR (n:T) ON n.v
+        a: UNWIND range(1, 5000) AS i CREATE (:Bulk) -> !combines a schema change
+        auto: SHOW RANGE INDEXES -> []
+    """,
     "a constraint catches up with a large commit": """
         a: CREATE CONSTRAINT FOR (n:T) REQUIRE n.v IS UNIQUE
         auto: UNWIND range(999, 6000) AS i CREATE (:T {v: i})

@@ -2,7 +2,7 @@
 //!
 //! A follower decodes the effects of an entry and applies them to a draft. On the leader the writer has already
 //! built the view of each of its entries, so that view is published as it is and no effect is applied twice.
-//! With `SAMYAMA_VERIFY=all` the leader applies the effects as well and compares the fingerprints. What an
+//! If `SAMYAMA_VERIFY` is set, the leader applies the effects as well and compares the fingerprints. What an
 //! entry does depends on the log alone, so all nodes reach the same state.
 //!
 //! The fence: an entry is ignored if the leader that computed it is not the leader in its log id, or if its

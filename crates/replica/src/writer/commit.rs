@@ -89,13 +89,15 @@ impl Core {
             open.answer(Waiter::new(job, Ok(result)));
             return self.end(id);
         }
-        let path = match open.plan_merge(&mut job.attempts, transaction, &[]) {
+        let count = transaction.effects.len();
+        let path = match open.plan_merge(&mut job.attempts, transaction, count) {
             Ok(path) => path,
             Err(deferral) => return self.defer(job, &deferral),
         };
         let result = WriteResult {
             builds: transaction.builds.clone(),
             changes: transaction.changes.take(),
+            effects_bytes: transaction.changes_bytes,
             ..WriteResult::default()
         };
         let effects: Effects = std::mem::take(&mut transaction.effects).into();
@@ -125,14 +127,16 @@ impl Core {
         } else if self.replica.is_read_only() {
             refuse(job, Refusal::ReadOnly);
         } else {
+            transaction.changes_bytes = result.effects_bytes;
             transaction.builds.append(&mut result.builds);
-            let path = match open.plan_merge(&mut job.attempts, &mut transaction, &result.effects) {
+            let path = match open.plan_merge(&mut job.attempts, &mut transaction, result.effects.len()) {
                 Ok(path) => path,
                 Err(deferral) => {
                     job.attempts.suspended = Some((transaction, Box::new(result)));
                     return self.defer(job, &deferral);
                 }
             };
+            self.replica.note_allocated(result.added_bytes());
             result.builds.clone_from(&transaction.builds);
             let effects: Effects = std::mem::take(&mut result.effects).into();
             let keyed = keyed(&open.keys, statement, &result, &*self.host);

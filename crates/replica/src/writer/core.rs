@@ -247,9 +247,9 @@ impl Core {
             self.give_up(job, Refusal::ReadOnly);
             return false;
         }
-        let needs_turn =
-            open.merges.is_taken() && statement.plan().is_some_and(|plan| plan.kind() == PlanKind::Schema);
-        if job.attempts.is_long || needs_turn || has_many_rows(&statement) {
+        // Only a commit from the pool passes through the merge queue.
+        let changes_schema = statement.plan().is_some_and(|plan| plan.kind() == PlanKind::Schema);
+        if job.attempts.is_long || changes_schema || has_many_rows(&statement) {
             open.keys.note_running(statement.keys.forward, &statement);
             let transaction = open.begin(job.id, None);
             open.history.set_base(transaction.id, transaction.base());

@@ -15,7 +15,7 @@ use super::locks::{HeldChanges, LockSettings, Locks};
 use super::merge::MergeQueue;
 use super::transaction::Transaction;
 use crate::answer;
-use crate::engine::{Statement, WriteContext, WriteResult};
+use crate::engine::{Statement, WriteContext, WriteResult, effects_bytes};
 use crate::history::record::Origin;
 use crate::host::Host;
 use crate::keys::{Keyed, TransactionKeys};
@@ -238,7 +238,7 @@ impl OpenEpoch {
         keyed: Option<Keyed>,
     ) {
         self.history.forget(job.id);
-        self.history.push(number, effects, result.changes.take());
+        self.history.push(number, effects, result.effects_bytes, result.changes.take());
         let mut keys = TransactionKeys::default();
         if let Some(keyed) = keyed {
             self.keys.add(&keyed.keys, keyed.answers.len());
@@ -255,7 +255,7 @@ impl OpenEpoch {
         }
         let effects: Effects = tokens.into();
         let number = self.head.apply(Arc::clone(&effects), None, origin)?;
-        self.history.push(number, &effects, None);
+        self.history.push(number, &effects, effects_bytes(&effects), None);
         Ok(())
     }
 }

@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use samyama_exec::expression::growth_of;
 use samyama_exec::{ChangeSet, Footprint, GraphChange, ReadSet};
 use samyama_graph::Effect;
 
@@ -65,12 +64,12 @@ impl History {
     }
 
     /// Adds a transaction that was put on the head. Nothing is kept while no transaction is open.
-    pub fn push(&mut self, number: u64, effects: &Effects, changes: Option<ChangeSet>) {
+    pub fn push(&mut self, number: u64, effects: &Effects, effects_bytes: usize, changes: Option<ChangeSet>) {
         self.last = number;
         if self.bases.is_empty() {
             return self.drop_until(number);
         }
-        self.keep_effects(effects);
+        self.keep_effects(effects, effects_bytes);
         if let Some(ChangeSet { list, footprint: Some(footprint) }) = changes {
             let commit = LargeCommit { number, footprint, changes: Some(list) };
             self.large_bytes += commit.memory_bytes();
@@ -135,14 +134,11 @@ impl History {
         self.changes.partition_point(|(number, _)| *number <= last)
     }
 
-    fn keep_effects(&mut self, effects: &Effects) {
-        let (bytes_max, least) =
-            (self.bytes_max / EFFECTS_DIVISOR, (1 + effects.capacity()) * size_of::<Effect>());
-        let bytes =
-            if least > bytes_max { least } else { least + effects.iter().map(growth_of).sum::<usize>() };
+    fn keep_effects(&mut self, effects: &Effects, used_bytes: usize) {
+        let bytes = used_bytes + (1 + effects.capacity() - effects.len()) * size_of::<Effect>();
         self.effects.push_back((Arc::clone(effects), bytes));
         self.effects_bytes += bytes;
-        while self.effects_bytes > bytes_max {
+        while self.effects_bytes > self.bytes_max / EFFECTS_DIVISOR {
             self.drop_effects(1);
         }
     }
@@ -186,7 +182,7 @@ mod tests {
         for number in 1..=10_000 {
             let count = if number == 10_000 { 300 } else { 1 };
             let effects = Arc::new(vec![Effect::DeleteNode { id: NodeId(0) }; count]);
-            history.push(number, &effects, Some(ChangeSet::new(&effects, &graph, &graph, usize::MAX)));
+            history.push(number, &effects, 0, Some(ChangeSet::new(&effects, &graph, &graph, usize::MAX)));
         }
         let reads = ReadSet::from_iter([Read::AllNodes]);
         assert_eq!(

@@ -4,7 +4,8 @@
 //! must wait. All other waits are optional: they avoid a likely abort or keep the queue fair, and are skipped if they would deadlock.
 //! A *pending* lock belongs to a statement that has not succeeded yet, and delays only younger transactions.
 
-use std::collections::BTreeMap;
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
@@ -173,6 +174,8 @@ pub(super) struct Locks {
     granted: BTreeMap<u64, Lock>,
     pending: BTreeMap<u64, Lock>,
     waiting: BTreeMap<u64, (LockWait, Box<Job>)>,
+    /// The same waits, as pairs of holder and waiter.
+    waiters: BTreeSet<(u64, u64)>,
 }
 
 impl Locks {
@@ -200,40 +203,42 @@ impl Locks {
 
     pub(super) fn required_wait(&self, id: u64, request: &LockRequest<'_>) -> Option<LockWait> {
         let granted = self.granted.iter().filter(|(holder, _)| **holder != id);
-        let narrowed = self.narrow(request, granted.clone().map(|(_, lock)| lock));
-        let request = &LockRequest { changes: narrowed.as_ref().or(request.changes), ..*request };
-        find_in_place(granted, |(&holder, lock)| {
-            Some(LockWait { holder, cause: lock.forbids(request)?, is_optional: false })
-        })
+        let (holder, cause) = self.first_holder(granted, request, Lock::forbids)?;
+        Some(LockWait { holder, cause, is_optional: false })
     }
 
     fn optional_wait(&self, id: u64, request: &LockRequest<'_>) -> Option<LockWait> {
-        let granted = self.granted.iter().filter(|(holder, _)| **holder != id);
-        let granted = granted.map(|(holder, lock)| (*holder, lock.endangers(request)));
+        let cyclic = LazyCell::new(|| self.blocked_by(id));
+        let is_acyclic = |(holder, _): &(&u64, &Lock)| **holder != id && !cyclic.contains(*holder);
+        let granted = self.granted.iter().filter(is_acyclic);
         // Youngest first, so that the waiters form a chain and a release wakes only one.
-        let pending = self.pending.range(..id).rev();
-        let narrowed = self.narrow(request, pending.clone().map(|(_, lock)| lock));
-        let request = &LockRequest { changes: narrowed.as_ref().or(request.changes), ..*request };
-        let pending = pending.map(|(holder, lock)| (*holder, lock.is_overtaken_by(request)));
-        find_in_place(granted.chain(pending), |(holder, cause)| self.unless_cyclic(id, holder, cause?))
+        let pending = self.pending.range(..id).rev().filter(is_acyclic);
+        let (holder, cause) =
+            find_in_place(granted, |(holder, lock)| Some((*holder, lock.endangers(request)?)))
+                .or_else(|| self.first_holder(pending, request, Lock::is_overtaken_by))?;
+        Some(LockWait { holder, cause, is_optional: true })
     }
 
-    /// Returns None unless the request has many changes.
-    fn narrow<'l>(
+    /// Returns a holder whose lock conflicts with the request.
+    fn first_holder<'l>(
         &self,
+        locks: impl Iterator<Item = (&'l u64, &'l Lock)> + Clone,
         request: &LockRequest<'_>,
-        locks: impl Iterator<Item = &'l Lock>,
-    ) -> Option<HeldChanges> {
-        let changes =
-            request.changes.filter(|changes| changes.set.list.len() > self.settings.light_effects_max())?;
-        Some(changes.narrowed_to(locks))
+        conflict: fn(&Lock, &LockRequest<'_>) -> Option<WaitCause>,
+    ) -> Option<(u64, WaitCause)> {
+        let many =
+            request.changes.filter(|changes| changes.set.list.len() > self.settings.light_effects_max());
+        let narrowed = many.map(|changes| changes.narrowed_to(locks.clone().map(|(_, lock)| lock)));
+        let request = &LockRequest { changes: narrowed.as_ref().or(request.changes), ..*request };
+        find_in_place(locks, |(holder, lock)| Some((*holder, conflict(lock, request)?)))
     }
 
     /// Returns a wait that is foreseeable from the job's last attempt, and saves running it in vain.
     pub(super) fn expected_wait(&self, job: &Job) -> Option<LockWait> {
         let for_key = job.attempts.wanted.and_then(|key| {
             let (holder, _) = self.granted.iter().find(|(_, lock)| lock.has(key))?;
-            self.unless_cyclic(job.id, *holder, WaitCause::Key(key))
+            let wait = LockWait { holder: *holder, cause: WaitCause::Key(key), is_optional: true };
+            (!self.blocked_by(job.id).contains(holder)).then_some(wait)
         });
         for_key.or_else(|| {
             let will_rerun = job.attempts.reruns > 0 && job.attempts.suspended.is_none();
@@ -248,9 +253,16 @@ impl Locks {
         })
     }
 
-    fn unless_cyclic(&self, id: u64, holder: u64, cause: WaitCause) -> Option<LockWait> {
-        let is_cyclic = holder == id || self.waits_from(holder).any(|(wait, _)| wait.holder == id);
-        (!is_cyclic).then_some(LockWait { holder, cause, is_optional: true })
+    /// Returns a transaction and all that wait for it, directly or not. Waiting for one of them would deadlock.
+    fn blocked_by(&self, id: u64) -> BTreeSet<u64> {
+        let (mut blocked, mut unvisited) = (BTreeSet::new(), vec![id]);
+        while let Some(holder) = unvisited.pop() {
+            if blocked.insert(holder) {
+                unvisited
+                    .extend(self.waiters.range((holder, 0)..=(holder, u64::MAX)).map(|(_, waiter)| waiter));
+            }
+        }
+        blocked
     }
 
     /// Follows the wait-for graph, in which each transaction waits for at most one other.
@@ -297,14 +309,18 @@ impl Locks {
         if let (Some(listing), Some(holder)) = (job.listing(), self.owners.get(&wait.holder)) {
             listing.show_blocker(holder.listed_as);
         }
+        self.waiters.insert((wait.holder, job.id));
         self.waiting.insert(job.id, (wait, Box::new(job)));
     }
 
     /// Removes the waiting jobs that are chosen, and returns them oldest first.
     pub(super) fn unpark(&mut self, is_chosen: impl Fn(&LockWait, &Job) -> bool) -> Vec<Job> {
-        let chosen = self.waiting.extract_if(.., |_, (wait, job)| is_chosen(wait, job));
-        let jobs: Vec<Job> = chosen.map(|(_, (_, job))| *job).collect();
-        jobs.iter().filter_map(Job::listing).for_each(|listing| listing.show_blocker(0));
+        let mut jobs = Vec::new();
+        for (id, (wait, job)) in self.waiting.extract_if(.., |_, (wait, job)| is_chosen(wait, job)) {
+            self.waiters.remove(&(wait.holder, id));
+            job.listing().inspect(|listing| listing.show_blocker(0));
+            jobs.push(*job);
+        }
         jobs
     }
 
@@ -351,5 +367,68 @@ impl Locks {
             }
         }
         expired
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use samyama_exec::Read;
+    use samyama_graph::{Draft, Effect, NodeId};
+
+    use super::*;
+    use crate::keys::ForwardKey;
+    use crate::writer::job::JobKind;
+
+    fn job(id: u64) -> Job {
+        let key = ForwardKey { node: 1, incarnation: 1, sequence: id, resolved_below: 0 };
+        Job { id, ..Job::new(JobKind::Resolve { key }).0 }
+    }
+
+    fn read_of(node: usize) -> ReadSet {
+        ReadSet::from_iter([Read::Node(NodeId(node as u64))])
+    }
+
+    fn creation_of(count: usize) -> HeldChanges {
+        let create = |id| Effect::CreateNode {
+            id: NodeId(id),
+            labels: Default::default(),
+            properties: Default::default(),
+        };
+        let effects: Vec<_> = (0..count as u64).map(create).collect();
+        let (before, mut after) = (View::default(), Draft::default());
+        effects.iter().for_each(|effect| after.apply(effect).unwrap());
+        let set = ChangeSet::new(&effects, &before, &after, READ_SET_ENTRIES_DEFAULT);
+        HeldChanges { set, before, after: after.freeze() }
+    }
+
+    #[test]
+    fn skipping_a_wait_that_would_deadlock_does_not_skip_the_others() {
+        for count in [2, LIGHT_EFFECTS_MAX + 1] {
+            let (mut locks, changes) = (Locks::default(), creation_of(count));
+            locks.enqueue(&mut job(1)).reads = read_of(1);
+            locks.enqueue(&mut job(2)).reads = read_of(0);
+            let request = LockRequest { changes: Some(&changes), ..LockRequest::default() };
+            for (waiter, holder) in [(2, 3), (3, 4)] {
+                let cause = WaitCause::Read(ReadKind::Global);
+                locks.park(LockWait { holder, cause, is_optional: false }, job(waiter));
+            }
+            assert_eq!(locks.blocker(4, &request).map(|wait| wait.holder), Some(1));
+            locks.unpark(|_, job| job.id == 3);
+            assert_eq!(locks.blocker(4, &request).map(|wait| wait.holder), Some(2));
+        }
+    }
+
+    #[test]
+    fn only_readers_of_its_changes_queue_behind_a_waiting_commit() {
+        for count in [1, LIGHT_CHANGES_MAX + 1] {
+            let mut locks = Locks::default();
+            locks.enqueue(&mut job(1)).changes = Some(creation_of(count));
+            let waits = |node| {
+                locks
+                    .blocker(2, &LockRequest { reads: Some(&read_of(node)), ..LockRequest::default() })
+                    .is_some()
+            };
+            assert_eq!([count - 1, count].map(waits), [true, false]);
+        }
     }
 }

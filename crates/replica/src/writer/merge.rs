@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Weak};
 
-use samyama_graph::{Draft, Effect};
+use samyama_graph::Draft;
 
 use super::core::Core;
 use super::epoch::OpenEpoch;
@@ -11,14 +11,11 @@ use super::head::HeadError;
 use super::history::Effects;
 use super::job::{AttemptState, Job};
 use super::transaction::Transaction;
-use crate::engine::effects_bytes;
 use crate::keys::Keyed;
 use crate::limits::{REBASES_MAX, SMALL_EFFECTS_MAX};
 
 /// The memory of a new index is estimated again if the graph has grown by more than this. It doubles with each rebase.
 const UNESTIMATED_BYTES_MAX: u64 = 1 << 20;
-/// This many effects are about as large as all that the history keeps.
-const MEASURED_EFFECTS_MAX: usize = 1 << 18;
 const USUAL_EFFECT_BYTES: usize = 256;
 /// If a draft cannot be adopted after it was rebuilt this often, it probably never can.
 const REBUILDS_FOR_SIZE_MAX: u32 = 3;
@@ -47,7 +44,7 @@ pub(super) struct MergeQueue {
 }
 
 impl MergeQueue {
-    pub(super) fn is_taken(&self) -> bool {
+    fn is_taken(&self) -> bool {
         self.turn.strong_count() > 0
     }
 
@@ -76,28 +73,27 @@ impl Core {
 }
 
 impl OpenEpoch {
-    /// Chooses how to merge a transaction, whose effects are `last` if it is an auto-commit write.
+    /// Chooses how to merge a transaction, which has `count` effects.
     pub(super) fn plan_merge(
         &mut self,
         attempts: &mut AttemptState,
         transaction: &mut Transaction,
-        last: &[Effect],
+        count: usize,
     ) -> Result<CommitPath, Deferral> {
         self.head.draft_mut().install_ready_indexes();
-        let (effects, size_bytes) =
-            (if last.is_empty() { &transaction.effects } else { last }, self.head.draft().size_bytes());
-        let is_large = effects.len() > self.locks.settings.light_effects_max();
+        let size_bytes = self.head.draft().size_bytes();
+        let is_large = count > self.locks.settings.light_effects_max();
         if (is_large || transaction.changes_schema()) && !self.merges.admits(attempts) {
             return Err(Deferral::Turn);
         }
         let mut between = None;
         if has_outgrown_estimate(transaction, size_bytes) {
             (transaction.estimated_at_bytes, transaction.needs_memory_check) = (Some(size_bytes), true);
-        } else if let Some(draft) = self.merged_draft(transaction, effects) {
+        } else if let Some(draft) = self.merged_draft(transaction, count) {
             attempts.upcoming = self.head.replica().announce(&draft);
             return Ok(CommitPath::Adopt(Box::new(draft)));
-        } else if self.needs_rebase(transaction, effects.len()) {
-            between = self.smaller_side(transaction, effects, usize::MAX);
+        } else if self.needs_rebase(transaction, count) {
+            between = self.smaller_side(transaction, count, usize::MAX);
         } else {
             return Ok(CommitPath::Reapply);
         }
@@ -131,7 +127,7 @@ impl OpenEpoch {
     }
 
     /// Applies the later commits to the transaction's draft, if that is quick.
-    fn merged_draft(&self, transaction: &Transaction, effects: &[Effect]) -> Option<Draft> {
+    fn merged_draft(&self, transaction: &Transaction, count: usize) -> Option<Draft> {
         let (Transaction { before, draft, .. }, head) = (transaction, self.head.draft());
         if draft.lacks_index_of(head) {
             return None;
@@ -140,7 +136,7 @@ impl OpenEpoch {
             return Some(draft.clone());
         }
         let light_bytes = self.effects_max_for(transaction) * USUAL_EFFECT_BYTES;
-        let between = self.smaller_side(transaction, effects, light_bytes)?;
+        let between = self.smaller_side(transaction, count, light_bytes)?;
         draft.clone().rebased(before, head, between.iter().flat_map(|effects| effects.iter()))
     }
 
@@ -148,14 +144,13 @@ impl OpenEpoch {
     fn smaller_side(
         &self,
         transaction: &Transaction,
-        own: &[Effect],
+        count: usize,
         bytes_max: usize,
     ) -> Option<Vec<Effects>> {
-        if own.len() <= SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max) {
+        if count <= SMALL_EFFECTS_MAX.min(self.context.read_set_entries_max) {
             return None;
         }
-        let own_bytes = effects_bytes(&own[..own.len().min(MEASURED_EFFECTS_MAX)]);
-        self.history.effects_since(transaction.base(), own_bytes.min(bytes_max))
+        self.history.effects_since(transaction.base(), transaction.changes_bytes.min(bytes_max))
     }
 
     fn needs_rebase(&self, transaction: &Transaction, count: usize) -> bool {

@@ -16,7 +16,6 @@ use super::validation::SnapshotState;
 use crate::answer;
 use crate::engine::{self, RunOn, Statement, WriteResult};
 use crate::keys::TransactionKeys;
-use crate::limits::TRANSACTION_EFFECTS_MAX;
 
 impl OpenEpoch {
     /// Begins a transaction on the current head.
@@ -233,12 +232,10 @@ impl Core {
         update_locks: Option<&IdBitmap>,
     ) {
         let Some(open) = &mut self.open else { return self.restore(job, transaction) };
-        if transaction.effects.len() + result.effects.len() > TRANSACTION_EFFECTS_MAX {
-            let what = format!("it has more than {TRANSACTION_EFFECTS_MAX} changes");
+        if let Err(what) = transaction.check_size(result.effects.len()) {
             return self.give_up(job, Refusal::TooLarge { what });
         }
         job.attempts.memory = None;
-        self.replica.note_allocated(result.added_bytes());
         if transaction.effects.is_empty() {
             let added = transaction.origin.metadata.take().unwrap_or_default();
             transaction.origin = statement.origin_with(&added).into_owned();
@@ -248,6 +245,7 @@ impl Core {
         if matches!(job.kind, JobKind::Write { .. }) {
             return self.commit_pooled(job, statement, transaction, result);
         }
+        self.replica.note_allocated(result.added_bytes());
         // The transaction stays open, so its new tokens are committed now. Otherwise another one could take their ids.
         let tokens =
             result.effects.extract_if(.., |effect| matches!(effect, Effect::CreateToken { .. })).collect();

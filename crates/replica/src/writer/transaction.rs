@@ -20,7 +20,7 @@ use crate::history::record::Origin;
 use crate::host::Host;
 use crate::limits::{
     CONTENDED_PLANS_PER_TRANSACTION_MAX, LIGHT_EFFECTS_MAX, LIGHT_READS_BYTES_MAX, LIGHT_RUN_TIME_MAX,
-    SMALL_EFFECTS_MAX,
+    SMALL_EFFECTS_MAX, TRANSACTION_EFFECTS_MAX,
 };
 
 pub(super) const OUTDATED: &str = "Neo.TransientError.Transaction.Outdated";
@@ -177,6 +177,19 @@ impl Transaction {
     /// Returns whether it has created or dropped an index or constraint, or waits for one.
     pub(super) fn changes_schema(&self) -> bool {
         self.estimated_at_bytes.is_some() || !self.builds.is_empty()
+    }
+
+    /// Checks that it can commit with `added` more effects. The error describes the limit.
+    pub(super) fn check_size(&self, added: usize) -> Result<(), String> {
+        let count = self.effects.len() + added;
+        if count > TRANSACTION_EFFECTS_MAX {
+            return Err(format!("it has more than {TRANSACTION_EFFECTS_MAX} changes"));
+        }
+        // A schema change cannot be reordered with other commits, so the writer has to apply the whole transaction again.
+        if count > LIGHT_EFFECTS_MAX && self.estimated_at_bytes.is_some() {
+            return Err(format!("it combines a schema change with more than {LIGHT_EFFECTS_MAX} changes"));
+        }
+        Ok(())
     }
 
     /// Returns whether rebuilding its draft may take too long for the writer.

@@ -64,9 +64,9 @@ pub fn replica(config: &Config, memory: &MemoryManager) -> Arc<ReplicaState> {
     replica
 }
 
-/// Returns an empty state machine. With `SAMYAMA_VERIFY=all` it checks the views that the writer has built.
+/// Returns an empty state machine. If `SAMYAMA_VERIFY` is set, it checks the views that the writer has built.
 pub fn machine(replica: Arc<ReplicaState>) -> Machine {
-    Machine::new(replica, std::env::var("SAMYAMA_VERIFY").is_ok_and(|level| level == "all"))
+    Machine::new(replica, std::env::var_os("SAMYAMA_VERIFY").is_some())
 }
 
 /// What is only in memory stays open while its database is stopped.

@@ -103,7 +103,7 @@ impl Context<'_> {
         let graph = cached.get_or_insert_with(|| Box::new(self.graph().clone()));
         if let Some(build) = graph.population(index) {
             self.await_index(build)?;
-            **graph = graph.with_index(index).into_owned();
+            **graph = graph.with_index(index);
         }
         Ok(Cow::Owned(Graph::clone(graph)))
     }

@@ -7,7 +7,6 @@
 mod build;
 mod content;
 
-use std::borrow::Cow;
 use std::sync::{Arc, Mutex, Weak};
 
 use imbl::OrdMap;
@@ -127,12 +126,10 @@ impl Graph {
             .filter(|id| other.index(*id).is_some() && !other.is_populating(*id))
     }
 
-    /// Returns this graph with an index installed. That takes long unless its build is close to it.
-    pub fn with_index(&self, index: IndexId) -> Cow<'_, Graph> {
-        let mut graph = Cow::Borrowed(self);
-        if self.is_populating(index) {
-            graph.to_mut().finish_population(index);
-        }
+    /// Returns this graph with a populating index installed. That takes long unless its build is close to it.
+    pub fn with_index(&self, index: IndexId) -> Graph {
+        let mut graph = self.clone();
+        graph.finish_population(index);
         graph
     }
 
