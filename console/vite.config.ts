@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 import { brotliCompress, constants, gzip } from "node:zlib";
 import { defineConfig, type Plugin } from "vite";
 
-const OUTPUT = "../python/samyama/console";
+const OUTPUT = "../python/samyama/_engine/console";
 
 /** `NODE=http://127.0.0.1:7484 python tools/console.py dev` shows the sources with the data of another node. */
 const node = process.env.NODE ?? "http://127.0.0.1:7474";

@@ -18,7 +18,7 @@ RUN python3 -m venv /tools && /tools/bin/pip install --no-cache-dir maturin==1.1
 WORKDIR /source
 COPY . .
 # Without the npm registry, tools/console.py only warns. An image must not lack the console.
-RUN /tools/bin/python tools/console.py && test -f python/samyama/console/index.html
+RUN /tools/bin/python tools/console.py && test -f python/samyama/_engine/console/index.html
 RUN ROCKSDB_LIB_DIR=/usr/lib /tools/bin/maturin build --profile wheel --out /dist \
     ${ROCKSDB:+--features pyo3/extension-module,rocksdb --auditwheel skip}
 

@@ -1,22 +1,19 @@
-"""What all tests share: `--update`, which writes golden files anew instead of comparing with them, and three plugins.
-
-They watch what tests cost (`shares.py`), what they leave in nodes (`at_rest.py`), and what is skipped (`skips.py`).
-"""
+"""Registers the plugins in ``tests/support``, and ``--update``, which regenerates golden files."""
 
 from __future__ import annotations
 
 import pytest
-from tests.at_rest import AtRest
-from tests.shares import Shares
-from tests.skips import Skips
+from tests.support.at_rest import AtRest
+from tests.support.durations import Durations
+from tests.support.skips import Skips
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    parser.addoption("--update", action="store_true", help="write golden files anew")
+    parser.addoption("--update", action="store_true", help="regenerate golden files")
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.pluginmanager.register(Shares(), "shares")
+    config.pluginmanager.register(Durations(), "durations by file")
     config.pluginmanager.register(AtRest(), "at rest")
     config.pluginmanager.register(Skips(), "skips")
 

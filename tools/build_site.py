@@ -81,7 +81,7 @@ def translate_blocks(text: str) -> str:
         elif token.type == "tr_open":
             lines[first] = re.sub(_CODE, lambda code: code[0].replace(r"\|", "|"), lines[first])
         elif token.type == "fence":
-            # tests/house/documents.py defines this option.
+            # tests/cluster/docs/documents.py defines this option.
             lines[first] = re.sub(r" file=(\S+)", r' title="\1"', lines[first])
     return "".join(
         f"\n{line}\n"

@@ -1,4 +1,4 @@
-"""Builds the console, the page that every node serves, into ``python/samyama/console``.
+"""Builds the console, the page that every node serves, into ``python/samyama/_engine/console``.
 
 ``python tools/console.py`` does nothing if the sources in ``console`` have not changed since the last build.
 Node.js comes from PyPI and the packages from the npm registry. If one of them cannot be reached, the build of
@@ -23,7 +23,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 SOURCES = ROOT / "console"
-BUILT = ROOT / "python" / "samyama" / "console"
+BUILT = ROOT / "python/samyama/_engine/console"
 STAMP = ROOT / "target" / "console.built"
 PACKAGES = SOURCES / "node_modules"
 #: What npm installed last: a copy of the lock file.
@@ -75,8 +75,8 @@ def succeeds(title: str, command: list[str]) -> bool:
 def install() -> bool:
     """Installs Node.js and the packages in the versions that the lock file names. Returns whether that succeeded."""
     if node() is None:
-        project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
-        wanted = project["optional-dependencies"]["console"]
+        project = tomllib.loads((ROOT / "pyproject.toml").read_text())
+        wanted = project["dependency-groups"]["console"]
         pip = [sys.executable, "-m", "pip", "install", "--disable-pip-version-check", *wanted]
         if not succeeds("Installing Node.js", pip):
             return False

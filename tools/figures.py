@@ -19,7 +19,6 @@ Files = dict[str, str]
 NOT_PRODUCT = (
     "crates/sim/",
     "crates/bolt/src/load/",
-    "python/samyama/bench/",
     "python/samyama/testing/",
 )
 

@@ -1,4 +1,4 @@
-"""Builds the fuzzer in `tools/fuzz` with cargo-fuzz, and runs it on each parser: `make fuzz-parsers`.
+"""Builds the fuzzer in `tools/fuzz` with cargo-fuzz, and runs it on each parser: `make long NAME=fuzz-parsers`.
 
 Everything is kept in `target/fuzz`. The corpus of a parser grows from run to run. An input that makes a parser panic,
 overflow its stack, take more than ten seconds or more than 2 GB is saved, and the command that replays it is printed.

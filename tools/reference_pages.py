@@ -1,7 +1,7 @@
 """Generates the pages whose content is defined in the code, such as the reference of the settings.
 
-``python tools/reference_pages.py`` writes the pages that have changed. ``tests/house/test_references.py`` checks that
-the pages in the tree are up to date.
+``python tools/reference_pages.py`` writes the pages that have changed. ``tests/unit/repository/test_references.py``
+checks that the pages in the tree are up to date.
 """
 
 from __future__ import annotations
@@ -26,15 +26,15 @@ PUBLIC_MODULES = (
 
 def pages() -> dict[str, Callable[[], str]]:
     """Returns a function for each page that renders it, by the path of the page below the root."""
-    from samyama.algorithms.reference import render as render_algorithms
-    from samyama.cli.reference import render as render_cli
-    from samyama.config.reference import render as render_configuration
-    from samyama.cypher.plan_reference import render as render_plans
-    from samyama.error_codes import render as render_errors
-    from samyama.observability.alerts import ALERTS, render_page, render_rules
-    from samyama.observability.dashboard import render_dashboard
-    from samyama.observability.reference import render as render_metrics
-    from samyama.procedures.reference import render as render_procedures
+    from samyama._cli.reference import render as render_cli
+    from samyama._cypher.plan_reference import render as render_plans
+    from samyama._engine.config.reference import render as render_configuration
+    from samyama._engine.error_codes import render as render_errors
+    from samyama._engine.gds.reference import render as render_algorithms
+    from samyama._engine.observability.alerts import ALERTS, render_page, render_rules
+    from samyama._engine.observability.dashboard import render_dashboard
+    from samyama._engine.observability.reference import render as render_metrics
+    from samyama._engine.procedures.reference import render as render_procedures
 
     return {
         "docs/reference/configuration.md": render_configuration,

@@ -1,7 +1,7 @@
 """Prints the structure of the code: crates with their dependencies, the longest files and functions, and some figures.
 
 ``python -m tools.structure`` describes the files of this checkout, ``python -m tools.structure --at COMMIT`` those of a
-commit. The output is for reading; ``tests/house`` has the rules.
+commit. The output is for reading; ``tests/unit/repository`` has the rules.
 """
 
 from __future__ import annotations

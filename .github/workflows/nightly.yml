@@ -9,38 +9,39 @@ permissions:
   contents: read
 
 jobs:
-  campaign:
+  matrix:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      jobs: ${{ steps.list.outputs.jobs }}
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - id: list
+        run: echo "jobs=$(python3 tools/suites.py nightly "$GITHUB_RUN_NUMBER")" >> "$GITHUB_OUTPUT"
+
+  suite:
+    needs: matrix
     name: make ${{ matrix.make }}
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     strategy:
       fail-fast: false
       matrix:
-        make:
-          - campaign MINUTES=60
-          - chaos
-          - drivers-all
-          - every-path
-          - failover
-          - fuzz MINUTES=30
-          - fuzz-parsers MINUTES=3
-          - interleavings
-          - log
-          - metamorphic SECONDS=3600
-          - rebuild
-          - resource-attacks
-          - sim
-          - tck
-          - test-rocksdb
-          - unseen CHECKS=100000
-          - upgrade
+        make: ${{ fromJSON(needs.matrix.outputs.jobs) }}
     steps:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      # A campaign counts up from its seed, so the seeds of two nights are far apart.
-      - run: make ${{ matrix.make }} SEED=${{ github.run_number }}000000
+      # Neo4j 2026 needs Java 21.
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: "21"
+      - uses: mamba-org/setup-micromamba@v2
+      - run: make ${{ matrix.make }}
       - if: failure()
         uses: actions/upload-artifact@v7
         with:

@@ -31,7 +31,7 @@ jobs:
       - uses: actions/upload-artifact@v7
         with:
           name: console
-          path: python/samyama/console
+          path: python/samyama/_engine/console
           if-no-files-found: error
       - run: .venv/bin/maturin sdist --out dist
       - uses: actions/upload-artifact@v7
@@ -57,7 +57,7 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           name: console
-          path: python/samyama/console
+          path: python/samyama/_engine/console
       - uses: PyO3/maturin-action@v1
         with:
           maturin-version: v${{ env.MATURIN_VERSION }}

@@ -65,7 +65,7 @@ fi
 
 LAUNCHER = f"""\
 #!/{PROGRAM}/bin/python3
-from samyama.cli import main
+from samyama._cli import main
 
 main()
 """

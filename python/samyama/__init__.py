@@ -8,31 +8,31 @@ The examples assume ``import samyama`` and an empty database, ``db = samyama.ope
 
 from typing import TYPE_CHECKING, Any
 
+from samyama._client.database import Database, open
+from samyama._client.record import Record
+from samyama._client.results import EagerResult, Result
+from samyama._client.session import Query, Session, Transaction
+from samyama._client.summary import Counters, Summary
 from samyama._core import version as _version
-from samyama._database import Database, open
-from samyama._record import Record
-from samyama._results import EagerResult, Result
-from samyama._session import Query, Session, Transaction
-from samyama._summary import Counters, Summary
+from samyama._engine.config.schema import Settings
+from samyama._engine.procedures.context import ProcedureContext, ProcedureError
+from samyama._engine.procedures.declaration import Row, procedure
+from samyama._engine.procedures.functions import function
+from samyama._engine.procedures.graph_arrays import GraphArrays
 from samyama.changes import Change, ChangeFeed
-from samyama.config.schema import Settings
 from samyama.errors import SamyamaError
-from samyama.procedures.context import ProcedureContext, ProcedureError
-from samyama.procedures.declaration import Row, procedure
-from samyama.procedures.functions import function
-from samyama.procedures.graph_arrays import GraphArrays
 from samyama.types import Duration, Node, Path, Point, Relationship, Temporal, Vector
 
 if TYPE_CHECKING:
-    from samyama._aio import AsyncDatabase, AsyncResult, AsyncSession, AsyncTransaction
+    from samyama._client.aio import AsyncDatabase, AsyncResult, AsyncSession, AsyncTransaction
 else:
 
     def __getattr__(name: str) -> Any:
         """Import the asynchronous classes on first use: importing asyncio takes a third as long as all the rest."""
         if name in ("AsyncDatabase", "AsyncResult", "AsyncSession", "AsyncTransaction"):
-            from samyama import _aio
+            from samyama._client import aio
 
-            return getattr(_aio, name)
+            return getattr(aio, name)
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 

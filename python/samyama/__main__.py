@@ -1,5 +1,5 @@
 """``python -m samyama`` is the ``samyama`` command."""
 
-from samyama.cli import main
+from samyama._cli import main
 
 main()

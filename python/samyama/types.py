@@ -375,7 +375,7 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
         case dt.time():
             return "time", (_nanoseconds(value), _offset_of(value))
         case _ if hasattr(value, "__arrow_c_stream__"):
-            from samyama.export.arrow import encode_table
+            from samyama._base.arrow_parameters import encode_table
 
             return "table", (encode_table(value),)
         case _:

@@ -1,4 +1,4 @@
-//! The loops of the graph algorithms (`gds.*`). `python/samyama/algorithms` has the catalog, the configurations and the modes.
+//! The loops of the graph algorithms (`gds.*`). `python/samyama/_engine/gds` has the catalog, the configurations and the modes.
 //!
 //! A projection consists of immutable arrays: an [`Adjacency`] for each type of relationship, and an [`Array`] for the ids of the
 //! nodes, for each label and for each property. Nodes are numbered from 0 in the order of their ids; that number is a node's

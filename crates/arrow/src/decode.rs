@@ -1,4 +1,4 @@
-//! Reads a table that is a parameter. `samyama.export.arrow.encode_table` has cast its columns to the few types that are read here.
+//! Reads a table that is a parameter. `samyama._base.arrow_parameters.encode_table` has cast its columns to the few types that are read here.
 
 use std::sync::Arc;
 

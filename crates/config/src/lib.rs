@@ -1,4 +1,4 @@
-//! The configuration of a node, as `python/samyama/config/schema.py` describes and checks it.
+//! The configuration of a node, as `python/samyama/_engine/config/schema.py` describes and checks it.
 //!
 //! It arrives as one JSON document with every value. There are no defaults here, and an unknown or missing
 //! key is an error that names the key. This file only adds what follows from other values: advertised

@@ -1,4 +1,4 @@
-//! Tests of the plan document. Bytes that msgspec wrote (`tests/language/seam/every_kind.py`) are decoded
+//! Tests of the plan document. Bytes that msgspec wrote (`tests/unit/plan_format/every_kind.py`) are decoded
 //! completely, and damaged bytes are refused with a message that names the error.
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]

@@ -1,5 +1,5 @@
 //! The part of `samyama import` that runs for each row: it converts values, finds nodes by their keys, and encodes
-//! records. `python/samyama/importer` reads the files and decides what their columns mean.
+//! records. `python/samyama/_transfer/importer` reads the files and decides what their columns mean.
 //!
 //! A row that cannot be imported is rejected as a whole, and the rows after it are still imported.
 

@@ -1,4 +1,4 @@
-//! Lists indexes and constraints. `python/samyama/admin/schema.py` makes the rows of SHOW from them.
+//! Lists indexes and constraints. `python/samyama/_engine/admin/schema.py` makes the rows of SHOW from them.
 
 use std::sync::Arc;
 

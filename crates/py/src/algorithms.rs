@@ -1,4 +1,4 @@
-//! Lets Python procedures run the operations of `samyama-algorithms`. `samyama.algorithms.engine` explains the requests.
+//! Lets Python procedures run the operations of `samyama-algorithms`. `samyama._engine.gds.engine` explains the requests.
 //!
 //! Python only holds the arrays. Each operation runs on the thread of the statement, without the interpreter.
 

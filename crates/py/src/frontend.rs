@@ -1,4 +1,4 @@
-//! Calls the Cypher front end, `samyama.cypher.compile.compile`, from the planner's threads: in this process or in a worker.
+//! Calls the Cypher front end, `samyama._cypher.compile.compile`, from the planner's threads: in this process or in a worker.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,16 +15,16 @@ use crate::interpreter;
 pyo3::create_exception!(samyama._core, Interrupted, PyBaseException, "This compilation has to end.");
 
 pub struct PythonFrontend {
-    /// The function `samyama.cypher.compile.compile`.
+    /// The function `samyama._cypher.compile.compile`.
     compile: Py<PyAny>,
-    /// The `samyama.workers.compiler.CompilerPool` of a server.
+    /// The `samyama._engine.workers.compiler.CompilerPool` of a server.
     workers: Option<Py<PyAny>>,
     /// The function `threading.get_ident`, which returns the id of the calling thread.
     thread: Py<PyAny>,
     /// The function `PyThreadState_SetAsyncExc`. It makes the thread with a given id raise an exception at
     /// its next step in Python.
     raise_in: Py<PyAny>,
-    /// The function `samyama.cypher.compile.do_nothing`.
+    /// The function `samyama._cypher.compile.do_nothing`.
     do_nothing: Py<PyAny>,
     /// The running compilations. The lock is held while an exception is raised in a thread, so that it hits
     /// the compilation for which it is meant, or none.
@@ -43,7 +43,7 @@ struct CompilationThread {
 impl PythonFrontend {
     /// Imports the front end now, so that an error in it is reported when the node starts.
     pub fn new(py: Python<'_>, workers: Option<Py<PyAny>>) -> PyResult<Self> {
-        let module = py.import("samyama.cypher.compile")?;
+        let module = py.import("samyama._cypher.compile")?;
         let ctypes = py.import("ctypes")?;
         let raise_in = ctypes.getattr("pythonapi")?.getattr("PyThreadState_SetAsyncExc")?;
         raise_in.setattr("argtypes", (ctypes.getattr("c_ulong")?, ctypes.getattr("py_object")?))?;
@@ -128,7 +128,7 @@ fn in_python<T>(work: impl FnOnce(Python<'_>) -> PyResult<T>) -> Result<T, Compi
     attached.unwrap_or_else(|| Err(CompileError::internal("the Python interpreter is shutting down")))
 }
 
-/// Returns the arguments of `samyama.cypher.compile.compile`.
+/// Returns the arguments of `samyama._cypher.compile.compile`.
 fn arguments<'py>(py: Python<'py>, request: &CompileRequest) -> PyResult<Bound<'py, PyTuple>> {
     let literals = PyList::new(py, &request.literals)?;
     let types = PyDict::new(py);
@@ -144,7 +144,7 @@ fn document(plan: &Bound<'_, PyAny>) -> PyResult<Vec<u8>> {
     Ok(plan.cast::<PyBytes>()?.as_bytes().to_vec())
 }
 
-/// Converts an exception to a compile error. A `samyama.cypher.errors.CypherError` has everything that the
+/// Converts an exception to a compile error. A `samyama._cypher.errors.CypherError` has everything that the
 /// client is shown, and so has the copy from a worker. Any other exception is a bug of the front end.
 fn of_exception(py: Python<'_>, error: &PyErr) -> CompileError {
     let value = error.value(py);

@@ -1,4 +1,4 @@
-//! The Python class for the encoder of `samyama import`. Its arguments are defined in `samyama.importer.columns`.
+//! The Python class for the encoder of `samyama import`. Its arguments are defined in `samyama._transfer.importer.columns`.
 
 use parking_lot::Mutex;
 use pyo3::exceptions::PyValueError;

@@ -48,10 +48,10 @@ impl Node {
 
 #[pymethods]
 impl Node {
-    /// Starts a node. `config` is the JSON of `samyama.config.Settings`. The node does not listen on an
+    /// Starts a node. `config` is the JSON of `samyama._engine.config.Settings`. The node does not listen on an
     /// address that is empty. `procedures` are the procedures that are defined from the start, in the form
     /// that `define_procedures` takes. `console` is the directory with the files of the console. With a
-    /// `samyama.workers.compiler.CompilerPool`, long and slow queries are compiled in its processes.
+    /// `samyama._engine.workers.compiler.CompilerPool`, long and slow queries are compiled in its processes.
     #[staticmethod]
     #[pyo3(signature = (config, procedures, console=None, compilers=None))]
     fn start(
@@ -70,7 +70,7 @@ impl Node {
             config.procedures_hash = procedures.getattr("hash")?.extract()?;
             if !config.listen.http.is_empty() {
                 config.metric_help =
-                    Arc::new(py.import("samyama.observability.metrics")?.getattr("HELP")?.extract()?);
+                    Arc::new(py.import("samyama._engine.observability.metrics")?.getattr("HELP")?.extract()?);
             }
             Ok((registry, Arc::new(PythonFrontend::new(py, compilers)?)))
         })?;
@@ -109,7 +109,7 @@ impl Node {
         self.inner.addresses().http.map(|address| address.to_string())
     }
 
-    /// Replaces the procedures that are not built in by those of a `samyama.procedures.defined.Definitions`.
+    /// Replaces the procedures that are not built in by those of a `samyama._engine.procedures.defined.Definitions`.
     fn define_procedures(&self, procedures: &Bound<'_, PyAny>) -> PyResult<()> {
         self.inner.node_context().define_procedures(defined(procedures)?).map_err(PyValueError::new_err)
     }

@@ -1,6 +1,6 @@
 //! Implements the interface of procedures for Python functions.
 //!
-//! Each call runs on a Python thread of its own (`samyama.procedures.host`), and sends requests to the thread of its
+//! Each call runs on a Python thread of its own (`samyama._engine.procedures.host`), and sends requests to the thread of its
 //! statement. So Python never holds a reference to the graph, and the statement can end while the function still runs.
 
 use std::any::Any;
@@ -37,20 +37,20 @@ const REQUEST_BYTES_FREE: usize = 256 * 1024;
 /// Returns the registry of all built-in procedures, of both languages.
 pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
     let mut all = samyama_session::procedures::native();
-    let host = py.import("samyama.procedures.host")?;
+    let host = py.import("samyama._engine.procedures.host")?;
     all.extend(named_queries(&host.call_method0("queries")?.extract::<Vec<u8>>()?)?);
     all.extend(hosted(&host.call_method0("library")?, true)?);
     ProcedureRegistry::new(all).map_err(invalid)
 }
 
-/// Returns the procedures of a user. `definitions` is a `samyama.procedures.defined.Definitions`.
+/// Returns the procedures of a user. `definitions` is a `samyama._engine.procedures.defined.Definitions`.
 pub fn defined(definitions: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn Procedure>>> {
     let mut all = named_queries(&definitions.getattr("queries")?.extract::<Vec<u8>>()?)?;
     all.extend(hosted(&definitions.getattr("hosted")?, false)?);
     Ok(all)
 }
 
-/// Converts a list of `samyama.procedures.host.Entry`.
+/// Converts a list of `samyama._engine.procedures.host.Entry`.
 fn hosted(entries: &Bound<'_, PyAny>, is_built_in: bool) -> PyResult<Vec<Arc<dyn Procedure>>> {
     let mut all = Vec::<Arc<dyn Procedure>>::new();
     for entry in entries.try_iter()? {
@@ -80,14 +80,14 @@ fn invalid(error: impl ToString) -> PyErr {
 struct PythonProcedure {
     declaration: Declaration,
     /// Takes the id of a session, the UUID of its database, and a function that tells whether the statement is cancelled.
-    /// Returns a new `samyama.procedures.host.Call`.
+    /// Returns a new `samyama._engine.procedures.host.Call`.
     start: Py<PyAny>,
     /// The arguments for which Python gets None.
     engine_arguments: Vec<String>,
     is_built_in: bool,
 }
 
-/// A `samyama.procedures.host.Call`. Dropping it interrupts the function.
+/// A `samyama._engine.procedures.host.Call`. Dropping it interrupts the function.
 struct PythonCall {
     call: Py<PyAny>,
     /// The reply that lets the function go on. None after it has returned.
@@ -102,7 +102,7 @@ struct PythonCall {
     _permit: Option<Box<dyn Any + Send + Sync>>,
 }
 
-/// What a function asks for. `samyama.procedures.Context` explains the requests.
+/// What a function asks for. `samyama._engine.procedures.Context` explains the requests.
 enum HostRequest {
     Rows {
         rows: ProcedureRows,

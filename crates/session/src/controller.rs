@@ -1,4 +1,4 @@
-//! The commands that a node gives by itself while it leads `system`. Their procedures are in `python/samyama/admin/bootstrap.py`.
+//! The commands that a node gives by itself while it leads `system`. Their procedures are in `python/samyama/_engine/admin/bootstrap.py`.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

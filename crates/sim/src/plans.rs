@@ -1,7 +1,7 @@
 //! Makes the statements that simulated clients send. The Python front end has made their plans from the texts
 //! beside them in `plans`.
 //!
-//! `tests/language/seam/test_simulation_plans.py` compiles the texts again and compares. With `--update` it
+//! `tests/unit/plan_format/test_simulation_plans.py` compiles the texts again and compares. With `--update` it
 //! writes the plans.
 
 use std::sync::Arc;

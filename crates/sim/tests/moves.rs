@@ -1,4 +1,4 @@
-//! Stories about the life cycle of replicas, written by hand. Every third seed of `make sim` draws one.
+//! Stories about the life cycle of replicas, written by hand. Every third seed of `make long NAME=simulation` draws one.
 #![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;

@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from typing import Any
 
+from samyama._client.convert.json_values import encode_json
 from samyama.changes.change import Change
 from samyama.changes.debezium import envelope
-from samyama.export.json_values import encode_json
 
 __all__ = ["KafkaSink"]
 

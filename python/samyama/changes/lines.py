@@ -7,9 +7,9 @@ import stat
 from pathlib import Path
 from typing import BinaryIO
 
-from samyama._directory import create_private, sync_directory
+from samyama._base.directory import create_private, sync_directory
+from samyama._client.convert.json_values import encode_json
 from samyama.changes.change import Change
-from samyama.export.json_values import encode_json
 
 __all__ = ["LinesSink"]
 

@@ -13,7 +13,7 @@ from typing import Any
 
 import pyarrow as pa
 
-from samyama._escaping import quoted_name
+from samyama._base.escaping import quoted_name
 
 __all__ = ["SURVEY", "Column", "property_columns", "structural_column"]
 

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
 
-from samyama.importer.encoder import Seed
-from samyama.importer.files import Dialect, about, read_header
-from samyama.importer.header import BadInput, Field, parse_header
-from samyama.importer.sources import Source
+from samyama._transfer.importer.encoder import Seed
+from samyama._transfer.importer.files import Dialect, about, read_header
+from samyama._transfer.importer.header import BadInput, Field, parse_header
+from samyama._transfer.importer.sources import Source
 from samyama.tables.manifest import File, Manifest, checksum
 
 __all__ = ["check_counts", "sources_of"]

@@ -8,8 +8,8 @@ from typing import Literal
 
 import msgspec
 
-from samyama.backup.records import check_record
-from samyama.importer.header import BadInput
+from samyama._transfer.backup.records import check_record
+from samyama._transfer.importer.header import BadInput
 
 __all__ = ["MANIFEST", "File", "Manifest", "Property", "checksum", "encode", "read_manifest"]
 

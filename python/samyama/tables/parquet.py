@@ -11,10 +11,10 @@ from typing import Literal
 
 import pyarrow.parquet
 
-from samyama._directory import create_private, make_private_directory, sync_directory
-from samyama._escaping import quoted_name
-from samyama._session import Session, Transaction
-from samyama.backup.export import Export
+from samyama._base.directory import create_private, make_private_directory, sync_directory
+from samyama._base.escaping import quoted_name
+from samyama._client.session import Session, Transaction
+from samyama._transfer.backup.export import Export
 from samyama.tables.manifest import MANIFEST, File, Manifest, Property, checksum, encode
 from samyama.tables.selection import Selection, schema_of
 

@@ -12,9 +12,9 @@ from typing import Any, NamedTuple, TypeVar
 
 import pyarrow as pa
 
-from samyama._session import Transaction
+from samyama._client.convert.arrow import Batches
+from samyama._client.session import Transaction
 from samyama.errors import ClientError
-from samyama.export.arrow import Batches
 from samyama.tables.columns import Column, structural_column
 from samyama.tables.filters import Filter, condition
 from samyama.tables.selection import ALL_IDS, IdRange, Selection, schema_of

@@ -11,9 +11,9 @@ from typing import Any, NamedTuple
 
 import pyarrow as pa
 
-from samyama._escaping import quoted_name
-from samyama._session import Transaction
-from samyama.cypher.parser import parse
+from samyama._base.escaping import quoted_name
+from samyama._client.session import Transaction
+from samyama._cypher.parser import parse
 from samyama.tables.columns import SURVEY, Column, property_columns, structural_column
 
 __all__ = ["ALL_IDS", "IdRange", "Selection", "schema_of"]

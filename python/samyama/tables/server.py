@@ -8,10 +8,10 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from samyama import _credentials
-from samyama._authority import authority_file
-from samyama._remote import Address, Logon, Remote
-from samyama._session import AccessMode, Session
+from samyama._client import credentials as _credentials
+from samyama._client.authority import authority_file
+from samyama._client.remote import Address, Logon, Remote
+from samyama._client.session import AccessMode, Session
 from samyama.errors import ClientError, OutcomeUnknown, TransientError
 
 __all__ = ["PASSING", "Server", "pause"]

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from samyama.cypher import CypherError, ast
-from samyama.cypher.parser import parse
-from samyama.cypher.tree import walk
+from samyama._cypher import CypherError, ast
+from samyama._cypher.parser import parse
+from samyama._cypher.tree import walk
 
 __all__ = ["parameter_names", "refuse_use"]
 

@@ -21,7 +21,7 @@ from typing import Any, Literal, TypeVar
 
 import pyarrow as pa
 
-from samyama._session import Query, Session
+from samyama._client.session import Query, Session
 from samyama.errors import ClientError
 from samyama.tables.server import Server
 from samyama.tables.statements import parameter_names, refuse_use

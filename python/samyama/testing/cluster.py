@@ -13,8 +13,13 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from samyama.cluster.change import Members, add_member, remove_member
-from samyama.cluster.client import DEFAULT_DATABASE, SYSTEM_DATABASE, DatabaseStatus, NodeStatus
+from samyama._ops.cluster.change import Members, add_member, remove_member
+from samyama._ops.cluster.client import (
+    DEFAULT_DATABASE,
+    SYSTEM_DATABASE,
+    DatabaseStatus,
+    NodeStatus,
+)
 from samyama.testing.guard import Guard
 from samyama.testing.links import Links
 from samyama.testing.node import Node, wait_until

@@ -11,14 +11,14 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import TypeVar
 
-from samyama.cluster.client import (
+from samyama._base.exit_codes import Exit
+from samyama._ops.cluster.client import (
     DEFAULT_DATABASE,
     NodeStatus,
     NodeUnreachable,
     fetch_status,
     fetch_text,
 )
-from samyama.exits import Exit
 from samyama.testing.guard import Guard
 
 __all__ = ["Node", "StartFailed", "Timeout", "wait_until"]

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from samyama._escaping import quoted_name
+from samyama._base.escaping import quoted_name
 
 if TYPE_CHECKING:
     import neo4j
@@ -86,7 +86,7 @@ def _make_whole(cluster: Cluster) -> None:
 
 
 def _make_empty(cluster: Cluster) -> None:
-    from samyama._remote import Remote
+    from samyama._client.remote import Remote
 
     remote = Remote(cluster.uri, "samyama-testing")
     try:

@@ -18,8 +18,8 @@ from typing import NamedTuple
 import click
 from tests.cluster.basics.numbers import Numbers
 
-from samyama.cluster.client import fetch_text
-from samyama.exits import Exit
+from samyama._base.exit_codes import Exit
+from samyama._ops.cluster.client import fetch_text
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 

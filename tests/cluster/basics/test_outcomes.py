@@ -17,7 +17,7 @@ import neo4j
 import pytest
 from neo4j.exceptions import ClientError, DriverError, IncompleteCommit, Neo4jError
 
-from samyama.cluster.client import NodeUnreachable, NotNow, Refused, transfer_leadership
+from samyama._ops.cluster.client import NodeUnreachable, NotNow, Refused, transfer_leadership
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import DISCARD, PULL, RUN

@@ -14,13 +14,13 @@ import psutil
 import pytest
 from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
 from tests.cluster.steady import STEADY
-from tests.command import samyama_command
-from tests.python.embedded.procedure_library import user_code
+from tests.embedded.api.procedure_library import user_code
+from tests.support.command import samyama_command
 
 import samyama
-from samyama.config.schema import Procedures, Settings
+from samyama._engine.config.schema import Procedures, Settings
+from samyama._engine.procedures.workers.pool import CLOSING_CALLS_MAX
 from samyama.errors import SamyamaError
-from samyama.procedures.workers.pool import CLOSING_CALLS_MAX
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import DISCARD, PULL, RESET, RUN

@@ -10,12 +10,12 @@ from pathlib import Path
 import psutil
 import pytest
 from tests.cluster.bounds.groups import MemoryGroup, may_limit_memory
-from tests.command import samyama_command
+from tests.support.command import samyama_command
 
 import samyama
-from samyama.cluster.client import NodeUnreachable, fetch_text
-from samyama.config.schema import Limits, Settings
-from samyama.exits import Exit
+from samyama._base.exit_codes import Exit
+from samyama._engine.config.schema import Limits, Settings
+from samyama._ops.cluster.client import NodeUnreachable, fetch_text
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ConnectionLost

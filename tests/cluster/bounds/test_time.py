@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import samyama
-from samyama.config.schema import Limits, Settings
+from samyama._engine.config.schema import Limits, Settings
 from samyama.errors import SamyamaError
 
 TIMED_OUT = "Neo.ClientError.Transaction.TransactionTimedOut"

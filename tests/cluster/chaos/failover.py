@@ -34,7 +34,7 @@ from rich.console import Console
 from rich.table import Table
 from tests.cluster.chaos.partitions import compare
 from tests.cluster.chaos.writers import DriverClients, LightClients, Write, WriterSpecification
-from tests.reports import write_report
+from tests.support.reports import write_report
 
 from samyama.testing import Cluster, Worker, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
@@ -282,7 +282,7 @@ def _rate(writes: list[Write], moments: list[float]) -> float:
 def _calibrate(cluster: Cluster) -> tuple[float, float]:
     """What the light client adds: median of the same write by the native generator, and by it. One connection
     each."""
-    from samyama.bench.load import Load, run_load
+    from samyama._ops.load_generator import Load, run_load
 
     leader = cluster.leader().bolt
     load = Load(addresses=[leader], statement="CREATE (:Warm)", warmup_ms=500, duration_ms=1_000)

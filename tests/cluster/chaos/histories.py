@@ -30,8 +30,8 @@ from tests.cluster.chaos.registers import (
     setup_parameters,
 )
 from tests.cluster.retries import run_with_retries
-from tests.paths import ROOT
-from tests.reports import write_report
+from tests.support.paths import ROOT
+from tests.support.reports import write_report
 
 from samyama.testing import Cluster, Worker
 from samyama.testing.bolt import BoltConnection

@@ -22,7 +22,7 @@ import msgspec
 from rich.console import Console
 from tests.cluster.chaos.partitions import writers_of
 from tests.cluster.chaos.writers import Write
-from tests.reports import write_report
+from tests.support.reports import write_report
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost

@@ -22,7 +22,7 @@ import click
 import msgspec
 from rich.console import Console
 from tests.cluster.chaos.writers import LightClients, Write, WriterSpecification
-from tests.reports import write_report
+from tests.support.reports import write_report
 
 from samyama.testing import Cluster, Node, Worker
 from samyama.testing.bolt import BoltConnection, BoltFailure

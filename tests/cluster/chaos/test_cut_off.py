@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from samyama.cluster.client import Refused, transfer_leadership
+from samyama._ops.cluster.client import Refused, transfer_leadership
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 

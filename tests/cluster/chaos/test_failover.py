@@ -1,4 +1,4 @@
-"""A slice of the failover campaign: three deaths and a planned stop. ``make failover`` runs fifty."""
+"""A slice of the failover campaign: three deaths and a planned stop. ``make long NAME=failover`` runs fifty."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Short histories under faults, each judged (see :mod:`tests.cluster.chaos.histories`). ``make chaos`` runs more."""
+"""Checks short histories under faults. ``make long NAME=chaos`` runs more."""
 
 from __future__ import annotations
 

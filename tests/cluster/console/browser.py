@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from playwright.sync_api import Page, ViewportSize, expect, sync_playwright
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 import samyama
 from samyama.testing import Node

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from playwright.sync_api import Page, ViewportSize, expect
 from tests.cluster.console.browser import CHROMIUM, DESK, PHONE, PICTURES, Console, open_console
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 from samyama.testing import Cluster
 

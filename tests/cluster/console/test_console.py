@@ -13,7 +13,7 @@ import pytest
 from neo4j.exceptions import Neo4jError
 from playwright.sync_api import expect
 from tests.cluster.console.browser import BUILT, CHROMIUM, Console, open_console
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 from samyama.testing import Cluster, Node, wait_until
 

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from tests.cluster.steady import STEADY
 
-from samyama.cluster.client import fetch_text
+from samyama._ops.cluster.client import fetch_text
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RUN

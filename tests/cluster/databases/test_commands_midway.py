@@ -12,8 +12,8 @@ import pytest
 from tests.cluster.steady import STEADY
 
 import samyama
-from samyama._session import Backoff
-from samyama.backup.load import NotEmpty, load_graph
+from samyama._client.session import Backoff
+from samyama._transfer.backup.load import NotEmpty, load_graph
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RESET, RUN

@@ -9,9 +9,9 @@ from pathlib import Path
 import neo4j
 import pytest
 from neo4j.exceptions import Neo4jError, TransientError
-from tests import markdown
-from tests.language.features.scripts import literal
-from tests.markdown import Block
+from tests.embedded.features.scripts import literal
+from tests.support import markdown
+from tests.support.markdown import Block
 
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure

@@ -9,13 +9,13 @@ from pathlib import Path
 
 import neo4j
 import pytest
+from benchmarks.databases import main as benchmark
 from click.testing import CliRunner
 from neo4j.exceptions import ClientError
-from tests.command import samyama_command
+from tests.support.command import samyama_command
 
-from samyama.cli import bench
-from samyama.cluster.client import Refused, transfer_leadership
-from samyama.inspect import group_of, replay, verify
+from samyama._ops.cluster.client import Refused, transfer_leadership
+from samyama._ops.inspect import group_of, replay, verify
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -277,7 +277,7 @@ def test_a_secondary_that_restarts_learns_the_commit_index_of_an_idle_database()
 
 def test_the_benchmark_of_databases_prints_all_figures() -> None:
     options = ["--count", "3", "--seconds", "0.5", "--rounds", "1"]
-    done = CliRunner().invoke(bench.command, ["databases", *options], catch_exceptions=False)
+    done = CliRunner().invoke(benchmark, options, catch_exceptions=False)
     assert done.output.count("ratio") == 4
     assert "kill -9 of the node that leads 1:" in done.output
 

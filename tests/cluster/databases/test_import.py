@@ -10,18 +10,18 @@ from typing import Any
 
 import pyarrow as pa
 import pytest
-from tests.command import samyama_command
-from tools.bench_neo4j import network
+from benchmarks.against_neo4j import network
+from tests.support.command import samyama_command
 
 import samyama
-from samyama.cluster.client import Refused, send_seed
-from samyama.cluster.seeding import Unfinished
-from samyama.importer.encoder import Seed
-from samyama.importer.files import Dialect
-from samyama.importer.rejects import Rejects
-from samyama.importer.seed import build_seed
-from samyama.importer.sources import parse_source
-from samyama.importer.targets import NewDatabase, NewDirectory
+from samyama._ops.cluster.client import Refused, send_seed
+from samyama._ops.cluster.seeding import Unfinished
+from samyama._transfer.importer.encoder import Seed
+from samyama._transfer.importer.files import Dialect
+from samyama._transfer.importer.rejects import Rejects
+from samyama._transfer.importer.seed import build_seed
+from samyama._transfer.importer.sources import parse_source
+from samyama._transfer.importer.targets import NewDatabase, NewDirectory
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -109,7 +109,7 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
 
     target = NewDatabase(three.node(2).bolt_uri, "lost", 120)
     with monkeypatch.context() as patch:
-        patch.setattr("samyama.cluster.seeding.send_seed", send_and_restart)
+        patch.setattr("samyama._ops.cluster.seeding.send_seed", send_and_restart)
         with pytest.raises(Unfinished, match="has lost the graph"):
             target.fill(seed, print)
     listed = [one for node in three for one in node.status().listed if one.name == "lost"]

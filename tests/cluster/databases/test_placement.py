@@ -4,7 +4,7 @@ from collections import Counter
 from dataclasses import replace
 from random import Random
 
-from samyama.admin.placement import Demand, Placement, place
+from samyama._engine.admin.placement import Demand, Placement, place
 
 
 def copies(placement: Placement) -> set[int]:

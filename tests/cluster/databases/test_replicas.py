@@ -13,11 +13,11 @@ from neo4j.exceptions import DatabaseError
 from tests.cluster.security.tenants import wait_for_logs
 from tests.cluster.steady import STEADY
 
-from samyama.cli.cluster import command
-from samyama.cluster import fetch_text
-from samyama.cluster.client import Refused
-from samyama.inspect import group_of, verify
-from samyama.inspect.checksum import crc32c
+from samyama._cli.cluster import command
+from samyama._ops.cluster import fetch_text
+from samyama._ops.cluster.client import Refused
+from samyama._ops.inspect import group_of, verify
+from samyama._ops.inspect.checksum import crc32c
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 

@@ -1,4 +1,4 @@
-"""`make every-path`: every feature page and generated scripts, along the paths of `access.py`."""
+"""`make long NAME=execution-paths`: every feature page and generated scripts, along the paths of `access.py`."""
 
 from __future__ import annotations
 

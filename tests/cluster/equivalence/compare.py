@@ -12,7 +12,7 @@ from tests.cluster.equivalence.outcomes import Outcome, failed, from_bolt, succe
 from tests.cluster.equivalence.scripts import Script, Statement
 from tests.cluster.query_api.client import QueryConnection
 from tests.cluster.steady import STEADY
-from tests.language.features.scripts import SETTINGS
+from tests.embedded.features.scripts import SETTINGS
 
 import samyama
 from samyama.errors import SamyamaError

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 from zoneinfo import ZoneInfo
 
-from tests.language.features.scripts import literal
+from tests.embedded.features.scripts import literal
 
 from samyama import types
 from samyama.testing.bolt import Structure

@@ -5,12 +5,12 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 
-from tests import markdown
-from tests.language.features import scripts as features
-from tests.language.generators.choices import Choices, Seeded
-from tests.language.generators.graphs import generate_graph
-from tests.language.generators.queries import generate_query
-from tests.language.generators.writes import generate_write
+from tests.embedded.features import scripts as features
+from tests.support import markdown
+from tests.support.generators.choices import Choices, Seeded
+from tests.support.generators.graphs import generate_graph
+from tests.support.generators.queries import generate_query
+from tests.support.generators.writes import generate_write
 
 __all__ = ["Script", "Statement", "feature_scripts", "generated_script"]
 

@@ -1,4 +1,4 @@
-"""A slice of `make every-path`: each way to name a database, to send statements and to choose a node occurs in it."""
+"""A sample of ``make long NAME=execution-paths`` that covers each kind of path once."""
 
 from __future__ import annotations
 

@@ -14,9 +14,9 @@ from collections.abc import Callable
 from functools import partial
 
 import click
+from benchmarks.bulk import memory_bytes
 
-from samyama.bench.bulk import memory_bytes
-from samyama.inspect import snapshot_files
+from samyama._ops.inspect import snapshot_files
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection
 

@@ -5,7 +5,7 @@
 Small segments and frequent snapshots, so that the log is rotated and purged and snapshots are built all the time. Some
 of the kills waits for such a moment: a snapshot being written, a segment that comes or goes. What a kill struck is read
 from the directory it left. After every round of kills, with nobody writing, three accounts of the graph are compared:
-what clients were told, what the node says, and what the directory comes to when it is read by ``samyama.inspect``.
+what clients were told, what the node says, and what the directory comes to when it is read by ``samyama._ops.inspect``.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ from pathlib import Path
 import click
 import msgspec
 from tests.cluster.chaos.writers import LightClients, Write, WriterSpecification
-from tests.reports import write_report
+from tests.support.reports import write_report
 
-from samyama.inspect import replay, verify
+from samyama._ops.inspect import replay, verify
 from samyama.testing import Cluster, Node, Timeout, Worker, wait_until
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.checkers import SerialsReport, check_serials

@@ -5,7 +5,7 @@
 Writers are light clients that together send about a thousand writes a second, and note each answer's time. A watcher
 looks at the directory a hundred times a second: while there is an unfinished file, a snapshot is being built. Writes
 that overlap such a time are held against those that do not. In the end, all writes are counted in the graph, and the
-newest snapshot is read whole by ``samyama.inspect``, which computes its fingerprint anew.
+newest snapshot is read whole by ``samyama._ops.inspect``, which computes its fingerprint anew.
 """
 
 from __future__ import annotations
@@ -20,9 +20,9 @@ import click
 import msgspec
 from tests.cluster.chaos.writers import LightClients, Write, WriterSpecification
 from tests.cluster.retries import run_with_retries
-from tests.reports import write_report
+from tests.support.reports import write_report
 
-from samyama.inspect import open_snapshot, snapshot_files
+from samyama._ops.inspect import open_snapshot, snapshot_files
 from samyama.testing import Cluster, Node, Worker
 from samyama.testing.bolt import BoltConnection
 

@@ -9,8 +9,8 @@ from pathlib import Path
 import pytest
 
 import samyama
-from samyama.config.schema import Limits, Settings
-from samyama.exits import Exit
+from samyama._base.exit_codes import Exit
+from samyama._engine.config.schema import Limits, Settings
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ConnectionLost

@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from samyama.cluster.diagnosis import diagnose
-from samyama.cluster.survey import take_survey
-from samyama.exits import Exit
+from samyama._base.exit_codes import Exit
+from samyama._ops.cluster.diagnosis import diagnose
+from samyama._ops.cluster.survey import take_survey
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.faults.disk import FailingDisk, has_compiler

@@ -7,7 +7,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from samyama.inspect.identity import read_replicas
+from samyama._ops.inspect.identity import read_replicas
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.faults.disk import SmallDisk, may_mount

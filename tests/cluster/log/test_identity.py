@@ -11,9 +11,9 @@ import pytest
 from tests.cluster.security.peer_client import PeerClient, Target
 
 import samyama
-from samyama.exits import Exit
-from samyama.inspect import Damage, read_identity, verify
-from samyama.salvage import salvage
+from samyama._base.exit_codes import Exit
+from samyama._ops.inspect import Damage, read_identity, verify
+from samyama._ops.salvage import salvage
 from samyama.testing import Cluster, Node, StartFailed, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ROUTE

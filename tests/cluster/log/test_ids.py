@@ -11,8 +11,8 @@ import pytest
 from tests.cluster.log.churn import FIRST_ID, fill, snapshot_bytes
 
 import samyama
-from samyama.config.schema import Settings, Storage
-from samyama.inspect import open_snapshot, snapshot_files
+from samyama._engine.config.schema import Settings, Storage
+from samyama._ops.inspect import open_snapshot, snapshot_files
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection
 

@@ -8,10 +8,10 @@ import struct
 
 import pytest
 
-from samyama.inspect import Damage, ForwardKey, Keyed, KeyTable
-from samyama.inspect import keys as bounds
-from samyama.inspect.cursor import Cursor
-from samyama.inspect.keys import read_keyed
+from samyama._ops.inspect import Damage, ForwardKey, Keyed, KeyTable
+from samyama._ops.inspect import keys as bounds
+from samyama._ops.inspect.cursor import Cursor
+from samyama._ops.inspect.keys import read_keyed
 
 
 def keyed(

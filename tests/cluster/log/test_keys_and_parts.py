@@ -1,4 +1,4 @@
-"""Keys and entries in parts, as real nodes write them, read again by ``samyama.inspect``."""
+"""Keys and entries in parts, as real nodes write them, read again by ``samyama._ops.inspect``."""
 
 from __future__ import annotations
 
@@ -7,12 +7,12 @@ from threading import Thread
 
 import pytest
 
-from samyama.cluster.client import NodeStatus
-from samyama.inspect import Log, open_snapshot, read_log, replay, snapshot_files, verify
-from samyama.inspect.directory import Replay
-from samyama.inspect.graph import Graph
-from samyama.inspect.records import Entry
-from samyama.inspect.render import Selection, log_lines
+from samyama._ops.cluster.client import NodeStatus
+from samyama._ops.inspect import Log, open_snapshot, read_log, replay, snapshot_files, verify
+from samyama._ops.inspect.directory import Replay
+from samyama._ops.inspect.graph import Graph
+from samyama._ops.inspect.records import Entry
+from samyama._ops.inspect.render import Selection, log_lines
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 

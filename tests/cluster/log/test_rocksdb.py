@@ -1,4 +1,4 @@
-"""The log in RocksDB. These tests need an engine that was built with it: ``make test-rocksdb``."""
+"""The log in RocksDB. These tests need an engine that was built with it: ``make long NAME=rocksdb``."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 from samyama import _core
-from samyama.cli.log import command
+from samyama._cli.log import command
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ConnectionLost

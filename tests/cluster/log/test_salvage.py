@@ -12,10 +12,10 @@ import pytest
 from click.testing import CliRunner, Result
 
 import samyama
-from samyama.cli.log import command
-from samyama.cli.root import main
-from samyama.exits import Exit
-from samyama.inspect import (
+from samyama._base.exit_codes import Exit
+from samyama._cli.log import command
+from samyama._cli.root import main
+from samyama._ops.inspect import (
     Entry,
     crc32c,
     group_of,
@@ -26,7 +26,7 @@ from samyama.inspect import (
     snapshots_of,
     verify,
 )
-from samyama.salvage import salvage
+from samyama._ops.salvage import salvage
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
 

@@ -9,7 +9,7 @@ from itertools import pairwise
 
 import pytest
 
-from samyama.inspect import verify
+from samyama._ops.inspect import verify
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.connection import Reply

@@ -18,11 +18,11 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
-from tests import markdown
-from tests.markdown import Block
+from tests.support import markdown
+from tests.support.markdown import Block
 
 import samyama
-from samyama.cli.root import main
+from samyama._cli.root import main
 
 STORIES = Path(__file__).with_name("stories")
 

@@ -24,8 +24,8 @@ import click
 import msgspec
 from tests.cluster.chaos.writers import LightClients, Write, WriterSpecification
 from tests.cluster.log.snapshots import Latencies, load_graph
-from tests.command import cluster_command
-from tests.reports import write_report
+from tests.support.command import cluster_command
+from tests.support.reports import write_report
 
 from samyama.testing import Cluster, Worker, wait_until
 from samyama.testing.bolt import BoltConnection

@@ -6,9 +6,9 @@ import shutil
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from tests.command import cluster_command, samyama_command
+from tests.support.command import cluster_command, samyama_command
 
-from samyama.cluster.client import NotNow, Refused, fetch_text, take_step
+from samyama._ops.cluster.client import NotNow, Refused, fetch_text, take_step
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from samyama._escaping import quoted_name
-from samyama._session import Session
+from samyama._base.escaping import quoted_name
+from samyama._client.session import Session
 
 #: Each list has values of one type. They are stored singly, and as a list.
 VALUES = [

@@ -8,17 +8,17 @@ from pathlib import Path
 
 import pytest
 from tests.cluster.migration import graphs
-from tests.command import samyama_command
-from tests.language.against_neo4j.neo4j import CURRENT, LTS, Neo4j
+from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j
+from tests.support.command import samyama_command
 
 import samyama
-from samyama._remote import Logon, Remote
-from samyama._session import Session
-from samyama.exits import Exit
-from samyama.migrate.endpoint import SOURCE, Endpoint
-from samyama.migrate.migration import Migration
-from samyama.migrate.plan import Choices
-from samyama.migrate.seed import SourceChanged
+from samyama._base.exit_codes import Exit
+from samyama._client.remote import Logon, Remote
+from samyama._client.session import Session
+from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
+from samyama._transfer.migrate.migration import Migration
+from samyama._transfer.migrate.plan import Choices
+from samyama._transfer.migrate.seed import SourceChanged
 from samyama.testing import Cluster
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]

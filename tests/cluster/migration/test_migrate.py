@@ -11,18 +11,18 @@ from typing import Any
 import pytest
 from tests.cluster.migration import graphs
 from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
-from tests.command import samyama_command
+from tests.support.command import samyama_command
 
 import samyama
-from samyama._credentials import Credentials
-from samyama._remote import Logon, Remote
-from samyama.exits import Exit
-from samyama.migrate import columns
-from samyama.migrate.endpoint import SOURCE, Endpoint
-from samyama.migrate.findings import CannotMigrate
-from samyama.migrate.migration import Migration
-from samyama.migrate.plan import Choices, require_complete_view
-from samyama.migrate.seed import SourceChanged
+from samyama._base.exit_codes import Exit
+from samyama._client.credentials import Credentials
+from samyama._client.remote import Logon, Remote
+from samyama._transfer.migrate import columns
+from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
+from samyama._transfer.migrate.findings import CannotMigrate
+from samyama._transfer.migrate.migration import Migration
+from samyama._transfer.migrate.plan import Choices, require_complete_view
+from samyama._transfer.migrate.seed import SourceChanged
 from samyama.testing import Cluster, Node
 
 pytestmark = pytest.mark.cluster

@@ -8,10 +8,10 @@ from typing import NamedTuple
 
 import pytest
 from tests.cluster.observability.promql import Series, evaluate, metric_names
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
-from samyama.observability import ALERTS, METRICS, Alert
-from samyama.observability.dashboard import PANELS
+from samyama._engine.observability import ALERTS, METRICS, Alert
+from samyama._engine.observability.dashboard import PANELS
 
 STEP_S = 5.0
 #: Long enough for every window and every `for`.
@@ -399,7 +399,7 @@ def test_the_dashboard_shows_what_operators_ask_first() -> None:
 def test_panels_do_not_overlap() -> None:
     import json
 
-    from samyama.observability.dashboard import COLUMNS, render_dashboard
+    from samyama._engine.observability.dashboard import COLUMNS, render_dashboard
 
     cells: dict[tuple[int, int], str] = {}
     document = json.loads(render_dashboard())

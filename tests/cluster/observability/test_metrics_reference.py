@@ -8,8 +8,8 @@ from collections import defaultdict
 import neo4j
 import pytest
 
-from samyama.cluster.client import fetch_text, report_archived
-from samyama.observability import METRICS
+from samyama._engine.observability import METRICS
+from samyama._ops.cluster.client import fetch_text, report_archived
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster

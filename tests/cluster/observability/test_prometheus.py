@@ -13,10 +13,10 @@ from urllib.parse import urlencode
 from urllib.request import urlopen
 
 import pytest
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
-from samyama.observability import ALERTS
-from samyama.observability.dashboard import PANELS
+from samyama._engine.observability import ALERTS
+from samyama._engine.observability.dashboard import PANELS
 from samyama.testing import Cluster, wait_until
 from samyama.testing.ports import PortBlock
 

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from tests.cluster.steady import STEADY
-from tests.command import cluster_command, samyama_command
+from tests.support.command import cluster_command, samyama_command
 
 from samyama.testing import Cluster
 

@@ -9,10 +9,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from samyama.cluster.client import Fingerprints, Follower, ListedDatabase, NodeStatus
-from samyama.cluster.diagnosis import diagnose, is_well
-from samyama.cluster.survey import NodeAnswer, Survey
-from samyama.cluster.verification import Verdict, compare
+from samyama._ops.cluster.client import Fingerprints, Follower, ListedDatabase, NodeStatus
+from samyama._ops.cluster.diagnosis import diagnose, is_well
+from samyama._ops.cluster.survey import NodeAnswer, Survey
+from samyama._ops.cluster.verification import Verdict, compare
 
 
 def member(id: int, **other: Any) -> Follower:
@@ -210,7 +210,7 @@ def test_equal_means_all_were_compared() -> None:
 def test_the_first_answers_of_a_process_are_decoded_by_many_threads_at_once() -> None:
     program = """if True:
         import sys
-        from samyama.cluster import client, survey
+        from samyama._ops.cluster import client, survey
         client._fetch_page = lambda *_: (200, sys.argv[1])
         sys.setswitchinterval(1e-6)
         survey.take_survey([f"h{i}:7474" for i in range(8)])

@@ -7,7 +7,7 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from samyama.cluster.client import NodeUnreachable, fetch_text
+from samyama._ops.cluster.client import NodeUnreachable, fetch_text
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster

@@ -18,8 +18,8 @@ from typing import Any
 import click
 import neo4j
 
-from samyama import _credentials
-from samyama.cluster.creation import create_cluster
+from samyama._client import credentials as _credentials
+from samyama._ops.cluster.creation import create_cluster
 from samyama.testing import Cluster, Node
 
 __all__ = ["Client", "upgrade"]

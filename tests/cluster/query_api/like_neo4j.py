@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.cluster.query_api.client import QUERY, request
-from tests.language.against_neo4j.neo4j import CURRENT, Neo4j
+from tests.embedded.against_neo4j.neo4j import CURRENT, Neo4j
 
 from samyama.testing.ports import PortBlock
 

@@ -1,4 +1,4 @@
-"""``make resource-attacks``: composed attacks on memory, stack and time, against three nodes (Linux)."""
+"""``make long NAME=resource-attacks``: composed attacks on memory, stack and time, against three nodes (Linux)."""
 
 import argparse
 import itertools

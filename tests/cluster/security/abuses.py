@@ -1,4 +1,4 @@
-"""``make bench-tenants``: what the tenant ``good`` keeps while the tenant ``evil`` or a stranger takes all it can.
+"""``make bench NAME=tenants``: what the tenant ``good`` keeps while the tenant ``evil`` or a stranger takes all it can.
 
 ``test_fair_share.py`` runs the same abuses against lower limits, and checks that no request fails.
 """
@@ -25,7 +25,7 @@ from tests.cluster.security.tenants import (
     secured,
 )
 
-from samyama.bench.load import Load, Random, run_load
+from samyama._ops.load_generator import Load, Random, run_load
 from samyama.testing import Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost, chunked
 from samyama.testing.bolt.connection import PULL, RUN

@@ -22,7 +22,7 @@ from tests.cluster.security.certificates import Files
 from tests.cluster.security.client_ports import ATTACKS
 from tests.cluster.security.peer_client import Target
 
-from samyama import _credentials
+from samyama._client import credentials as _credentials
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection
 

@@ -21,7 +21,7 @@ from dataclasses import dataclass
 
 import msgspec
 
-from samyama.inspect import crc32c
+from samyama._ops.inspect import crc32c
 
 __all__ = [
     "HIGHEST_TERM",

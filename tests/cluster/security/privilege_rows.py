@@ -13,7 +13,7 @@ from typing import Literal
 
 from tests.cluster.security.tenants import PASSWORD
 
-from samyama.procedures import built_in
+from samyama._engine.procedures import built_in
 
 #: A ready hash saves the time for hashing.
 HASHED = "SET ENCRYPTED PASSWORD '$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHQ$aGFzaGhhc2g'"

@@ -14,7 +14,7 @@ import pytest
 from neo4j.exceptions import AuthError, ClientError, Forbidden
 from tests.cluster.security.tenants import PASSWORD, audit, secured
 
-from samyama.cluster.client import fetch_text
+from samyama._ops.cluster.client import fetch_text
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 

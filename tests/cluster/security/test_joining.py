@@ -7,7 +7,7 @@ from pathlib import Path
 
 import neo4j
 import pytest
-from tests.command import samyama_command
+from tests.support.command import samyama_command
 
 from samyama.testing import Cluster, Node
 

@@ -1,8 +1,8 @@
 """Every command, procedure and HTTP route runs with exactly the privileges of its row in ``privilege_rows.py``.
 
 A cell of the matrix is a row, what the user holds, how the databases are named, and the path of the statement.
-``make privileges`` tries all cells. ``make test`` tries each row with everything that the user can hold, and takes
-the names and paths in turn.
+``make long NAME=privileges`` tries all cells. ``make test`` tries each row with everything that the user can hold, and
+takes the names and paths in turn.
 """
 
 from __future__ import annotations
@@ -19,11 +19,11 @@ from typing import Any
 import pytest
 from tests.cluster.security.privilege_rows import ROWS, SETUP, Row
 from tests.cluster.security.tenants import PASSWORD, basic_auth, connect, secured
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
-from samyama.cypher.privileges import COMMANDS
-from samyama.cypher.procedures.shown import SHOWN
-from samyama.procedures import built_in
+from samyama._cypher.privileges import COMMANDS
+from samyama._cypher.procedures.shown import SHOWN
+from samyama._engine.procedures import built_in
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 

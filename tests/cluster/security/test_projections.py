@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
 
-from samyama.cluster.client import transfer_leadership
+from samyama._ops.cluster.client import transfer_leadership
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltFailure
 

@@ -6,10 +6,10 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 
 import pytest
+from benchmarks.bulk import memory_bytes
 from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
 from tests.cluster.steady import STEADY
 
-from samyama.bench.bulk import memory_bytes
 from samyama.testing import Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RUN

@@ -16,7 +16,7 @@ from tests.cluster.security.peer_client import (
     snapshot,
     vote,
 )
-from tests.command import cluster_command
+from tests.support.command import cluster_command
 
 from samyama.testing import Cluster
 from samyama.testing.bolt import BoltConnection

@@ -13,9 +13,9 @@ import pytest
 import trustme
 from neo4j.exceptions import ServiceUnavailable
 from tests.cluster.security.certificates import Files
-from tests.command import samyama_command
+from tests.support.command import samyama_command
 
-from samyama.cluster.client import NodeUnreachable, fetch_status, fetch_text
+from samyama._ops.cluster.client import NodeUnreachable, fetch_status, fetch_text
 from samyama.testing import Cluster, wait_until
 from samyama.testing.guard import Guard
 from samyama.testing.node import Node

@@ -20,8 +20,8 @@ from neo4j.auth_management import AuthManagers, ExpiringAuth
 from neo4j.exceptions import ClientError, Forbidden, TokenExpired
 from tests.cluster.security.provider import ALGORITHMS, AUDIENCE, ISSUER, Provider
 from tests.cluster.security.test_authentication import PASSWORD, WHO, ask, audit, refusal
-from tests.language.features.test_load_csv_web import tls_of
-from tests.language.features.web import web
+from tests.embedded.features.test_load_csv_web import tls_of
+from tests.embedded.features.web import web
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure

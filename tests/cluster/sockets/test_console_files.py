@@ -12,9 +12,9 @@ import msgspec
 import pytest
 
 from samyama._core import Node
-from samyama.config.schema import Listen, Settings
-from samyama.config.schema import Node as NodeSection
-from samyama.procedures import defined
+from samyama._engine.config.schema import Listen, Settings
+from samyama._engine.config.schema import Node as NodeSection
+from samyama._engine.procedures import defined
 
 SCRIPT = b"console.log(1)"
 

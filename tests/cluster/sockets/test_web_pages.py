@@ -1,6 +1,6 @@
 """Bolt as web pages speak it, over WebSocket: who may, and that it has the same limits as without.
 
-`tests/python/drivers/browser` does the same with a real browser.
+`tests/cluster/drivers/browser` does the same with a real browser.
 """
 
 from __future__ import annotations

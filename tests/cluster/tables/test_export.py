@@ -14,11 +14,11 @@ from click.testing import CliRunner
 from tests.cluster.migration import graphs
 
 import samyama
-from samyama._escaping import quoted_name
-from samyama._session import Session
-from samyama.backup import export_graph
-from samyama.cli import main
-from samyama.exits import Exit
+from samyama._base.escaping import quoted_name
+from samyama._base.exit_codes import Exit
+from samyama._cli import main
+from samyama._client.session import Session
+from samyama._transfer.backup import export_graph
 from samyama.tables import columns, manifest, selection
 
 NAMES = ["", " a", "a ", "a", "A", "x:int", "{b}", "../c", "_d", ":ID", "value:long", "e" * 300]

@@ -1,4 +1,4 @@
-"""Partitions are read at one transaction, and written once, on real members. ``make spark`` adds a real Spark."""
+"""Partitions are read from one snapshot and written exactly once. ``make long NAME=spark`` adds a real Spark."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ import pytest
 from click.testing import CliRunner
 from tests.cluster.security.certificates import Files
 
-from samyama._remote import Remote
-from samyama.cli import main
-from samyama.exits import Exit
+from samyama._base.exit_codes import Exit
+from samyama._cli import main
+from samyama._client.remote import Remote
 from samyama.tables import Filter, Partition, Server, TableReader, TableWriter, selection
 from samyama.testing import Cluster, wait_until
 

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 from typing import Any
 
 import samyama
-from samyama.config.schema import Limits, Settings
+from samyama._engine.config.schema import Limits, Settings
 from samyama.errors import SamyamaError
 
 __all__ = ["READS", "WRITES", "outcomes", "table"]

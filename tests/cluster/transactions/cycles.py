@@ -22,7 +22,7 @@ from tests.cluster.chaos.histories import KEPT
 from tests.cluster.retries import run_with_retries
 from tests.cluster.transactions.appenders import FINAL_READ, SETUP, Appended, AppenderSpecification
 
-from samyama.config.schema import Limits
+from samyama._engine.config.schema import Limits
 from samyama.testing import Cluster, Worker
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.checkers import Anomaly, Transaction, check_list_append

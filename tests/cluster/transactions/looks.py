@@ -1,4 +1,4 @@
-"""Random reads and writes that are aimed at one way of reading each, beside those of ``tests.language.generators``.
+"""Random reads and writes that are aimed at one way of reading each, beside those of ``tests.support.generators``.
 
 A template is Cypher with slots: ``<L>`` a label, ``<T>`` a type, ``<n>`` the number ``k`` of a node or relationship,
 ``<i>`` and ``<s>`` values of the keys ``i`` and ``s``, ``<K>`` a key, ``<V>`` a value of the same key. ``Fresh``,
@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import re
 
-from tests.language.generators.choices import Choices
-from tests.language.generators.graphs import GraphSpec, generate_graph
-from tests.language.generators.queries import Query
-from tests.language.generators.schema import KEY_KINDS, KEYS, LABELS, TYPES, VALUES
+from tests.support.generators.choices import Choices
+from tests.support.generators.graphs import GraphSpec, generate_graph
+from tests.support.generators.queries import Query
+from tests.support.generators.schema import KEY_KINDS, KEYS, LABELS, TYPES, VALUES
 
 __all__ = ["graph", "read", "schema", "schema_change", "write"]
 

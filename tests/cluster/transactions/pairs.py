@@ -13,14 +13,14 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import msgspec
-from tests.language.differential.answers import ENDED, Answer, GraphForm, graph_form
-from tests.language.differential.canonical import from_engine
-from tests.language.differential.compare import compare
-from tests.language.generators.graphs import GraphSpec
-from tests.language.generators.queries import Query
+from tests.embedded.differential.answers import ENDED, Answer, GraphForm, graph_form
+from tests.embedded.differential.canonical import from_engine
+from tests.embedded.differential.compare import compare
+from tests.support.generators.graphs import GraphSpec
+from tests.support.generators.queries import Query
 
 import samyama
-from samyama.config.schema import Limits, Log, Settings
+from samyama._engine.config.schema import Limits, Log, Settings
 from samyama.errors import SamyamaError
 
 __all__ = ["BrokenIsolation", "IsolationBench", "Race", "Skew", "StaleReadCase"]

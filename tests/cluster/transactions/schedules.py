@@ -10,7 +10,7 @@ from __future__ import annotations
 from concurrent.futures import Future, ThreadPoolExecutor
 
 import samyama
-from samyama.config.schema import Limits, Settings
+from samyama._engine.config.schema import Limits, Settings
 from samyama.errors import SamyamaError
 from samyama.testing import wait_until
 

@@ -2,7 +2,7 @@
 
 import pytest
 from tests.cluster.transactions.schedules import play
-from tests.paths import ROOT
+from tests.support.paths import ROOT
 
 PREVENTED = {
     "G0, dirty write": """

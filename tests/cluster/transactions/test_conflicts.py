@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.cluster.transactions.conflicts import table
 
-from samyama.config.schema import Limits
+from samyama._engine.config.schema import Limits
 
 PICTURE = Path(__file__).with_name("conflicts.txt")
 

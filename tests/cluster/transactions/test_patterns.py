@@ -6,9 +6,9 @@ from contextlib import ExitStack
 
 import neo4j
 import pytest
+from benchmarks.live_traffic.load import LiveLoad, reset
+from benchmarks.live_traffic.patterns import PATTERNS, Pattern
 from tests.cluster.steady import STEADY
-from tools.bench_live.load import LiveLoad, reset
-from tools.bench_live.patterns import PATTERNS, Pattern
 
 from samyama.testing import Cluster
 

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 import pytest
 from tests.cluster.transactions.pairs import IsolationBench, Race, Skew, StaleReadCase
 from tests.cluster.transactions.unseen import Campaign, IsolationFinding
-from tests.language.generators.graphs import GraphSpec, NodeSpec
-from tests.language.generators.queries import Query
+from tests.support.generators.graphs import GraphSpec, NodeSpec
+from tests.support.generators.queries import Query
 
 SEED, CHECKS = 3, 2_000
 

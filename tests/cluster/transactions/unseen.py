@@ -27,16 +27,16 @@ from tests.cluster.transactions.pairs import (
     Skew,
     StaleReadCase,
 )
-from tests.language.generators.choices import Choices, Seeded
-from tests.language.generators.graphs import GraphSpec
-from tests.language.generators.queries import Query, generate_query
-from tests.language.generators.reduce import reduce_graph, reduce_query
-from tests.language.generators.writes import generate_write
-from tests.language.metamorphic.other_plans import other_plans
-from tests.language.metamorphic.relations.replanned import shaped
+from tests.embedded.metamorphic.other_plans import other_plans
+from tests.embedded.metamorphic.relations.replanned import shaped
+from tests.support.generators.choices import Choices, Seeded
+from tests.support.generators.graphs import GraphSpec
+from tests.support.generators.queries import Query, generate_query
+from tests.support.generators.reduce import reduce_graph, reduce_query
+from tests.support.generators.writes import generate_write
 
-from samyama.config.schema import Limits
-from samyama.cypher.planner.rules import RULES
+from samyama._cypher.planner.rules import RULES
+from samyama._engine.config.schema import Limits
 
 __all__ = ["Campaign", "IsolationFinding"]
 
@@ -74,13 +74,13 @@ class IsolationFinding:
         opened = f"samyama.open(settings=Settings(limits={self.plans.limits!r})) as database"
         lines = [
             "import samyama",
-            "from samyama.config.schema import Limits, Settings",
+            "from samyama._engine.config.schema import Limits, Settings",
             "",
             f"with {opened}:",
         ]
         if self.plans.lies:
             rules, lies = sorted(self.plans.without), self.plans.lies
-            lines[1:1] = ["from tests.language.metamorphic.other_plans import other_plans"]
+            lines[1:1] = ["from tests.embedded.metamorphic.other_plans import other_plans"]
             lines[-1] = f"with other_plans(frozenset({rules}), {lies}), {opened}:"
         for statement in [*self.schema, self.graph.create()]:
             lines.append(f"    database.execute({statement!r}).consume()")

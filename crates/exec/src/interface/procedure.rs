@@ -51,7 +51,7 @@ pub struct Field {
     pub default: Option<String>,
 }
 
-/// Everything that is known about a procedure without calling it. `samyama.cypher.procedures.Procedure` has the same fields.
+/// Everything that is known about a procedure without calling it. `samyama._cypher.procedures.Procedure` has the same fields.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Declaration {

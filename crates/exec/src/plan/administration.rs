@@ -1,5 +1,5 @@
 //! What a session has to know about a command that changes users, roles, privileges, databases or aliases. The plan of such a
-//! command is one call of a procedure in `python/samyama/admin`, which returns a row for each change.
+//! command is one call of a procedure in `python/samyama/_engine/admin`, which returns a row for each change.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use serde::Deserialize;
 use super::{Argument, Expression, Info, Operator, Plan, PlanKind, PlanMode, ProcedureCall, ProduceResults};
 use crate::{ExecError, Parameters};
 
-/// `python/samyama/cypher/plan.py` describes the fields. All expressions are literals or parameters.
+/// `python/samyama/_cypher/plan.py` describes the fields. All expressions are literals or parameters.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Administration {

@@ -1,4 +1,4 @@
-//! The plan: the document that the planner (`python/samyama/cypher/plan.py`) writes and the executor runs.
+//! The plan: the document that the planner (`python/samyama/_cypher/plan.py`) writes and the executor runs.
 //!
 //! It is a tree of operators. All operators work on rows with a fixed number of slots, one value per slot. An
 //! operator writes the slots that it names and leaves the others as its input set them. Every variable of the

@@ -59,7 +59,7 @@ impl fmt::Display for LogStore {
 /// Every RocksDB database has this file.
 pub(crate) const ROCKSDB_FILE: &str = "CURRENT";
 
-/// The settings of a node. This crate has no default values; they are in `python/samyama/config`.
+/// The settings of a node. This crate has no default values; they are in `python/samyama/_engine/config`.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
     pub node_id: MemberId,

@@ -1,4 +1,4 @@
-//! Reads the graph of `system`. `python/samyama/admin/__init__.py` describes its nodes.
+//! Reads the graph of `system`. `python/samyama/_engine/admin/__init__.py` describes its nodes.
 
 use std::sync::Arc;
 

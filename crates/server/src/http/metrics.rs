@@ -1,5 +1,5 @@
 //! Reads the values for `/metrics` at each request, from the counters that are kept where things are counted.
-//! `python/samyama/observability/metrics.py` describes each metric.
+//! `python/samyama/_engine/observability/metrics.py` describes each metric.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -15,7 +15,7 @@ use serde_json::{Value, json};
 use super::Handlers;
 use crate::limits::READY_TIMEOUT;
 
-/// Returns what the node says about itself, as one JSON object. `python/samyama/cluster/client.py` reads it.
+/// Returns what the node says about itself, as one JSON object. `python/samyama/_ops/cluster/client.py` reads it.
 pub fn page(handlers: &Handlers) -> String {
     let (database, lifecycle) = (handlers.node_context.system(), &handlers.node_context.lifecycle);
     let status = database.raft.status();

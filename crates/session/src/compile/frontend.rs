@@ -1,6 +1,6 @@
 //! The Cypher front end as this crate sees it.
 //!
-//! The compiler is written in Python (`samyama.cypher.compile`), and `crates/py` implements [`Frontend`] with
+//! The compiler is written in Python (`samyama._cypher.compile`), and `crates/py` implements [`Frontend`] with
 //! it. Only the threads of the [`Planner`](crate::compile::planner::Planner) call it, so a query whose plan is cached
 //! never runs Python.
 

@@ -1,4 +1,4 @@
-//! What the procedures in `python/samyama/admin` need from the node: the nodes of `system`, the caller, the members and the replicas.
+//! What the procedures in `python/samyama/_engine/admin` need from the node: the nodes of `system`, the caller, the members and the replicas.
 
 use std::sync::Arc;
 

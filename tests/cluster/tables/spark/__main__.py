@@ -1,4 +1,4 @@
-"""``make spark``: installs Spark and the other engines into an environment of their own, and runs ``checks.py`` in it.
+"""Installs Spark and the other engines into a separate environment, and runs ``checks.py`` there.
 
 Arguments are passed on to pytest.
 """
@@ -11,8 +11,8 @@ import sys
 import tomllib
 from pathlib import Path
 
-from tests.paths import ROOT
-from tests.python.libraries.packages import CACHE, environment
+from tests.long.libraries.packages import CACHE, environment
+from tests.support.paths import ROOT
 
 #: GraphFrames needs typing-extensions on Python 3.11, and does not say so.
 ENGINES = (
@@ -27,12 +27,11 @@ SHARED = ("pytest", "pytest-timeout", "psutil", "numpy", "pandas", "pyarrow")
 
 
 def main() -> int:
-    project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
-    extras = project["optional-dependencies"]
-    shared = [one for one in extras["dev"] if one.partition("==")[0] in SHARED]
+    groups = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["dependency-groups"]
+    shared = [one for one in groups["dev"] if one.partition("==")[0] in SHARED]
     place = CACHE / "spark"
     print(f"Installing {', '.join(ENGINES)} into {place}, unless they are there", flush=True)
-    python = str(environment(place, [*ENGINES, *shared, *extras["demo"]], None) / "python")
+    python = str(environment(place, [*ENGINES, *shared, *groups["demo"]], None) / "python")
     # The package comes from this clone, and the command `samyama` from the environment of the caller.
     paths = [str(ROOT / "python"), str(ROOT)]
     variables = os.environ | {"PYTHONPATH": os.pathsep.join(paths), "PYSPARK_PYTHON": python}

@@ -1,4 +1,4 @@
-"""The data source in a real Spark, against three real members. ``make spark`` runs this file, and nothing else does."""
+"""The data source in a real Spark against three members. Only ``make long NAME=spark`` runs this file."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ import pytest
 from pyspark import TaskContext
 from pyspark.sql import SparkSession
 from pyspark.sql.datasource import DataSource, DataSourceReader
-from tests.house.documents import Page
-from tests.house.test_documents import Reader
-from tests.paths import ROOT
-from tests.python.drivers.installed import jars
+from tests.cluster.docs.documents import Page
+from tests.cluster.docs.test_documents import Reader
+from tests.cluster.drivers.installed import jars
+from tests.support.paths import ROOT
 
 from samyama import Query, SamyamaError
-from samyama._remote import Remote
+from samyama._client.remote import Remote
 from samyama.tables.spark import register
 from samyama.testing import Cluster
 from samyama.testing.node import wait_until

@@ -122,7 +122,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         flatten(&map("apoc.map.flatten", &a[0])?, "", delimiter, &mut pairs, c)?;
         Ok(Map::from_pairs(pairs).into())
     }),
-    // The functions with a space in their names serve those that `python/samyama/cypher/functions` defines in Cypher.
+    // The functions with a space in their names serve those that `python/samyama/_cypher/functions` defines in Cypher.
     strict("apoc.without keys", 3..=3, |a, _| {
         let keys = sorted(list("apoc.map.removeKeys", &a[1])?);
         Ok(without_keys(&map("apoc.map.removeKeys", &a[0])?, &keys, matches!(a[2], Value::Boolean(true)))

@@ -1,5 +1,5 @@
 //! Errors about indexes and constraints, with the messages of Neo4j 5.26, because libraries search
-//! these messages for certain words (`tests/python/libraries/words.toml` lists them by library). Our own
+//! these messages for certain words (`tests/long/libraries/words.toml` lists them by library). Our own
 //! additions come after those words.
 
 use std::sync::Arc;

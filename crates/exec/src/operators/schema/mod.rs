@@ -1,4 +1,4 @@
-//! Creates and drops indexes and constraints. `python/samyama/admin/schema.py` checks the options of indexes.
+//! Creates and drops indexes and constraints. `python/samyama/_engine/admin/schema.py` checks the options of indexes.
 //!
 //! The token lookup indexes are part of the store: creating one fails because it already exists,
 //! and none can be dropped.
@@ -318,7 +318,7 @@ impl RowOperator for Schema {
     }
 }
 
-/// Returns the kind of an index. `settings` is null, or the map that `samyama.admin.schema` has made of the command's OPTIONS.
+/// Returns the kind of an index. `settings` is null, or the map that `samyama._engine.admin.schema` has made of the command's OPTIONS.
 fn index_kind(asked: IndexType, others: Vec<EntityKind>, settings: &Value) -> Result<IndexKind, ExecError> {
     let setting = |name| if let Value::Map(map) = settings { map.get(name) } else { None };
     Ok(match asked {

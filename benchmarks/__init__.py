@@ -1,0 +1,1 @@
+"""Benchmarks, which are not part of the wheel. ``make bench`` lists them."""

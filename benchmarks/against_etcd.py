@@ -1,0 +1,352 @@
+"""Measures Samyama and etcd side by side: three processes each, every write on the disks of a majority.
+
+``make bench NAME=etcd`` runs it. It builds etcd and a load generator from ``benchmarks/etcd``, starts both clusters,
+and sends them the same loads in turns, so that a machine that becomes slower or faster changes both alike. A write
+stores a value of 200 bytes under a new key; a read is linearizable and returns one value. Both load generators ask the
+leader.
+
+It also prints the latencies and rates that Samyama's first design promised, beside the measured ones. Stale reads go
+to all nodes.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+import urllib.request
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack
+from pathlib import Path
+
+import msgspec
+from rich.console import Console
+from rich.table import Table
+
+from samyama._ops.load_generator import (
+    Generator,
+    Load,
+    Random,
+    Report,
+    Sequence,
+    TextBytes,
+    run_load,
+)
+from samyama.testing import Cluster, wait_until
+from samyama.testing.guard import Guard
+from samyama.testing.ports import PortBlock
+
+SOURCES = Path(__file__).parent / "etcd"
+PROGRAMS = Path(__file__).parents[1] / "target" / "etcd"
+VALUE_BYTES = 200
+#: Reads ask for one of these keys.
+KEYS = 10_000
+READ = "MATCH (n:Key {id: $id}) RETURN n.value"
+WRITE = "CREATE (:Key {id: $id, value: $value})"
+#: The delay of each message between the data centres of the first design: a round trip takes 10 ms.
+BETWEEN_CENTRES_MS = 5.0
+
+
+class Shape(msgspec.Struct, frozen=True):
+    """One load, and how many times etcd's rate it is meant to reach."""
+
+    operation: str
+    connections: int
+    depth: int
+    goal: float
+    #: What Samyama's reads promise. etcd's reads are always linearizable.
+    read_level: str = "linearizable"
+
+
+SHAPES = [
+    Shape("put", 1, 1, 2.2),
+    Shape("put", 64, 1, 6),
+    Shape("put", 64, 16, 12),
+    Shape("get", 1, 1, 3),
+    Shape("get", 64, 1, 10),
+    Shape("get", 64, 16, 10),
+    Shape("get", 1, 1, 3, "lease"),
+    Shape("get", 64, 1, 10, "lease"),
+    Shape("get", 64, 16, 10, "lease"),
+]
+
+
+class Rate(msgspec.Struct, frozen=True):
+    """What one run of one load found."""
+
+    per_s: float
+    p50_us: float
+    p99_us: float
+
+
+# ------------------------------------------------------------------------------------------------------------ etcd
+
+
+class Etcd:
+    """Three etcd processes on loopback. Use it as a context manager."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self._next_key = KEYS + 10_000
+
+    def __enter__(self) -> Etcd:
+        self._ports, self._guard = PortBlock(6), Guard()
+        clients, peers = self._ports.ports[:3], self._ports.ports[3:]
+        members = ",".join(f"n{i}=http://127.0.0.1:{port}" for i, port in enumerate(peers))
+        self._processes = []
+        for i, (client, peer) in enumerate(zip(clients, peers, strict=True)):
+            place = self.directory / f"etcd-{i}"
+            options = {
+                "name": f"n{i}",
+                "data-dir": str(place),
+                "listen-client-urls": f"http://127.0.0.1:{client}",
+                "advertise-client-urls": f"http://127.0.0.1:{client}",
+                "listen-peer-urls": f"http://127.0.0.1:{peer}",
+                "initial-advertise-peer-urls": f"http://127.0.0.1:{peer}",
+                "initial-cluster": members,
+                "log-level": "error",
+                "quota-backend-bytes": str(8 << 30),
+            }
+            place.mkdir(parents=True, exist_ok=True)
+            arguments = [f"--{name}={value}" for name, value in options.items()]
+            with (place / "output").open("w") as output:
+                process = subprocess.Popen(
+                    [PROGRAMS / "server", *arguments], stdout=output, stderr=output
+                )
+            self._guard.watch(process.pid)
+            self._processes.append(process)
+        self.endpoint = f"127.0.0.1:{clients[0]}"
+        wait_until("a leader of etcd", lambda: self._leads(clients), 60)
+        return self
+
+    def _leads(self, clients: list[int]) -> bool:
+        """Find the leader. Its metrics say that it is one."""
+        for client in clients:
+            try:
+                with urllib.request.urlopen(f"http://127.0.0.1:{client}/metrics") as answer:
+                    metrics = answer.read().decode()
+            except OSError:
+                continue
+            if "etcd_server_is_leader 1" in metrics:
+                self.endpoint = f"127.0.0.1:{client}"
+                return True
+        return False
+
+    def __exit__(self, *_: object) -> None:
+        for process in self._processes:
+            process.kill()
+            process.wait()
+        self._guard.close()
+        self._ports.close()
+
+    def run(self, shape: Shape, duration_ms: int) -> Rate:
+        """Run one load and return its rate."""
+        command = [
+            str(PROGRAMS / "load"),
+            f"-endpoints={self.endpoint}",
+            f"-operation={shape.operation}",
+            f"-connections={shape.connections}",
+            f"-depth={shape.depth}",
+            f"-keys={KEYS}",
+            f"-first-key={1 if shape.operation == 'fill' else self._next_key}",
+            f"-value-bytes={VALUE_BYTES}",
+            f"-duration={duration_ms}ms",
+        ]
+        text = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
+        found = json.loads(text)
+        if found["errors"]:
+            raise RuntimeError(f"etcd answered {found['errors']} requests with errors")
+        if shape.operation == "put":
+            # Keys that the warm-up wrote, and those that were under way at the end, are used up, too.
+            self._next_key += 3 * found["operations"] + 100_000
+        return Rate(found["per_s"], found["p50_us"], found["p99_us"])
+
+
+# --------------------------------------------------------------------------------------------------------- Samyama
+
+
+class Samyama:
+    """The load generator for a running cluster of Samyama."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        self._next_id = KEYS
+        self._once("CREATE CONSTRAINT FOR (n:Key) REQUIRE n.id IS UNIQUE", {})
+        fill = f"UNWIND range(0, {KEYS - 1}) AS id CREATE (:Key {{id: id, value: $value}})"
+        self._once(fill, {"value": TextBytes(VALUE_BYTES)})
+
+    def _load(self, statement: str, parameters: dict[str, Generator]) -> Load:
+        return Load(
+            addresses=[self.cluster.leader().bolt], statement=statement, parameters=parameters
+        )
+
+    def _once(self, statement: str, parameters: dict[str, Generator]) -> None:
+        load = self._load(statement, parameters)
+        _run(msgspec.structs.replace(load, requests_max=1, warmup_ms=0, duration_ms=60_000))
+
+    def run(self, shape: Shape, duration_ms: int) -> Rate:
+        """Run one load and return its rate."""
+        parameters: dict[str, Generator] = {"id": Random(0, KEYS)}
+        if shape.operation == "put":
+            parameters = {"id": Sequence(self._next_id), "value": TextBytes(VALUE_BYTES)}
+        load = msgspec.structs.replace(
+            self._load(WRITE if shape.operation == "put" else READ, parameters),
+            connections=shape.connections,
+            depth=shape.depth,
+            duration_ms=duration_ms,
+            read_level=shape.read_level,
+        )
+        if shape.read_level == "stale":
+            load = msgspec.structs.replace(load, addresses=[node.bolt for node in self.cluster])
+        report = _run(load)
+        if shape.operation == "put":
+            self._next_id += 3 * report.operations + 100_000
+        return Rate(report.per_s, report.latency.p50_us, report.latency.p99_us)
+
+
+def _run(load: Load) -> Report:
+    report = run_load(load)
+    if report.errors:
+        raise RuntimeError(f"{load.statement}: {report.errors}")
+    return report
+
+
+# ------------------------------------------------------------------------------------------------------ comparisons
+
+
+def compare(samyama: Samyama, etcd: Etcd, duration_ms: int, rounds: int) -> Iterator[list[str]]:
+    """Yield a row for each load: both rates and latencies, the ratio of the rates, and its goal."""
+    etcd.run(Shape("fill", 64, 16, 0), 600_000)
+    for shape in SHAPES:
+        pairs = [
+            (samyama.run(shape, duration_ms), etcd.run(shape, duration_ms)) for _ in range(rounds)
+        ]
+        ours, theirs = (_median(runs) for runs in zip(*pairs, strict=True))
+        ratio = statistics.median(one.per_s / other.per_s for one, other in pairs)
+        name = "writes" if shape.operation == "put" else f"{shape.read_level} reads"
+        yield [
+            f"{name}, {shape.connections} × {shape.depth}",
+            f"{ours.per_s:,.0f}",
+            f"{theirs.per_s:,.0f}",
+            f"{ours.p50_us / 1000:.2f} / {ours.p99_us / 1000:.2f}",
+            f"{theirs.p50_us / 1000:.2f} / {theirs.p99_us / 1000:.2f}",
+            f"{ratio:.1f}",
+            f"{shape.goal:g}",
+        ]
+
+
+def _median(rates: tuple[Rate, ...]) -> Rate:
+    return Rate(
+        *(
+            statistics.median(getattr(rate, field) for rate in rates)
+            for field in Rate.__struct_fields__
+        )
+    )
+
+
+def first_design(
+    single: Samyama, three: Samyama, far: Samyama, duration_ms: int
+) -> Iterator[list[str]]:
+    """Yield a row for each promise of the first design, with what was measured.
+
+    The design gave latencies of writes (P50 and P99), and reads and writes a second.
+    """
+
+    def latency(samyama: Samyama) -> str:
+        rate = samyama.run(Shape("put", 1, 1, 0), duration_ms)
+        return f"{rate.p50_us / 1000:.2f} / {rate.p99_us / 1000:.2f} ms"
+
+    def throughput(samyama: Samyama, read_level: str = "linearizable") -> str:
+        reads = samyama.run(Shape("get", 64, 16, 0, read_level), duration_ms)
+        writes = samyama.run(Shape("put", 64, 16, 0), duration_ms)
+        return f"{reads.per_s:,.0f} / {writes.per_s:,.0f}"
+
+    yield ["one node: a write", "1.2 / 4.5 ms", latency(single)]
+    yield ["three nodes: a write", "2.8 / 8.2 ms", latency(three)]
+    pairs = [[one.run(SHAPES[0], duration_ms).p50_us for one in (single, three)] for _ in range(3)]
+    ratio = statistics.median(of_three / of_one for of_one, of_three in pairs)
+    yield ["three nodes against one: P50 of a write", "1.5 times", f"{ratio:.1f} times"]
+    yield ["two data centres: a write", "15 / 45 ms", latency(far)]
+    yield ["one node: reads / writes a second", "150,000 / 80,000", throughput(single)]
+    yield ["three nodes: reads / writes a second", "50,000 / 25,000", throughput(three)]
+    yield [
+        "three nodes, stale reads: reads / writes a second",
+        "450,000 / 25,000",
+        throughput(three, "stale"),
+    ]
+
+
+def two_centres(cluster: Cluster) -> None:
+    """Delay all messages between the leader's data centre and that of the other two nodes."""
+    leader = cluster.leader().id
+    for node in cluster:
+        if node.id != leader:
+            cluster.links.delay(leader, node.id, BETWEEN_CENTRES_MS)
+            cluster.links.delay(node.id, leader, BETWEEN_CENTRES_MS)
+
+
+def build() -> None:
+    """Build etcd and its load generator from published modules."""
+    if shutil.which("go") is None:
+        sys.exit("bench-etcd: Go is needed to build etcd: https://go.dev/dl")
+    PROGRAMS.mkdir(parents=True, exist_ok=True)
+    command = ["go", "build", "-o", f"{PROGRAMS}/", "./server", "./load"]
+    subprocess.run(command, cwd=SOURCES, check=True)
+
+
+def _print(
+    console: Console, title: str, columns: list[str], rows: Callable[[], Iterator[list[str]]]
+) -> None:
+    table = Table(title=title)
+    for column in columns:
+        table.add_column(column, justify="left" if column == columns[0] else "right")
+    for row in rows():
+        console.log(" ".join(row))
+        table.add_row(*row)
+    console.print(table)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("--seconds", type=float, default=5.0, help="of each run of a load")
+    parser.add_argument("--rounds", type=int, default=5, help="runs of each load")
+    parser.add_argument("--only", choices=["etcd", "design"], help="one of the two tables")
+    arguments = parser.parse_args()
+    duration_ms = round(arguments.seconds * 1000)
+    console = Console()
+    began_s = time.monotonic()
+    with tempfile.TemporaryDirectory(prefix="samyama-etcd-") as name, ExitStack() as stack:
+        directory = Path(name)
+        three = Samyama(stack.enter_context(Cluster(3, directory=directory / "three")))
+        if arguments.only != "design":
+            console.log("building etcd")
+            build()
+            columns = "load|Samyama /s|etcd /s|Samyama P50 / P99 ms|etcd P50 / P99 ms|ratio|goal"
+            with Etcd(directory) as etcd:
+                _print(
+                    console,
+                    "Three nodes of Samyama and three of etcd",
+                    columns.split("|"),
+                    lambda: compare(three, etcd, duration_ms, arguments.rounds),
+                )
+        if arguments.only != "etcd":
+            single = Samyama(stack.enter_context(Cluster(1, directory=directory / "one")))
+            distant = Cluster(3, links=True, directory=directory / "two-centres")
+            far = Samyama(stack.enter_context(distant))
+            two_centres(distant)
+            _print(
+                console,
+                "The first design's promises",
+                ["", "promised", "measured"],
+                lambda: first_design(single, three, far, duration_ms),
+            )
+    console.log(f"took {time.monotonic() - began_s:.0f} s")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,196 @@
+"""Times each graph algorithm together with its projection, here, in GDS and in NetworKit: ``make bench NAME=gds``."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+from statistics import geometric_mean
+
+import click
+import numpy as np
+import psutil
+from benchmarks.against_gds.networkit import NetworKit
+from tests.embedded.against_neo4j.neo4j import LTS, Neo4j, bulk_import
+from tests.embedded.algorithms.planted import planted
+
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection
+
+_TIMEOUT_S = 3_600
+#: Both compilers of Java and its usual collector are on, and the page cache holds the whole store.
+_JAVA_OPTIONS = ("-Xms6g", "-Xmx6g", "-XX:+UseG1GC", "-DpageCacheMiB=2048")
+#: An algorithm is not run again once its runs have taken this long together. Java has compiled its code by then.
+_REPEAT_BELOW_S = 20
+_VECTOR_DIMENSION = 16
+_UNDIRECTED = "'N', {R: {orientation: 'UNDIRECTED'}}"
+
+
+@dataclass(frozen=True)
+class _Timed:
+    call: str
+    projection: str = "'N', 'R'"
+    #: GDS takes minutes with more relationships than these.
+    relationships_max: int = sys.maxsize
+
+
+_TIMED = {
+    "pageRank": _Timed("pageRank.stats('g') YIELD ranIterations"),
+    "degree": _Timed("degree.stats('g') YIELD computeMillis"),
+    "betweenness, 64 sources": _Timed(
+        "betweenness.stats('g', {samplingSize: 64}) YIELD computeMillis",
+        relationships_max=1_000_000,
+    ),
+    "betweenness": _Timed("betweenness.stats('g') YIELD computeMillis", relationships_max=100_000),
+    "closeness": _Timed("closeness.stats('g') YIELD computeMillis", relationships_max=100_000),
+    "wcc": _Timed("wcc.stats('g') YIELD componentCount"),
+    "scc": _Timed("scc.stats('g') YIELD componentCount"),
+    "louvain": _Timed("louvain.stats('g') YIELD modularity", _UNDIRECTED, 1_000_000),
+    "leiden": _Timed("leiden.stats('g') YIELD modularity", _UNDIRECTED),
+    "labelPropagation": _Timed("labelPropagation.stats('g') YIELD communityCount", _UNDIRECTED),
+    "triangleCount": _Timed("triangleCount.stats('g') YIELD globalTriangleCount", _UNDIRECTED),
+    "kcore": _Timed("kcore.stats('g') YIELD degeneracy", _UNDIRECTED),
+    "dijkstra": _Timed(
+        "allShortestPaths.dijkstra.mutate('g', {sourceNode: $source, relationshipWeightProperty: 'w',"
+        " mutateRelationshipType: 'P'}) YIELD relationshipsWritten",
+        "'N', {R: {properties: 'w'}}",
+    ),
+    "nodeSimilarity": _Timed(
+        "nodeSimilarity.stats('g') YIELD similarityPairs", relationships_max=100_000
+    ),
+    "knn": _Timed(
+        "knn.stats('g', {nodeProperties: 'v'}) YIELD similarityPairs",
+        "{N: {properties: 'v'}}, 'R'",
+        1_000_000,
+    ),
+    "fastRP": _Timed("fastRP.stats('g', {embeddingDimension: 64}) YIELD nodeCount", _UNDIRECTED),
+}
+
+
+@dataclass(frozen=True)
+class _Run:
+    elapsed_s: float
+    answer: object
+
+
+def _write_csv(directory: Path, nodes: int, ends: list[list[int]]) -> list[str]:
+    """Return the arguments with which both importers read the files."""
+    vectors = np.random.default_rng(1).normal(size=(nodes, _VECTOR_DIMENSION)).round(3)
+    with (directory / "nodes.csv").open("w") as file:
+        file.write(":ID,k:long,v:float[]\n")
+        file.writelines(
+            f"{k},{k},{';'.join(map(str, one))}\n" for k, one in enumerate(vectors.tolist())
+        )
+    with (directory / "relationships.csv").open("w") as file:
+        file.write(":START_ID,:END_ID,w:double\n")
+        file.writelines(f"{a},{b},{1 + (a + b) % 10}\n" for a, b in ends)
+    return [
+        "--id-type=integer",
+        f"--nodes=N={directory}/nodes.csv",
+        f"--relationships=R={directory}/relationships.csv",
+    ]
+
+
+@contextmanager
+def _servers(directory: Path, arguments: list[str]) -> Iterator[tuple[Cluster, Neo4j]]:
+    data, home = directory / "samyama" / "node-1" / "data", directory / "neo4j"
+    data.parent.mkdir(parents=True)
+    home.mkdir()
+    command = [sys.executable, "-m", "samyama", "import", *arguments, "--to", str(data)]
+    subprocess.run(command, stdout=sys.stderr, check=True)
+    bulk_import(home, arguments, LTS)
+    with (
+        Cluster(1, directory=directory / "samyama") as cluster,
+        Neo4j(home, _JAVA_OPTIONS, has_gds=True) as neo4j,
+    ):
+        yield cluster, neo4j
+
+
+def _timed(work: Callable[[], object]) -> _Run:
+    began_s = time.perf_counter()
+    answer = work()
+    return _Run(time.perf_counter() - began_s, answer)
+
+
+def _call(address: str, source_key: int, timed: _Timed) -> _Run:
+    with BoltConnection(address, timeout_s=_TIMEOUT_S) as connection:
+        source = connection.run("MATCH (n:N {k: $k}) RETURN id(n) LIMIT 1", {"k": source_key}).value
+
+        def work() -> object:
+            connection.run(f"CALL gds.graph.project('g', {timed.projection})")
+            return connection.run(f"CALL gds.{timed.call}", {"source": source}).value
+
+        run = _timed(work)
+        connection.run("CALL gds.graph.drop('g') YIELD graphName")
+    return run
+
+
+def _best(sides: Mapping[str, Callable[[], _Run]], runs: int) -> dict[str, _Run]:
+    """The sides take turns, so that other work on the machine slows them alike."""
+    done: dict[str, list[_Run]] = {name: [] for name in sides}
+    for _ in range(runs):
+        for name, side in sides.items():
+            if sum(run.elapsed_s for run in done[name]) < _REPEAT_BELOW_S:
+                done[name].append(side())
+    return {name: min(own, key=lambda run: run.elapsed_s) for name, own in done.items()}
+
+
+@click.command()
+@click.option("--relationships", default=1_000_000, help="There are ten for each node.")
+@click.option("--runs", default=3, help="The best one counts, so that Java has compiled its code.")
+def main(relationships: int, runs: int) -> None:
+    """Time each algorithm together with its projection, here, in GDS and in NetworKit."""
+    nodes, ratios = relationships // 10, []
+    ends = planted(nodes, relationships, 1)
+    with tempfile.TemporaryDirectory(prefix="bench-gds-") as name:
+        arguments, source_key = _write_csv(Path(name), nodes, ends), ends[0][0]
+        del ends
+        with _servers(Path(name), arguments) as (cluster, neo4j):
+            (node,) = cluster.nodes
+            networkit = NetworKit(node.http)
+            reading = _best({"reading": partial(_timed, networkit.read)}, runs)["reading"]
+            assert reading.answer == relationships, "NetworKit gets all relationships"
+            click.echo(f"{relationships:,} relationships, {psutil.cpu_count()} cores")
+            click.echo(f"Reading them for NetworKit takes {reading.elapsed_s:.3f} s more.")
+            # The first call loads Java's classes and fills the page cache, so it is not timed.
+            for address in (node.bolt, neo4j.address):
+                _call(address, source_key, _TIMED["degree"])
+            for algorithm, timed in _TIMED.items():
+                sides = {"Samyama": partial(_call, node.bolt, source_key, timed)}
+                if relationships <= timed.relationships_max:
+                    sides["GDS"] = partial(_call, neo4j.address, source_key, timed)
+                if algorithm in networkit.algorithms:
+                    sides["NetworKit"] = partial(_timed, networkit.algorithms[algorithm])
+                if len(sides) > 1:
+                    began_s, others_s = time.perf_counter(), _others_s(node.pid, neo4j.pid)
+                    best = _best(sides, runs)
+                    others_s = _others_s(node.pid, neo4j.pid) - others_s
+                    _report(algorithm, best, others_s / (time.perf_counter() - began_s))
+                    if "GDS" in best:
+                        ratios.append(best["GDS"].elapsed_s / best["Samyama"].elapsed_s)
+    click.echo(f"Against GDS: geometric mean {geometric_mean(ratios):.1f}, least {min(ratios):.1f}")
+
+
+def _others_s(*server_pids: int | None) -> float:
+    """Return the processor time that all other processes have used, plus a constant."""
+    machine = psutil.cpu_times()
+    own = [psutil.Process(pid).cpu_times() for pid in (None, *server_pids)]
+    return machine.user + machine.nice + machine.system - sum(one.user + one.system for one in own)
+
+
+def _report(algorithm: str, best: Mapping[str, _Run], others_cores: float) -> None:
+    load = f"load {psutil.getloadavg()[0]:.1f}, other processes used {others_cores:.1f} cores"
+    click.echo(f"{algorithm} ({load})")
+    for side, run in best.items():
+        ratio = run.elapsed_s / best["Samyama"].elapsed_s
+        click.echo(f"  {side:<10}{run.elapsed_s:8.3f} s {ratio:6.1f} times   answer: {run.answer}")
+
+
+if __name__ == "__main__":
+    main()

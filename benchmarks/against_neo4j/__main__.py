@@ -1,0 +1,166 @@
+"""Measures Samyama and Neo4j Community side by side: one node each, the same graph, indexes and requests.
+
+The answers to all reads are compared first. Then the servers are warmed up with all reads, and each read is measured
+in turns, over one connection. Updates follow in the same way; both servers flush them to disk. A ratio is Neo4j's
+elapsed time divided by Samyama's. The exit code is 1 if a query fails or the answers differ.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import re
+import statistics
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+from rich.console import Console
+from tests.embedded.against_neo4j.neo4j import NotThere
+from tests.long.cliffs import known
+
+from benchmarks.against_neo4j.measure import Figures, Trial
+from benchmarks.against_neo4j.network import Sizes
+from benchmarks.against_neo4j.queries import cliff_queries, read_queries
+from benchmarks.against_neo4j.servers import Server, Stores, add_network_arguments
+from samyama._cli.shell.plans import print_plan
+
+
+def _arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m benchmarks.against_neo4j", description=__doc__)
+    add_network_arguments(parser)
+    add = parser.add_argument
+    add("--only", metavar="PATTERN", default="", help="a regular expression for names of queries")
+    add("--alone", action="store_true", help="run Samyama without Neo4j")
+    add("--profile", action="store_true", help="print each server's PROFILE of each query")
+    add("--prepare", action="store_true", help="load the stores, and run no query")
+    add("--warm-up-s", type=float, default=1.2, help="for each query (default: 1.2)")
+    add("--measure-s", type=float, default=0.45, help="for each query (default: 0.45)")
+    add("--requests", type=int, help="in each round, so that two runs use the same parameters")
+    add("--report", type=Path, help="write REPORT.json and REPORT.md")
+    return parser.parse_args()
+
+
+def _run(arguments: argparse.Namespace, servers: list[Server]) -> Iterator[Figures]:
+    sizes = Sizes.of(arguments.size)
+    queries = [query for query in read_queries() if re.search(arguments.only, query.name)]
+    if not arguments.alone:
+        # The code that every request passes needs thousands of calls before Java has compiled it.
+        shortest = Trial(read_queries()[0], sizes, servers)
+        shortest.compare()
+        shortest.warm_up(arguments.warm_up_s * 15)
+    cliffs = [query for query in cliff_queries() if re.search(arguments.only, query.name)]
+    for group in (
+        *([query for query in queries if query.writes == writes] for writes in (False, True)),
+        cliffs,
+    ):
+        # Their graphs come last, so that they do not change the other measurements.
+        for statement in (
+            known.statements(known.BENCHMARK_SIZES) if group is cliffs and cliffs else ()
+        ):
+            for server in servers:
+                server.connection.run(*statement)
+        trials = [Trial(query, sizes, servers) for query in group]
+        for trial in trials:
+            trial.compare()
+        # Java compiles code again when another query uses it in a new way. So all run before any is measured.
+        for trial in trials:
+            if not trial.figures.problem and not arguments.alone:
+                trial.warm_up(arguments.warm_up_s * 2 / 3)
+        for trial in trials:
+            if not trial.figures.problem:
+                trial.warm_up(arguments.warm_up_s / 3)
+                trial.measure(arguments.measure_s, arguments.requests)
+            yield trial.figures
+            if arguments.profile and not trial.figures.problem:
+                parameters = next(trial.query.parameters(sizes))
+                for server in servers:
+                    reply = server.connection.run(f"PROFILE {trial.query.text}", parameters)
+                    print_plan(Console(width=170), _timed(reply.summary["profile"]))
+
+
+def _timed(plan: dict[str, Any]) -> dict[str, Any]:
+    """Add the times that the profiles of Neo4j Community lack."""
+    return {"time": 0} | plan | {"children": [_timed(child) for child in plan.get("children", [])]}
+
+
+def _line(name: str, cells: list[str]) -> str:
+    return f"| {name:<30} | {' | '.join(f'{cell:>14}' for cell in cells)} |"
+
+
+def _row(figures: Figures) -> str:
+    if figures.problem:
+        return _line(figures.name, [" ".join(figures.problem.split())])
+    times = [*figures.elapsed_ms.values(), *figures.processor_ms.values()]
+    ratio = [f"{figures.ratio:.2f}"] if figures.ratio else []
+    return _line(figures.name, [f"{time:.3f}" for time in times] + ratio)
+
+
+def _summary(results: list[Figures]) -> dict[str, Any]:
+    good = [figures for figures in results if not figures.problem]
+    summary: dict[str, Any] = {"queries": len(results), "problems": len(results) - len(good)}
+    summary["compared_without_rows"] = [one.name for one in good if not one.rows_compared]
+    # The cliffs are in no mean, because they were chosen for their extreme ratios.
+    if cliffs := [
+        (round(one.ratio, 2), one.name)
+        for one in good
+        if one.ratio and one.name.startswith("cliff.")
+    ]:
+        summary["worst_cliff"] = min(cliffs)
+    good = [one for one in good if not one.name.startswith("cliff.")]
+    if good:
+        mean_ms = statistics.geometric_mean(one.elapsed_ms["samyama"] for one in good)
+        summary["geometric_mean_of_samyama_ms"] = round(mean_ms, 3)
+    if ratios := {one.name: one.ratio for one in good if one.ratio}:
+        worst = min(ratios, key=ratios.__getitem__)
+        summary["geometric_mean_of_ratios"] = round(statistics.geometric_mean(ratios.values()), 2)
+        summary |= {"worst_ratio": round(ratios[worst], 2), "worst_query": worst}
+        summary["ratios_below_2"] = sum(ratio < 2 for ratio in ratios.values())
+        # If this is high, Neo4j was not warm yet: raise --warm-up-s.
+        summary["median_share_of_java_compilers"] = round(
+            statistics.median(one.compiling for one in good), 2
+        )
+    return summary
+
+
+def main() -> int:
+    arguments = _arguments()
+    names = ["samyama"] if arguments.alone else ["samyama", "neo4j"]
+    stores = Stores(arguments.cache, arguments.size, arguments.seed)
+    for name in names:
+        stores.loaded(name)
+    if arguments.prepare:
+        return 0
+    heads = [f"{name} {unit}" for unit in ("ms", "CPU ms") for name in names]
+    heads += [] if arguments.alone else ["ratio"]
+    lines = [_line("query", heads), _line("---", ["---:"] * len(heads))]
+    results = []
+    with ExitStack() as stack:
+        servers = [stack.enter_context(stores.serve(name)) for name in names]
+        print("Comparing the answers and warming up", file=sys.stderr)
+        print(*lines, sep="\n", flush=True)
+        for figures in _run(arguments, servers):
+            results.append(figures)
+            lines.append(_row(figures))
+            print(lines[-1], flush=True)
+    summary = {"relationships": arguments.size, "load_average": round(os.getloadavg()[1], 1)}
+    summary |= _summary(results)
+    ending = "".join(f"\n- {key.replace('_', ' ')}: {value}" for key, value in summary.items())
+    print(ending)
+    if arguments.report:
+        arguments.report.parent.mkdir(parents=True, exist_ok=True)
+        document = summary | {"results": [asdict(figures) for figures in results]}
+        Path(f"{arguments.report}.json").write_text(json.dumps(document, indent=2), "utf-8")
+        Path(f"{arguments.report}.md").write_text("\n".join([*lines, ending, ""]), "utf-8")
+    return 1 if summary["problems"] or not results else 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except NotThere as error:
+        sys.exit(str(error))

@@ -1,0 +1,91 @@
+"""Imports the social network into a running cluster of three nodes, and shows time, memory and the copies.
+
+For comparison, it then creates relationships with UNWIND through the log of one node.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import random
+import re
+import resource
+import subprocess
+import tempfile
+import time
+from contextlib import closing
+from pathlib import Path
+
+import psutil
+
+from benchmarks.against_neo4j.servers import Stores, add_network_arguments, import_command
+from samyama._client.remote import Remote
+from samyama.testing import Cluster, Node
+
+UNWIND_NODES, UNWIND_BATCHES, UNWIND_ROWS = 100_000, 10, 10_000
+
+
+def _show(node: Node) -> None:
+    (copy,) = node.status().databases
+    status = Path(f"/proc/{node.pid}/status").read_text()
+    peak_mib, now_mib = (int(kib) >> 10 for kib in re.findall(r"Vm(?:HWM|RSS):\s+(\d+)", status))
+    print(
+        f"node {node.id}: {copy.role}, {copy.nodes:,} nodes, {copy.relationships:,} relationships,"
+        f" fingerprint {copy.fingerprint[:12]}, {now_mib:,} MiB (peak {peak_mib:,}),"
+        f" {sum(psutil.Process(node.pid).cpu_times()[:2]):.1f} s of processor"
+    )
+
+
+def _unwind_per_s() -> float:
+    statement = "UNWIND $rows AS r MATCH (a:N {id: r[0]}), (b:N {id: r[1]}) CREATE (a)-[:R]->(b)"
+    draw = random.Random(1).randrange
+    rows = [[draw(UNWIND_NODES), draw(UNWIND_NODES)] for _ in range(UNWIND_BATCHES * UNWIND_ROWS)]
+    with Cluster(1) as cluster, closing(Remote(cluster.nodes[0].bolt_uri, "bench")) as remote:
+        session = remote.session()
+        session.run("CREATE INDEX FOR (n:N) ON (n.id)")
+        session.run("UNWIND range(0, $count - 1) AS id CREATE (:N {id: id})", count=UNWIND_NODES)
+        started = time.monotonic()
+        for first in range(0, len(rows), UNWIND_ROWS):
+            session.run(statement, rows=rows[first : first + UNWIND_ROWS])
+        return len(rows) / (time.monotonic() - started)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    add_network_arguments(parser)
+    parser.set_defaults(size="10M")
+    arguments = parser.parse_args()
+    stores = Stores(arguments.cache, arguments.size, arguments.seed)
+    csv = stores.csv()
+    with (
+        tempfile.TemporaryDirectory(dir=stores.directory) as data,
+        Cluster(3, directory=Path(data)) as cluster,
+    ):
+        command = [
+            *import_command(csv),
+            "--to",
+            cluster.nodes[0].neo4j_uri,
+            "--database",
+            "social",
+            "--json",
+        ]
+        done = json.loads(subprocess.run(command, stdout=subprocess.PIPE, check=True).stdout)
+        # The command is the only child that has ended.
+        peak_mib = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss >> 10
+        csv_mib = sum(file.stat().st_size for file in csv.iterdir()) >> 20
+        per_s = (done["nodes"] + done["relationships"]) / done["build_s"]
+        print(
+            f"{csv_mib:,} MiB of CSV became a snapshot of {done['size_bytes'] >> 20:,} MiB in {done['build_s']:.1f} s"
+            f" ({done['build_processor_s']:.1f} s of processor, peak {peak_mib:,} MiB): {per_s:,.0f} rows/s\n"
+            f"all three members had it after {done['total_s']:.1f} s"
+        )
+        for node in cluster:
+            _show(node)
+    unwind = _unwind_per_s()
+    print(
+        f"UNWIND: {unwind:,.0f} relationships/s; the snapshot is built {per_s / unwind:.0f} times as fast"
+    )
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,157 @@
+"""Compares the answers to one query, warms the servers up with it, and measures it."""
+
+from __future__ import annotations
+
+import math
+import statistics
+import time
+from dataclasses import dataclass, field
+from itertools import cycle, islice
+from typing import Any
+
+from benchmarks.against_neo4j.client import encode
+from benchmarks.against_neo4j.network import Sizes
+from benchmarks.against_neo4j.queries import Query
+from benchmarks.against_neo4j.servers import Server
+from benchmarks.cpu import cpu_seconds
+from samyama.testing.bolt import BoltFailure
+
+ROUNDS = 3
+COMPARISONS = 5
+REQUESTS_MAX = 512
+TIMEOUT_MS = 120_000
+#: A read that takes longer than this is its own warm-up, and is measured in one round only.
+SLOW_S = 2.0
+
+
+@dataclass
+class Figures:
+    """The result of one query. Times are for one request, by the name of the server."""
+
+    name: str
+    rows_compared: int = 0
+    requests: int = 0
+    elapsed_ms: dict[str, float] = field(default_factory=dict)
+    processor_ms: dict[str, float] = field(default_factory=dict)
+    #: The share of Neo4j's processor time that Java's compilers took. It is not counted in ``processor_ms``.
+    compiling: float = 0.0
+    #: Neo4j's elapsed time divided by Samyama's.
+    ratio: float | None = None
+    problem: str | None = None
+
+
+class Trial:
+    """One query on all servers. Every server executes the same updates, so that the graphs stay equal."""
+
+    def __init__(self, query: Query, sizes: Sizes, servers: list[Server]) -> None:
+        self.query, self.sizes, self.servers = query, sizes, servers
+        self.figures = Figures(query.name)
+        self._parameters = query.parameters(sizes)
+        #: How long a request has taken of late, by the name of the server.
+        self._recent_s: dict[str, float] = {}
+
+    def compare(self) -> None:
+        """Note a problem if a server fails, or if the answers differ."""
+        for parameters in islice(self._parameters, COMPARISONS if "$" in self.query.text else 1):
+            answers = []
+            for server in self.servers:
+                try:
+                    # EXPLAIN compiles the query, so that the time below is that of its execution.
+                    server.connection.run(f"EXPLAIN {self.query.text}", parameters)
+                    started = time.perf_counter()
+                    rows = server.connection.run(
+                        self.query.text, parameters, tx_timeout=TIMEOUT_MS
+                    ).rows
+                except BoltFailure as failure:
+                    self.figures.problem = f"{server.name} fails: {failure}"
+                    return
+                self._recent_s[server.name] = time.perf_counter() - started
+                answers.append(rows if self.query.ordered else sorted(rows, key=repr))
+            self.figures.rows_compared += len(answers[0])
+            if not same(answers[0], answers[-1]):
+                shown = " against ".join(f"{answer!r:.300}" for answer in answers)
+                self.figures.problem = f"the answers differ for {parameters}: {shown}"
+                return
+            if self.figures.rows_compared and max(self._recent_s.values()) > 0.2:
+                return
+
+    def warm_up(self, seconds: float) -> None:
+        """Repeat the query. Samyama compiles nothing while it runs, so a tenth of the time is enough for its reads."""
+        if self.query.writes:
+            deadline = time.monotonic() + seconds
+            while time.monotonic() < deadline:
+                requests = self._requests(8)
+                for server in self.servers:
+                    self._recent_s[server.name] = statistics.mean(
+                        map(server.connection.seconds, requests)
+                    )
+            return
+        requests = self._requests(REQUESTS_MAX)
+        for server in self.servers:
+            if self._recent_s[server.name] > SLOW_S:
+                continue
+            deadline = time.monotonic() + (seconds if server.name == "neo4j" else seconds / 10)
+            times = []
+            for request in cycle(requests):
+                times.append(server.connection.seconds(request))
+                if time.monotonic() > deadline:
+                    break
+            self._recent_s[server.name] = statistics.mean(times[len(times) // 2 :])
+
+    def measure(self, seconds: float, count: int | None) -> None:
+        """Send the same requests to the servers in turns. The result is the mean of each request's median time.
+
+        A round has ``count`` requests, or as many as let the slower server finish all rounds in ``seconds``.
+        """
+        slowest_s = max(self._recent_s.values())
+        count = count or max(1, min(REQUESTS_MAX, int(seconds / ROUNDS / slowest_s)))
+        rounds = 1 if slowest_s > SLOW_S else ROUNDS
+        elapsed: dict[str, list[list[float]]] = {server.name: [] for server in self.servers}
+        processor: dict[str, list[float]] = {server.name: [] for server in self.servers}
+        for number in range(rounds):
+            requests = self._requests(count)
+            for server in self.servers[:: -1 if number % 2 else 1]:
+                compiled, before = _compilers_s(server), _processor_s(server.pid)
+                elapsed[server.name].append(list(map(server.connection.seconds, requests)))
+                compiled, used = _compilers_s(server) - compiled, _processor_s(server.pid) - before
+                processor[server.name].append(max(0, used - compiled) / count)
+                self.figures.compiling += compiled and compiled / max(used, compiled) / rounds
+        figures = self.figures
+        figures.requests = count * rounds
+        for name, times in elapsed.items():
+            medians = map(statistics.median, zip(*times, strict=True))
+            figures.elapsed_ms[name] = 1000 * statistics.mean(medians)
+            figures.processor_ms[name] = 1000 * statistics.median(processor[name])
+        if "neo4j" in elapsed:
+            figures.ratio = figures.elapsed_ms["neo4j"] / figures.elapsed_ms["samyama"]
+
+    def _requests(self, count: int) -> list[bytes]:
+        """Return the same requests each time for a read, and new ones for an update."""
+        source = self._parameters if self.query.writes else self.query.parameters(self.sizes)
+        return [encode(self.query.text, parameters) for parameters in islice(source, count)]
+
+
+def working_s(server: Server) -> float:
+    """Return the processor time of a server, without that of Java's compilers."""
+    return _processor_s(server.pid) - _compilers_s(server)
+
+
+def _compilers_s(server: Server) -> float:
+    if server.name != "neo4j":
+        return 0.0
+    return sum(seconds for name, seconds in cpu_seconds(server.pid).items() if "Compiler" in name)
+
+
+def _processor_s(pid: int) -> float:
+    """Return the processor time of a process, including threads that have ended."""
+    # This is the clock that clock_getcpuclockid returns on Linux. Python does not offer that function.
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def same(one: Any, other: Any) -> bool:
+    """Compare two answers. Floats may differ in their last digits, because sums depend on the order of the rows."""
+    if type(one) is not type(other):
+        return False
+    if isinstance(one, list):
+        return len(one) == len(other) and all(map(same, one, other))
+    return math.isclose(one, other) if isinstance(one, float) else bool(one == other)

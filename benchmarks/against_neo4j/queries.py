@@ -1,0 +1,89 @@
+"""Reads the queries of ``queries.cypher``, and draws values for their parameters."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from itertools import count
+from pathlib import Path
+from random import Random
+from typing import Any
+
+from tests.long.cliffs.known import KNOWN, PARAMETERS
+
+from benchmarks.against_neo4j import network
+from benchmarks.against_neo4j.network import DAY_MS, DAYS, START_MS, Sizes
+
+#: Both databases get these indexes. Neo4j also keeps its own two, of labels and of relationship types.
+SCHEMA = [
+    *(
+        f"CREATE CONSTRAINT FOR (n:{label}) REQUIRE n.id IS UNIQUE"
+        for label in ("Person", "Message", "Forum")
+    ),
+    *(f"CREATE INDEX FOR (n:{label}) ON (n.name)" for label in ("Country", "Tag", "TagClass")),
+    "CREATE INDEX FOR (n:City) ON (n.id)",
+    "CREATE INDEX FOR (n:Person) ON (n.firstName)",
+    "CREATE INDEX FOR (n:Message) ON (n.creationDate)",
+    "CREATE TEXT INDEX FOR (n:Forum) ON (n.title)",
+    "CREATE FULLTEXT INDEX titles FOR (n:Forum) ON EACH [n.title]",
+    "CALL db.awaitIndexes(3600)",
+]
+
+#: Ids that no node has yet.
+_NEW_IDS = count(10**12)
+
+
+@dataclass(frozen=True)
+class Query:
+    name: str
+    text: str
+
+    @property
+    def writes(self) -> bool:
+        return self.name.startswith("update.")
+
+    @property
+    def ordered(self) -> bool:
+        return "ORDER BY" in self.text.rpartition("RETURN")[2]
+
+    def parameters(self, sizes: Sizes) -> Iterator[dict[str, Any]]:
+        """Yield values without end, the same in every run. A parameter's name, without digits, says what it is."""
+        kinds = _kinds(Random(self.name), sizes)
+        names = sorted(set(re.findall(r"\$(\w+)", self.text)))
+        while True:
+            yield {
+                name: PARAMETERS.get(name) or kinds[name.rstrip("0123456789")]() for name in names
+            }
+
+
+def read_queries() -> list[Query]:
+    text = Path(__file__).with_suffix(".cypher").read_text("utf-8")
+    found = re.findall(r"^// (\w+\.\w+)\n(.*?);$", text, re.MULTILINE | re.DOTALL)
+    return [Query(name, statement) for name, statement in found]
+
+
+def cliff_queries() -> list[Query]:
+    return [Query(f"cliff.{name}", known.text) for name, known in KNOWN.items()]
+
+
+def _kinds(random: Random, sizes: Sizes) -> dict[str, Callable[[], Any]]:
+    below = random.randrange
+    return {
+        "person": lambda: below(sizes.people),
+        "people": lambda: [below(sizes.people) for _ in range(100)],
+        "forum": lambda: below(sizes.forums),
+        "post": lambda: below(sizes.posts),
+        "message": lambda: below(sizes.messages),
+        "city": lambda: below(network.CITIES),
+        "country": lambda: f"Country{below(2, network.COUNTRIES)}",
+        "tag": lambda: f"Tag{below(5, 40)}",
+        "tagClass": lambda: f"TagClass{below(1, network.TAG_CLASSES)}",
+        "name": lambda: network.NAMES[below(50)],
+        "word": lambda: network.WORDS[below(5, 200)],
+        "date": lambda: START_MS + below(DAYS // 3, 2 * DAYS // 3) * DAY_MS,
+        "day": lambda: DAY_MS,
+        "month": lambda: below(1, 13),
+        "year": lambda: below(2005, 2012),
+        "new": lambda: next(_NEW_IDS),
+    }

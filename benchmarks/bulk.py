@@ -1,0 +1,208 @@
+"""Measures bulk writes, the memory of a graph, a start from a snapshot, and the deletion of everything.
+
+Processor times are those of the whole server process, so they include Bolt, the log and snapshots. Rates are by the
+clock, with one client that waits for each statement.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import time
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import NamedTuple
+
+import click
+
+import samyama
+from samyama._client.remote import Remote
+from samyama.testing import Cluster
+from samyama.testing.node import Node, wait_until
+
+__all__ = ["memory_bytes", "Figure", "measure_memory", "measure_node", "measure_sizes"]
+
+INDEX = "CREATE INDEX FOR (p:Person) ON (p.id)"
+NODES = "UNWIND $rows AS row CREATE (:Person {id: row.id, name: row.name, age: row.age})"
+RELATIONSHIPS = "UNWIND $rows AS row MATCH (a:Person {id: row.a}), (b:Person {id: row.b}) CREATE (a)-[:KNOWS]->(b)"
+#: A transaction may have four million changes, so a large graph needs several statements.
+DELETE = "MATCH (n) WITH n LIMIT 500000 DETACH DELETE n"
+RELATIONSHIPS_A_NODE = 3.2
+TIMEOUT_S = 600
+
+EACH = "UNWIND range($first, $last) AS i "
+EACH_NODE = EACH + "MATCH (p:Person) WHERE id(p) = i "
+LINK = (
+    EACH_NODE + "UNWIND range(1, {}) AS k WITH p, toInteger(rand() * $nodes) AS other "
+    "MATCH (q:ById {{id: other}}) CREATE (p)-[:KNOWS]->(q)"
+)
+#: The name of each part, how many of it a node gets, and the statement that adds it.
+PARTS = (
+    ("a node with one label", 1, EACH + "CREATE (:Person)"),
+    ("a number", 2, EACH_NODE + "SET p.id = i, p.score = i / 7.0"),
+    ("a date", 1, EACH_NODE + "SET p.day = date()"),
+    ("a text of 20 characters", 1, EACH_NODE + "SET p.name = 'the person' + (1000000000 + i)"),
+    ("one of 1,000 texts that repeat", 1, EACH_NODE + "SET p.city = 'the town number ' + i % 1000"),
+    ("an entry of an index on a number", 1, EACH_NODE + "SET p:ById"),
+    ("an entry of an index on a text", 1, EACH_NODE + "SET p:ByName"),
+    ("each of the first 3 relationships of a node", 3, LINK.format(3)),
+    ("each of the next 7 relationships", 7, LINK.format(7)),
+)
+
+Row = dict[str, int | str]
+
+
+class Figure(NamedTuple):
+    name: str
+    value: float
+    unit: str
+
+
+def measure_memory(nodes: int) -> Iterator[Figure]:
+    """Yield by how much each part of a graph makes this process grow. The database has no log, which would grow too."""
+    with samyama.open() as database:
+        database.execute_query("CREATE INDEX FOR (p:ById) ON (p.id)")
+        database.execute_query("CREATE INDEX FOR (p:ByName) ON (p.name)")
+        for name, count, statement in PARTS:
+            # The first run has no rows. It keeps the memory of the compiler out of the figure.
+            database.execute_query(statement, first=0, last=-1, nodes=nodes)
+            before, step = memory_bytes(os.getpid(), "VmRSS"), 200 // count
+            for first in range(0, nodes, step):
+                database.execute_query(
+                    statement, first=first, last=min(first + step, nodes) - 1, nodes=nodes
+                )
+            grown = memory_bytes(os.getpid(), "VmRSS") - before
+            yield Figure(f"memory: {name}", grown / (nodes * count), "bytes")
+
+
+def measure_sizes(nodes: int, batch: int) -> Iterator[Figure]:
+    """Yield the price of a relationship in graphs of a hundredth and a tenth of the size."""
+    for size in (nodes // 100, nodes // 10):
+        with Cluster(1) as cluster:
+            yield from _fill(cluster.leader(), size, batch)
+
+
+def measure_node(nodes: int, batch: int) -> Iterator[Figure]:
+    """Fill a server, start it from a snapshot, and delete everything."""
+    with Cluster(1) as cluster:
+        node = cluster.leader()
+        empty_bytes, empty_s = memory_bytes(node.pid, "VmRSS"), _processor_s(node)
+
+        def memory(name: str, field: str) -> Figure:
+            return Figure(
+                f"memory: {name}",
+                (memory_bytes(node.pid, field) - empty_bytes) / nodes,
+                "bytes a node",
+            )
+
+        yield from _fill(node, nodes, batch)
+        yield Figure("making the graph", _processor_s(node) - empty_s, "s of processor")
+        yield memory("the peak while it was made, with the log", "VmHWM")
+        _take_snapshot(cluster, node)
+        node.stop()
+        began = time.perf_counter()
+        node.restart(TIMEOUT_S)
+        start_s = time.perf_counter() - began
+        yield Figure("a start without a graph", empty_s, "s of processor")
+        yield Figure("a start from a snapshot", start_s, "s by the clock")
+        yield Figure("a start from a snapshot", _processor_s(node), "s of processor")
+        yield memory("the peak of that start", "VmHWM")
+        before_s = _processor_s(node)
+        with _connected(node) as session:
+            while node.status().nodes:
+                session.run(DELETE).consume()
+        yield Figure("deleting the graph", _processor_s(node) - before_s, "s of processor")
+
+
+def _fill(node: Node, nodes: int, batch: int) -> Iterator[Figure]:
+    """Create nodes with three properties and an index, then relationships between random nodes."""
+    pick, relationships = random.Random(0).randrange, round(nodes * RELATIONSHIPS_A_NODE)
+    loads: list[tuple[str, str, int, Callable[[int], Row]]] = [
+        ("nodes", NODES, nodes, lambda i: {"id": i, "name": f"person {i}", "age": i % 90}),
+        (
+            "relationships",
+            RELATIONSHIPS,
+            relationships,
+            lambda _: {"a": pick(nodes), "b": pick(nodes)},
+        ),
+    ]
+    with _connected(node) as session:
+        session.run(INDEX).consume()
+        for kind, statement, count, row in loads:
+            session.run(statement, rows=[]).consume()
+            before_s, waited_s = _processor_s(node), 0.0
+            for first in range(0, count, batch):
+                rows = [row(i) for i in range(first, min(first + batch, count))]
+                started = time.perf_counter()
+                session.run(statement, rows=rows).consume()
+                waited_s += time.perf_counter() - started
+            name = f"a graph of {nodes:,} nodes: creating {kind}"
+            yield Figure(
+                name, (_processor_s(node) - before_s) / count * 1e6, "µs of processor each"
+            )
+            yield Figure(name, count / waited_s, "a second")
+    status = node.status()
+    if (status.nodes, status.relationships) != (nodes, relationships):
+        raise RuntimeError(
+            f"the graph has {status.nodes} nodes and {status.relationships} relationships"
+        )
+
+
+def _take_snapshot(cluster: Cluster, node: Node) -> None:
+    """Restart the node so that it puts its whole log into a snapshot. The next start has the usual settings."""
+    applied = node.status().applied_index
+    cluster.settings["raft"] = {"snapshot_log_entries": 1, "snapshot_log_percent": 0}
+    cluster.write_config(node)
+    node.restart(TIMEOUT_S)
+    with _connected(node) as session:
+        session.run("CREATE (n) DELETE n").consume()
+    wait_until("a snapshot", lambda: (node.status().snapshot_index or 0) >= applied, TIMEOUT_S)
+    del cluster.settings["raft"]
+    cluster.write_config(node)
+
+
+@contextmanager
+def _connected(node: Node) -> Iterator[samyama.Session]:
+    with closing(Remote(node.bolt_uri, "samyama-bench")) as remote:
+        yield remote.session()
+
+
+def _processor_s(node: Node) -> float:
+    """Return the processor time of a node, including that of threads that have ended."""
+    fields = Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def memory_bytes(pid: int | None, field: str) -> int:
+    return int(Path(f"/proc/{pid}/status").read_text().partition(f"{field}:")[2].split()[0]) * 1024
+
+
+@click.command()
+@click.option("--nodes", default=1_000_000, show_default=True, type=click.IntRange(1_000))
+@click.option(
+    "--batch",
+    default=10_000,
+    show_default=True,
+    type=click.IntRange(1),
+    help="Rows in one statement.",
+)
+@click.option(
+    "--only",
+    type=click.Choice(["memory", "sizes", "node"]),
+    help="Measure only the memory by part, the price of a relationship by graph size, or the life of one node.",
+)
+def main(nodes: int, batch: int, only: str | None) -> None:
+    """Measure bulk writes, memory, a start, and the deletion of a graph with 3.2 relationships a node."""
+    parts = {
+        "memory": measure_memory(nodes),
+        "sizes": measure_sizes(nodes, batch),
+        "node": measure_node(nodes, batch),
+    }
+    for part in [only] if only else parts:
+        for figure in parts[part]:
+            click.echo(f"{figure.name:68} {figure.value:12,.2f} {figure.unit}")
+
+
+if __name__ == "__main__":
+    main()

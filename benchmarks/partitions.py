@@ -1,0 +1,164 @@
+"""Measures what it costs to ask one graph in several partitions, and works out how that grows with machines.
+
+One node keeps the same graph twice: whole in one database, and cut into partitions that a composite database joins.
+The same question is put to both in turns.
+"""
+
+from __future__ import annotations
+
+import os
+import statistics
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import click
+import msgspec
+
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection
+
+__all__ = ["MACHINES", "Partitions", "chart", "measure_partitions", "seconds_on"]
+
+#: A part of the question that every partition answers for itself, and what puts the answers together.
+QUESTION = "MATCH (s:Sale) WHERE s.price > 20 RETURN s.product AS product, count(*) AS sales, sum(s.price) AS revenue"
+TOTAL = (
+    "RETURN product, sum(sales) AS sales, sum(revenue) AS revenue ORDER BY revenue DESC LIMIT 10"
+)
+#: Needs no data, so it shows what it costs to ask.
+NOTHING = "RETURN 1 AS one"
+SALES = """
+UNWIND range($first, $last) AS i
+CREATE (:Sale {id: i, product: i % 100, price: (i * 7919) % 100})
+"""
+BATCH = 20_000
+MACHINES = (1, 2, 4, 8, 16)
+
+
+class Partitions(msgspec.Struct, frozen=True, kw_only=True):
+    """What was measured, in seconds. Each is the median of several rounds."""
+
+    sales: int
+    partitions: int
+    processors: int
+    #: The graph in one database.
+    whole: float
+    #: The same graph in all partitions, asked through the composite database.
+    joined: float
+    #: One partition, asked alone.
+    one: float
+    #: The composite database asks all partitions for nothing.
+    asking: float
+
+
+def measure_partitions(
+    directory: Path, sales: int, partitions: int, rounds: int, told: Callable[[str], None]
+) -> Partitions:
+    """Fill the databases on a node of their own, and measure in turns."""
+    with Cluster(1, directory=directory) as cluster, _connected(cluster) as connection:
+        names = [f"part{number}" for number in range(partitions)]
+        connection.run("CREATE COMPOSITE DATABASE parts WAIT")
+        for name in ["whole", *names]:
+            connection.run(f"CREATE DATABASE {name} WAIT")
+        for name in names:
+            connection.run(f"CREATE ALIAS parts.{name} FOR DATABASE {name}")
+        told(f"filling one database and {partitions} partitions with {sales:,} nodes each time")
+        share = sales // partitions
+        _fill(connection, "whole", 0, share * partitions)
+        for number, name in enumerate(names):
+            _fill(connection, name, number * share, share)
+        joined = "UNWIND graph.names() AS g CALL (g) {{ USE graph.byName(g) {} }} {}"
+        questions = {
+            "whole": ("whole", f"CALL () {{ {QUESTION} }} {TOTAL}"),
+            "joined": ("parts", joined.format(QUESTION, TOTAL)),
+            "one": (names[0], f"CALL () {{ {QUESTION} }} {TOTAL}"),
+            "asking": ("parts", joined.format(NOTHING, "RETURN count(*)")),
+        }
+        whole, parts = (
+            connection.run(questions[of][1], db=questions[of][0]).rows for of in ("whole", "joined")
+        )
+        if whole != parts:
+            raise RuntimeError(f"the answers differ: {whole} and {parts}")
+        times: dict[str, list[float]] = {of: [] for of in questions}
+        for _ in range(rounds):
+            for of, (database, text) in questions.items():
+                times[of].append(_seconds(connection, database, text))
+        medians = {of: statistics.median(found) for of, found in times.items()}
+        return Partitions(
+            sales=share * partitions,
+            partitions=partitions,
+            processors=len(os.sched_getaffinity(0)),
+            **medians,
+        )
+
+
+def _connected(cluster: Cluster) -> BoltConnection:
+    return BoltConnection(cluster.leader().bolt, timeout_s=300)
+
+
+def _fill(connection: BoltConnection, database: str, first: int, count: int) -> None:
+    for start in range(first, first + count, BATCH):
+        last = min(start + BATCH, first + count) - 1
+        connection.run(SALES, {"first": start, "last": last}, db=database)
+
+
+def _seconds(connection: BoltConnection, database: str, text: str) -> float:
+    started = time.perf_counter()
+    connection.run(text, db=database, mode="r")
+    return time.perf_counter() - started
+
+
+def seconds_on(measured: Partitions, machines: int) -> float:
+    """Work out how long the question takes if the same graph has one partition for each processor of all machines.
+
+    Each processor reads its share at the speed that was measured for one partition alone. Asking costs what was
+    measured, in proportion to the number of partitions, because one node asks them all.
+    """
+    processors = measured.processors * machines
+    reading = measured.one * measured.partitions / processors
+    return reading + measured.asking * processors / measured.partitions
+
+
+def chart(measured: Partitions) -> Iterator[str]:
+    """Draw how many times faster the question is on more machines, as text."""
+    yield "machines  partitions  time ms  times faster than one database on one machine"
+    for machines in MACHINES:
+        seconds = seconds_on(measured, machines)
+        faster = measured.whole / seconds
+        bar = "█" * max(1, round(2 * faster))
+        yield f"{machines:8}  {machines * measured.processors:10}  {seconds * 1000:7.1f}  {bar} {faster:.1f}"
+
+
+@click.command()
+@click.option("--sales", default=1_000_000, show_default=True, help="Nodes of the graph.")
+@click.option("--partitions", default=4, show_default=True)
+@click.option("--rounds", default=9, show_default=True, help="The median of so many counts.")
+def main(sales: int, partitions: int, rounds: int) -> None:
+    """Ask one graph in one database and cut into partitions, and draw how that grows with machines."""
+
+    def report(text: str) -> None:
+        click.echo(text, err=True)
+
+    with tempfile.TemporaryDirectory(prefix="samyama-bench-") as place:
+        found = measure_partitions(Path(place), sales, partitions, rounds, report)
+    click.echo(
+        f"Measured on this machine with {found.processors} processors, {found.sales:,} nodes:"
+    )
+    rows = {
+        "in one database": found.whole,
+        f"in {found.partitions} partitions": found.joined,
+        "one of the partitions alone": found.one,
+        f"asking {found.partitions} partitions for nothing": found.asking,
+    }
+    for name, seconds in rows.items():
+        click.echo(f"  {name:40} {seconds * 1000:8.2f} ms")
+    click.echo(
+        "\nWorked out from these figures, with one partition for each processor of each machine:"
+    )
+    for line in chart(found):
+        click.echo(f"  {line}")
+
+
+if __name__ == "__main__":
+    main()

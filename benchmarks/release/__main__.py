@@ -1,0 +1,56 @@
+"""Measures the release benchmarks, and compares each with its required ratio."""
+
+from __future__ import annotations
+
+import sys
+import tempfile
+from pathlib import Path
+
+import click
+import msgspec
+
+from benchmarks.release.suite import Measured, measure
+from benchmarks.release.table import print_suite
+from samyama._cli.terminal import Console
+
+
+@click.command()
+@click.option(
+    "--seconds", default=5.0, show_default=True, help="Of each load, after a second of warming up."
+)
+@click.option(
+    "--directory",
+    type=click.Path(file_okay=False, exists=True, path_type=Path),
+    help="On the disk that is to be measured; a temporary directory if it is left out.",
+)
+@click.option(
+    "--json",
+    "json_file",
+    type=click.Path(dir_okay=False, path_type=Path),
+    help="Write everything there, too.",
+)
+@click.option(
+    "--store-report",
+    type=click.Path(dir_okay=False, exists=True, path_type=Path),
+    help="Judge this output of the graph store's own benchmark, too; `make bench NAME=release` makes it.",
+)
+def main(
+    seconds: float, directory: Path | None, json_file: Path | None, store_report: Path | None
+) -> None:
+    """Start real processes and measure the figures of a release. Exit code 1: a figure missed its floor."""
+
+    def report(result: Measured) -> None:
+        click.echo(f"{result.name}: {result.value:.6g}", err=True)
+
+    with tempfile.TemporaryDirectory(prefix="samyama-bench-", dir=directory) as place:
+        store = store_report.read_text("utf-8") if store_report else None
+        done = measure(Path(place), round(seconds * 1000), report, store)
+    console = Console() if sys.stdout.isatty() else Console(width=170)
+    print_suite(console, done)
+    if json_file is not None:
+        json_file.write_bytes(msgspec.json.format(msgspec.json.encode(done)))
+    sys.exit(0 if all(result.reached for result in done.measured) else 1)
+
+
+if __name__ == "__main__":
+    main()

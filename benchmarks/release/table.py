@@ -1,0 +1,75 @@
+"""Prints measurements as tables on a terminal."""
+
+from __future__ import annotations
+
+from rich.table import Table
+
+from benchmarks.release.disk import SyncFloor
+from benchmarks.release.goals import FIGURES
+from benchmarks.release.suite import Suite
+from benchmarks.release.yardsticks import YARDSTICKS
+from samyama._cli.terminal import Console
+
+__all__ = ["print_suite"]
+
+
+def _number(value: float) -> str:
+    return f"{value:,.0f}" if value >= 1000 else f"{value:.3g}"
+
+
+def _milliseconds(us: float) -> str:
+    return f"{us / 1000:.2f}"
+
+
+def print_suite(console: Console, suite: Suite) -> None:
+    """Print all figures with their floors and goals."""
+    table = Table(
+        title="Figures of a release",
+        caption="A ratio is the time of one operation divided by that of its yardstick. It must not exceed the floor.",
+    )
+    for column in (
+        "figure",
+        "measured",
+        "yardstick",
+        "ratio",
+        "floor",
+        "goal",
+        "",
+        "P50 / P99 ms",
+        "CPU us per operation",
+    ):
+        table.add_column(column, justify="left" if column == "figure" else "right")
+    for one in suite.measured:
+        figure = FIGURES[one.name]
+        reached = one.ratio <= one.goal and one.reached
+        verdict = "goal met" if reached else "floor met" if one.reached else "[bold red]MISSED"
+        latency = one.report.latency if one.report else None
+        table.add_row(
+            figure.title,
+            f"{_number(one.value)} {figure.unit}",
+            " + ".join(_part(name, count) for name, count in figure.yardstick.items()),
+            _number(one.ratio) if figure.yardstick else "",
+            _number(one.floor),
+            _number(one.goal),
+            verdict,
+            f"{_milliseconds(latency.p50_us)} / {_milliseconds(latency.p99_us)}" if latency else "",
+            f"{sum(one.cpu_us.values()):.1f}" if one.cpu_us else "",
+        )
+    console.print(table)
+    for name, meaning in YARDSTICKS.items():
+        times = [one.yardsticks_us[name] for one in suite.measured if name in one.yardsticks_us]
+        if times:
+            shown = ", then ".join(map(_number, dict.fromkeys(times)))
+            console.print(f"{name}: {meaning}: {shown} us", highlight=False)
+    for when, floor in (("before", suite.sync_floor_before), ("after", suite.sync_floor_after)):
+        console.print(f"This disk makes 4 KiB durable, {when}: {_floor(floor)}", highlight=False)
+
+
+def _part(name: str, count: float) -> str:
+    if count < 1:
+        return f"{name}/{1 / count:g}"
+    return name if count == 1 else f"{count:g} {name}"
+
+
+def _floor(floor: SyncFloor) -> str:
+    return f"P50 {floor.p50_us:.0f}, P99 {floor.p99_us:.0f}, max {floor.max_us:.0f} us over {floor.syncs} syncs"

@@ -1,0 +1,165 @@
+"""Measures what passwords and encryption cost: the same loads without them, with a logon, and with a logon and TLS.
+
+The three kinds of clusters run at the same time and are measured in turns, so that a machine that becomes slower or
+faster changes all of them alike. The load generator has a processor of its own, because clients encrypt on their own
+machines.
+"""
+
+from __future__ import annotations
+
+import os
+import statistics
+import sys
+import tempfile
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from typing import Any
+
+import click
+import msgspec
+
+from benchmarks.release.suite import CREATE, INDEX, NODES, PAYLOAD_BYTES, POINT_READ, READ_NODES
+from samyama._client import credentials as _credentials
+from samyama._ops.cluster.creation import create_cluster
+from samyama._ops.load_generator import Generator, Load, Random, Sequence, TextBytes, run_load
+from samyama.testing import Cluster
+
+__all__ = ["Cost", "measure_security"]
+
+PASSWORD = "measured with care"
+KINDS = ("off", "logon", "logon and TLS")
+CONNECTIONS = 64
+
+
+class Cost(msgspec.Struct, frozen=True, kw_only=True):
+    """The rate of one load for one kind of cluster, and its share of the rate without security."""
+
+    load: str
+    kind: str
+    per_s: float
+    share: float
+
+
+def measure_security(
+    directory: Path, duration_ms: int, rounds: int, told: Callable[[Cost], None]
+) -> list[Cost]:
+    """Measure reads of one node and writes of three, from 64 connections. ``told`` gets each result."""
+    files = create_cluster(directory / "certificates", ["127.0.0.1"], 30)[0]
+    # `Cluster` asks its nodes for their status, and logs on with this password.
+    _credentials.use(_credentials.Credentials(_credentials.USER_DEFAULT, PASSWORD))
+    costs: list[Cost] = []
+    *for_nodes, for_clients = sorted(os.sched_getaffinity(0))
+    if not for_nodes:
+        raise RuntimeError("this needs two processors: one is for the load generator")
+    for name, size, prepare, load in _loads():
+        with ExitStack() as stack:
+            stack.enter_context(_on_processors(for_nodes))
+            clusters = {}
+            for kind in KINDS:
+                place = directory / f"{name} {kind}".replace(" ", "-")
+                cluster = Cluster(size, directory=place, settings=_settings(kind, files, place))
+                clusters[kind] = stack.enter_context(cluster)
+            load["duration_ms"] = duration_ms
+            loads = {kind: _load(kind, cluster, load, files) for kind, cluster in clusters.items()}
+            for one in loads.values():
+                for statement, parameters in prepare:
+                    _must_succeed(one, statement, parameters)
+            rates: dict[str, list[float]] = {kind: [] for kind in KINDS}
+            stack.enter_context(_on_processors([for_clients]))
+            for _ in range(rounds):
+                for kind, one in loads.items():
+                    rates[kind].append(run_load(one).per_s)
+        medians = {kind: statistics.median(found) for kind, found in rates.items()}
+        for kind, per_s in medians.items():
+            cost = Cost(load=name, kind=kind, per_s=per_s, share=per_s / medians["off"])
+            told(cost)
+            costs.append(cost)
+    return costs
+
+
+@contextmanager
+def _on_processors(processors: list[int]) -> Iterator[None]:
+    """Run on these processors. Threads and processes that are started meanwhile stay on them."""
+    before = os.sched_getaffinity(0)
+    os.sched_setaffinity(0, processors)
+    try:
+        yield
+    finally:
+        os.sched_setaffinity(0, before)
+
+
+Preparation = list[tuple[str, dict[str, Generator]]]
+
+
+def _loads() -> Iterator[tuple[str, int, Preparation, dict[str, Any]]]:
+    """Yield the name of each load, the size of its cluster, statements that come first, and the load."""
+    name = {"name": TextBytes(PAYLOAD_BYTES)}
+    read = {"statement": POINT_READ, "parameters": {"id": Random(0, READ_NODES)}}
+    yield "reads", 1, [(INDEX, {}), (NODES, dict(name))], read
+    write = {"id": Sequence(0), "age": Random(18, 90), **name}
+    yield "writes", 3, [], {"statement": CREATE, "parameters": write}
+
+
+def _settings(kind: str, files: Path, place: Path) -> dict[str, dict[str, Any]]:
+    if kind == "off":
+        return {}
+    place.mkdir(parents=True, exist_ok=True)
+    password = place / "password"
+    password.write_text(PASSWORD)
+    password.chmod(0o600)
+    settings: dict[str, dict[str, Any]] = {
+        "security": {"authentication": "on", "initial_password_file": str(password)}
+    }
+    if "TLS" in kind:
+        settings["tls"] = {
+            "certificate_file": str(files / "certificate.pem"),
+            "key_file": str(files / "key.pem"),
+            # The probes of `Cluster` come without TLS.
+            "clients": "optional",
+            "authority_file": str(files / "authority.pem"),
+            "peers": "required",
+        }
+    return settings
+
+
+def _load(kind: str, cluster: Cluster, load: dict[str, Any], files: Path) -> Load:
+    return Load(
+        addresses=[cluster.leader().bolt],
+        user=None if kind == "off" else "neo4j",
+        password=None if kind == "off" else PASSWORD,
+        authority_file=str(files / "authority.pem") if "TLS" in kind else None,
+        connections=CONNECTIONS,
+        **load,
+    )
+
+
+def _must_succeed(load: Load, statement: str, parameters: dict[str, Generator]) -> None:
+    once = msgspec.structs.replace(
+        load, statement=statement, parameters=parameters, connections=1, requests_max=1
+    )
+    report = run_load(msgspec.structs.replace(once, warmup_ms=0, duration_ms=60_000))
+    if report.errors:
+        raise RuntimeError(f"{statement}: {report.errors}")
+
+
+@click.command()
+@click.option("--seconds", default=3.0, show_default=True, help="Of each load.")
+@click.option("--rounds", default=5, show_default=True, help="The median of so many loads counts.")
+def main(seconds: float, rounds: int) -> None:
+    """Measure what passwords and TLS cost. Exit code 1: reads or writes lose more than they may."""
+    floors = {"off": 0.0, "logon": 0.95, "logon and TLS": 0.85}
+
+    def report(result: Cost) -> None:
+        click.echo(
+            f"{result.load}, {result.kind}: {result.per_s:,.0f}/s, "
+            f"{result.share:.1%} (at least {floors[result.kind]:.0%})"
+        )
+
+    with tempfile.TemporaryDirectory(prefix="samyama-bench-") as place:
+        costs = measure_security(Path(place), round(seconds * 1000), rounds, report)
+    sys.exit(0 if all(result.share >= floors[result.kind] for result in costs) else 1)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,5 @@
+"""The ``samyama`` command. Each subcommand is a module, which is imported only when it is used."""
+
+from samyama._cli.root import main
+
+__all__ = ["main"]

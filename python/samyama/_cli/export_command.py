@@ -1,0 +1,61 @@
+"""``samyama export``."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+import click
+
+from samyama._cli.addresses import ca_option
+from samyama._cli.logical_backup import (
+    open_session,
+    path_option,
+    program_name,
+    reporting_errors,
+    source_argument,
+)
+from samyama._cli.output import echo
+from samyama._cli.progress import status_line
+from samyama._cli.requirements import require_pyarrow
+
+__all__ = ["command"]
+
+
+@click.command("export")
+@source_argument
+@path_option
+@click.option("--database", help="The database, if it is not the one with which a session begins.")
+@click.option(
+    "--to", "target", type=click.Path(path_type=Path), required=True, help="A directory to be made."
+)
+@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@ca_option
+def command(
+    uri: str | None, path: str | None, database: str | None, target: Path, as_json: bool
+) -> None:
+    """Write a database at one transaction as Parquet files, for other programs and for `samyama import --from`.
+
+    There is one file for each set of labels, and one for each type of relationship.
+
+    \b
+    Example: samyama export neo4j://127.0.0.1:7687 --database people --to people-tables
+    """
+    require_pyarrow()
+    from samyama.tables.parquet import export_tables
+
+    with (
+        open_session(uri, path, database, read_only=True) as session,
+        reporting_errors(target),
+        status_line("counting") as progress,
+    ):
+        manifest = export_tables(session, target, program_name(), progress)
+    nodes, relationships = manifest.count("nodes"), manifest.count("relationships")
+    if as_json:
+        about = {"transaction": manifest.transaction, "files": len(manifest.files)}
+        echo(json.dumps(about | {"nodes": nodes, "relationships": relationships}))
+        return
+    echo(
+        f"Exported transaction {manifest.transaction} into {target}. Nodes: {nodes:,},"
+        f" relationships: {relationships:,}, indexes and constraints: {len(manifest.schema):,}"
+    )

@@ -1,0 +1,151 @@
+"""``samyama history``."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+from typing import Any
+
+import click
+
+from samyama._cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option
+from samyama._cli.backup import BACKUP_TIMEOUT_S, cluster_at, moment, reporting_errors, store_at
+from samyama._cli.credentials import credentials_options
+from samyama._cli.output import echo
+from samyama._client.convert.json_values import encode_json
+from samyama._client.convert.literals import display
+from samyama._client.session import Session
+from samyama._ops.cluster.client import DEFAULT_DATABASE
+from samyama._transfer.archive import Archive, Until
+from samyama._transfer.archive.layout import time_of
+
+__all__ = ["command"]
+
+_QUERY = """CALL samyama.history.transactions($after)
+    YIELD txId, commitTime, executingUser, authenticatedUser, txMetadata, nodesCreated, nodesDeleted,
+        relationshipsCreated, relationshipsDeleted, propertiesSet, labelsChanged, schemaChanges
+    WHERE txId < coalesce($before, txId + 1) AND nodesDeleted + relationshipsDeleted >= $deleted
+        AND commitTime >= coalesce($since, commitTime) AND coalesce(commitTime < $until, true)
+        AND executingUser = coalesce($user, executingUser)
+    RETURN * ORDER BY txId DESC LIMIT $limit"""
+
+
+@click.command()
+@click.argument("source", required=False, envvar=URI_VARIABLE)
+@credentials_options
+@click.option("--database", default=DEFAULT_DATABASE, show_default=True)
+@click.option("--since", callback=moment, help="From this transaction or time on.")
+@click.option("--until", callback=moment, help="Before this transaction or time.")
+@click.option("--by", "user", help="Only those that ran as this user.")
+@click.option(
+    "--min-deleted",
+    "deleted",
+    type=click.IntRange(0, 1 << 62),
+    default=0,
+    help="Only those that deleted at least this many nodes and relationships.",
+)
+@click.option(
+    "--limit",
+    type=click.IntRange(1, 1 << 62),
+    default=20,
+    show_default=True,
+    help="Only the newest this many.",
+)
+@click.option("--json", "as_json", is_flag=True, help="Print a line of JSON for each.")
+@ca_option
+def command(
+    source: str | None,
+    database: str,
+    since: Until | None,
+    until: Until | None,
+    user: str | None,
+    deleted: int,
+    limit: int,
+    as_json: bool,
+) -> None:
+    """List transactions with their times, users and counts, oldest first.
+
+    SOURCE is an archive, or the URI of a cluster, which keeps only the newest transactions. `samyama restore --until`
+    takes the number of the first transaction that is not wanted.
+
+    \b
+    Examples:
+      samyama history neo4j://127.0.0.1:7687 --database films --min-deleted 100
+      samyama history /mnt/archive --database films --since 2026-12-29T14:00:00Z
+    """
+    source, until = source or URI_DEFAULT, until or Until()
+    with reporting_errors("history"):
+        if source.startswith(("bolt", "neo4j")) and "://" in source:
+            filters = {"user": user, "deleted": deleted, "limit": limit}
+            with cluster_at(source, "history", BACKUP_TIMEOUT_S).session(database) as session:
+                rows = list(_of_cluster(session, since or Until(), until, filters))
+        else:
+            archive = Archive(store_at(source), lambda _: None)
+            all = archive.transactions(database.lower(), since, until)
+            wanted = (
+                row
+                for row in all
+                if row["nodesDeleted"] + row["relationshipsDeleted"] >= deleted
+                and user in (None, row["executingUser"])
+            )
+            rows = list(itertools.islice(wanted, limit))
+            for note in archive.notes:
+                echo(f"Warning: {note}", err=True)
+    if as_json:
+        for row in reversed(rows):
+            echo(encode_json(dict(sorted(row.items()))))
+    elif rows:
+        _print_table(rows[::-1])
+    else:
+        echo("No transaction that is kept fits.", err=True)
+
+
+def _of_cluster(
+    session: Session, since: Until, until: Until, filters: dict[str, Any]
+) -> Iterator[dict[str, Any]]:
+    times = {
+        name: None if one.time_us is None else time_of(one.time_us)
+        for name, one in (("since", since), ("until", until))
+    }
+    parameters = filters | times | {"after": (since.number or 1) - 1, "before": until.number}
+    return (record.data() for record in session.run(_QUERY, parameters))
+
+
+def _print_table(rows: list[dict[str, Any]]) -> None:
+    def both(created: int, deleted: int) -> str:
+        return " ".join([f"+{created:,}"] * bool(created) + [f"-{deleted:,}"] * bool(deleted))
+
+    lines = [
+        [
+            "transaction",
+            "committed",
+            "user",
+            "nodes",
+            "relationships",
+            "properties",
+            "labels",
+            "schema",
+            "metadata",
+        ]
+    ]
+    for row in rows:
+        user, logged_on = row["executingUser"], row["authenticatedUser"]
+        lines.append(
+            [
+                str(row["txId"]),
+                f"{row['commitTime']:%Y-%m-%dT%H:%M:%S.%f}Z",
+                user if user == logged_on else f"{user} (by {logged_on})",
+                both(row["nodesCreated"], row["nodesDeleted"]),
+                both(row["relationshipsCreated"], row["relationshipsDeleted"]),
+                *(
+                    f"{row[key]:,}" if row[key] else ""
+                    for key in ("propertiesSet", "labelsChanged", "schemaChanges")
+                ),
+                display(row["txMetadata"]) if row["txMetadata"] else "",
+            ]
+        )
+    widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
+    for line in lines:
+        echo(
+            "  ".join(cell.ljust(width) for cell, width in zip(line, widths, strict=True)).rstrip()
+        )

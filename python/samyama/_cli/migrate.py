@@ -1,0 +1,239 @@
+"""``samyama migrate``: ``check``, ``copy`` and ``compare``."""
+
+from __future__ import annotations
+
+import json
+import signal
+import sys
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import asdict
+from pathlib import Path
+from typing import Any
+
+import click
+
+from samyama._base.exit_codes import Exit
+from samyama._cli.migrate_options import (
+    check_target,
+    choice_options,
+    choices_of,
+    refuse_given,
+    source_of,
+    source_options,
+    target_options,
+)
+from samyama._cli.output import echo
+from samyama._cli.progress import status_line
+from samyama._client.database import Database
+from samyama._ops.cluster.client import NodeUnreachable, Refused
+from samyama._ops.cluster.seeding import Unfinished
+from samyama._transfer.migrate.check import check_files, check_source, compare
+from samyama._transfer.migrate.comparison import Digest, Sum
+from samyama._transfer.migrate.endpoint import TARGET, Endpoint
+from samyama._transfer.migrate.findings import CannotMigrate, has_problems
+from samyama._transfer.migrate.migration import Migration
+from samyama.errors import SamyamaError
+
+__all__ = ["command"]
+
+_json = click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+
+
+class _CopiesByDefault(click.Group):
+    def parse_args(self, context: click.Context, arguments: list[str]) -> list[str]:
+        if (
+            arguments
+            and arguments[0] not in self.commands
+            and any("://" in one for one in arguments)
+        ):
+            arguments = ["copy", *arguments]
+        return super().parse_args(context, arguments)
+
+
+@click.group("migrate", cls=_CopiesByDefault)
+def command() -> None:
+    """Move a database from Neo4j 5.26 or later. `samyama migrate URI` is short for `samyama migrate copy URI`.
+
+    \b
+    Examples:
+      samyama migrate check neo4j://old.example.org queries.cypher
+      samyama migrate neo4j://old.example.org --to neo4j://127.0.0.1:7687 --database people
+    """
+
+
+@command.command("check")
+@click.argument("inputs", nargs=-1, required=True, metavar="[URI] [FILE]...")
+@source_options
+@choice_options
+@click.option("--skip-graph", is_flag=True, help="Do not read the nodes and relationships.")
+@_json
+def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **options: Any) -> None:
+    """Say what will not work: of a running Neo4j, of files of queries, or of both. Nothing is changed.
+
+    A file has statements with semicolons. If it ends in .log, .json or .jsonl, it is a query log in
+    JSON. Exit code 1: there are problems.
+
+    \b
+    Example: samyama migrate check neo4j://old.example.org queries.cypher
+    """
+    uris, files = (
+        [one for one in inputs if "://" in one],
+        [Path(one) for one in inputs if "://" not in one],
+    )
+    if len(uris) > 1:
+        raise click.UsageError("give at most one URI")
+    if not uris:
+        refuse_given((*options, "skip_graph"), "needs the URI of a source")
+    source = source_of(uris[0], options) if uris else None
+    choices = choices_of(options)
+    try:
+        queries, findings = check_files(files)
+    except (ValueError, OSError) as error:
+        raise click.UsageError(str(error)) from None
+    if source is not None:
+        with _reporting_errors(), status_line("reading the schema") as progress:
+            recent, found = check_source(source, choices, progress, reads_graph=not skip_graph)
+        queries, findings = queries + recent, findings + found
+    if as_json:
+        echo(json.dumps({"queries": queries, "findings": [asdict(one) for one in findings]}))
+    else:
+        for finding in sorted(findings, key=lambda one: one.is_problem):
+            echo(str(finding))
+        problems = sum(one.is_problem for one in findings)
+        echo(f"Queries checked: {queries:,}. Problems: {problems:,}")
+    sys.exit(Exit.NO if has_problems(findings) else Exit.DONE)
+
+
+@command.command("copy", context_settings={"show_default": True})
+@click.argument("uri")
+@source_options
+@target_options
+@choice_options
+@click.option(
+    "--timeout-s", type=click.IntRange(1), default=3600, help="How long to wait for the members."
+)
+@_json
+def copy_command(
+    uri: str, to: str, database: str | None, timeout_s: int, as_json: bool, **options: Any
+) -> None:
+    """Copy the graph, schema and roles of the Neo4j at URI into a new database, and compare the two.
+
+    The word `copy` may be left out. Neo4j is only read, and nobody may write to it in the meantime.
+    Exit code 1: there are problems, or the source has changed, and nothing was made. 5: something may
+    be left, and the message says what.
+
+    \b
+    Example: samyama migrate copy neo4j://old.example.org --source-user neo4j --to data
+    """
+    check_target(to, database)
+    source, choices = source_of(uri, options), choices_of(options)
+    with _reporting_errors("Nothing was migrated."):
+        migration = Migration(source, to, database, choices, timeout_s)
+        plan = migration.plan
+        for finding in sorted(plan.findings, key=lambda one: one.is_problem):
+            echo(str(finding), err=True)
+        with status_line("copying") as progress:
+            outcome = migration.run(progress)
+    total_s = sum(outcome.steps_s.values())
+    if as_json:
+        about = {
+            "nodes": outcome.nodes,
+            "relationships": outcome.relationships,
+            "schema": [one.name for one in plan.schema],
+            "roles": plan.roles.roles,
+            "findings": [asdict(one) for one in plan.findings],
+            "steps_s": outcome.steps_s,
+            "total_s": total_s,
+        }
+        echo(json.dumps(about | _comparison_json(outcome.digest, [])))
+        return
+    echo(
+        f"Migrated into {outcome.place} in {total_s:.1f} s. Indexes and constraints: {len(plan.schema)},"
+        f" new roles: {', '.join(plan.roles.roles) or 'none'}"
+    )
+    echo(_equal(outcome.digest))
+
+
+@command.command("compare")
+@click.argument("uri")
+@source_options
+@target_options
+@_json
+def compare_command(uri: str, to: str, database: str | None, as_json: bool, **options: Any) -> None:
+    """Compare the graph and schema of the Neo4j at URI with a database of Samyama, without their ids.
+
+    Exit code 1: they differ.
+
+    \b
+    Example: samyama migrate compare neo4j://old.example.org --to neo4j://127.0.0.1:7687 --database people
+    """
+    check_target(to, database)
+    if database is None and not Path(to, "IDENTITY").is_file():
+        raise click.UsageError(f"{to} is no data directory")
+    source = source_of(uri, options)
+    with _reporting_errors(), status_line("comparing") as progress, ExitStack() as stack:
+        if database is None:
+            target = Endpoint.embedded(TARGET, stack.enter_context(Database(to)))
+        else:
+            target = Endpoint.remote(TARGET, to, database)
+        digest, found = compare(source, target, progress)
+    if as_json:
+        echo(json.dumps(_comparison_json(digest, found)))
+    else:
+        echo("\n  ".join(["The two differ:", *found]) if found else _equal(digest))
+    sys.exit(Exit.NO if found else Exit.DONE)
+
+
+def _equal(digest: Digest) -> str:
+    nodes, relationships = (
+        sum((one for pattern, one in digest.items() if pattern.startswith(bracket)), Sum())
+        for bracket in "(["
+    )
+    return (
+        f"Both sides are equal. Nodes: {nodes.count:,}, relationships: {relationships.count:,},"
+        f" sum of hashes: {(nodes + relationships).hashes:032x}"
+    )
+
+
+def _comparison_json(digest: Digest, found: list[str]) -> dict[str, Any]:
+    sums = {
+        pattern: {"count": one.count, "hashes": f"{one.hashes:032x}"}
+        for pattern, one in sorted(digest.items())
+    }
+    return {"equal": not found, "differences": found, "sums": sums}
+
+
+@contextmanager
+def _reporting_errors(*consequence: str) -> Iterator[None]:
+    """Print an expected error, and exit with its code.
+
+    SIGTERM and SIGHUP act as Ctrl-C does, so that nothing is left behind. Under ``nohup``, SIGHUP stays ignored.
+    """
+    handlers = {
+        number: signal.signal(number, signal.default_int_handler)
+        for number in (signal.SIGTERM, signal.SIGHUP)
+        if signal.getsignal(number) is not signal.SIG_IGN
+    }
+    try:
+        yield
+    except Unfinished as error:
+        echo(f"samyama migrate: {error}", err=True)
+        sys.exit(Exit.UNKNOWN)
+    except (
+        CannotMigrate,
+        KeyboardInterrupt,
+        NodeUnreachable,
+        Refused,
+        SamyamaError,
+        OSError,
+    ) as error:
+        lines = [str(error) or "interrupted", *getattr(error, "__notes__", ()), *consequence]
+        echo("samyama migrate: " + "\n".join(lines), err=True)
+        if isinstance(error, NodeUnreachable | ConnectionError):
+            sys.exit(Exit.UNREACHABLE)
+        is_no = isinstance(error, CannotMigrate | KeyboardInterrupt | TimeoutError)
+        sys.exit(Exit.NO if is_no else Exit.REFUSED)
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)

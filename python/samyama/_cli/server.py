@@ -1,0 +1,214 @@
+"""``samyama server``: runs one node until it is told to stop."""
+
+from __future__ import annotations
+
+import ctypes
+import faulthandler
+import gc
+import os
+import signal
+import sys
+import time
+from pathlib import Path
+from types import FrameType
+
+import click
+import msgspec
+
+from samyama._base.directory import check_not_foreign
+from samyama._base.exit_codes import Exit
+from samyama._cli.output import echo
+from samyama._engine.config import ConfigError, load
+from samyama._engine.config.paths import with_absolute_paths
+from samyama._engine.procedures.defined import Definitions
+from samyama._engine.procedures.own import OwnProcedures
+from samyama._engine.workers.compiler import CompilerPool
+from samyama._ops.cluster.joining import CannotJoin, resolve_join
+
+__all__ = ["command"]
+
+#: How often the main thread checks for signals, because a signal does not interrupt the engine's
+#: own code.
+POLL_INTERVAL_S = 0.1
+DISK_FAILED = (
+    "samyama server: nothing was acknowledged since. Free space or replace the disk, then start the node again; "
+    "if it is then refused, remove it from the cluster and add a new one, or restore a backup. "
+    "`samyama log verify` says what is damaged."
+)
+
+
+def _parse_member(text: str) -> dict[str, object]:
+    """Parse a member such as ``1,peer=host:7688,bolt=host:7687,http=host:7474``."""
+    first, *rest = text.split(",")
+    try:
+        member: dict[str, object] = {"id": int(first)}
+        member |= dict(part.split("=", 1) for part in rest)
+    except ValueError:
+        raise click.BadParameter(
+            f"`{text}`: write ID,peer=HOST:PORT,bolt=HOST:PORT,http=HOST:PORT"
+        ) from None
+    return member
+
+
+@click.command()
+@click.option(
+    "--config",
+    "config_file",
+    type=click.Path(path_type=Path),
+    help="A TOML file (default: samyama.toml).",
+)
+@click.option("--id", "node_id", type=int, help="This node's number.")
+@click.option("--data", "data_directory", help="Where its log and snapshots live.")
+@click.option("--bolt", help="host:port for Bolt clients.")
+@click.option("--peer", help="host:port for the other nodes.")
+@click.option("--http", help="host:port for metrics, health, status and queries over HTTP.")
+@click.option(
+    "--member",
+    "members",
+    multiple=True,
+    help="A first member: ID,peer=..,bolt=..,http=..; once for each.",
+)
+@click.option(
+    "--join",
+    "join",
+    multiple=True,
+    help="HTTP host:port of a member: join its cluster, and wait for `samyama cluster add`.",
+)
+@click.option(
+    "--initial-password-file",
+    help="A file with the password of the first user, neo4j, if there are no users yet.",
+)
+def command(
+    config_file: Path | None,
+    node_id: int | None,
+    data_directory: str | None,
+    bolt: str | None,
+    peer: str | None,
+    http: str | None,
+    members: tuple[str, ...],
+    join: tuple[str, ...],
+    initial_password_file: str | None,
+) -> None:
+    """Run one node.
+
+    On SIGTERM, Ctrl-C or a closed terminal (SIGHUP), the node gives open transactions up to five
+    seconds to end, hands leadership over, and stops. Further signals have no effect. Exit code 0:
+    the node has stopped in order. 2: the configuration is wrong. 4: the node could not start,
+    because a port or the directory is in use, the directory belongs to another node, or files are
+    damaged. 6: the disk failed while the node was running. 70: the node failed for another reason.
+    Standard error says what happened and what to do. A full disk does not stop a node.
+
+    \b
+    Example: samyama server --data ./graph
+    """
+    flags = {
+        "node.id": node_id,
+        "node.data_directory": data_directory,
+        "listen.bolt": bolt,
+        "listen.peer": peer,
+        "listen.http": http,
+        "cluster.members": [_parse_member(text) for text in members] or None,
+        "cluster.join": list(join) or None,
+        "security.initial_password_file": initial_password_file,
+    }
+    try:
+        settings = resolve_join(load(config_file, flags=flags).settings)
+    except ConfigError as error:
+        echo(f"samyama server: {error}", err=True)
+        sys.exit(Exit.WRONG_USE)
+    except CannotJoin as error:
+        echo(f"samyama server: {error}", err=True)
+        sys.exit(Exit.REFUSED)
+    settings = with_absolute_paths(settings)
+    # Importing this loads the engine, which most commands do not need.
+    from samyama._cli.queued_stderr import queued_stderr
+
+    # After a fatal signal, this adds the stacks of the Python threads to the engine's report.
+    faulthandler.enable()
+    with queued_stderr():
+        if not settings.storage.fsync:
+            echo("WARNING: storage.fsync is off: a power cut loses acknowledged writes", err=True)
+        try:
+            procedures = OwnProcedures(settings)
+        except ValueError as error:
+            echo(f"samyama server: {error}", err=True)
+            sys.exit(Exit.WRONG_USE)
+        code = run(msgspec.json.encode(settings).decode(), procedures.definitions)
+        procedures.close()
+    # While Python shuts down, signals have their default effect again. A signal at that moment
+    # would change the exit code, although the node has stopped in order. os._exit() skips the
+    # shutdown.
+    os._exit(code)
+
+
+#: The files of the console. `make build` puts them there.
+CONSOLE = Path(__file__).parents[1] / "_engine/console"
+#: How long one thread keeps the Python interpreter while another one waits for it.
+SWITCH_INTERVAL_S = 0.001
+#: Python's objects of this size go back to the operating system when they are freed. By default glibc would keep those
+#: of up to 32 MiB for each thread, and the node would count that memory as used.
+MMAP_THRESHOLD_BYTES = 256 << 10
+M_MMAP_THRESHOLD = -3
+#: Smaller objects go back only when glibc is told to trim its heaps.
+TRIM_INTERVAL_S = 0.5
+_LIBC = ctypes.CDLL(None)
+
+
+def _call_glibc(name: str, *arguments: int) -> None:
+    """Call a function that other C libraries lack."""
+    if function := getattr(_LIBC, name, None):
+        function(*arguments)
+
+
+def run(document: str, procedures: Definitions) -> int:
+    """Run a node with this configuration and these procedures, and return the exit code."""
+    sys.setswitchinterval(SWITCH_INTERVAL_S)
+    _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
+    from samyama._core import Node, meter_process
+
+    # Not an Event, whose lock is not reentrant: a signal that arrived while another one sets it would wait for ever.
+    is_asked_to_stop = False
+
+    def stop(_: int, __: FrameType | None) -> None:
+        nonlocal is_asked_to_stop
+        is_asked_to_stop = True
+
+    numbers = [signal.SIGTERM, signal.SIGINT]
+    if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
+        # SIGHUP means that the terminal was closed. A user who started the server with nohup wants
+        # it to go on, and the signal is ignored then.
+        numbers.append(signal.SIGHUP)
+    for number in numbers:
+        signal.signal(number, stop)
+    try:
+        if directory := msgspec.json.decode(document)["node"]["data_directory"]:
+            check_not_foreign(Path(directory))
+        compilers = CompilerPool(meter_process)
+        node = Node.start(document, procedures, CONSOLE, compilers)
+    except ValueError as error:
+        echo(f"samyama server: {error}", err=True)
+        return Exit.WRONG_USE
+    except OSError as error:
+        echo(f"samyama server: {error}", err=True)
+        return Exit.REFUSED
+    # A collection that visited all modules would make a quick compilation look slow.
+    gc.freeze()
+    trimmed_at = time.monotonic()
+    try:
+        while not node.wait(POLL_INTERVAL_S):
+            if time.monotonic() - trimmed_at > TRIM_INTERVAL_S:
+                compilers.end_idle_workers()
+                _call_glibc("malloc_trim", 0)
+                trimmed_at = time.monotonic()
+            if is_asked_to_stop:
+                # This returns when the node has stopped. Signals that arrive in the meantime change
+                # nothing.
+                node.stop(True)
+    except OSError as error:
+        echo(f"samyama server: the node's disk failed: {error}", err=True)
+        echo(DISK_FAILED, err=True)
+        return Exit.DISK_FAILED
+    except RuntimeError as error:
+        echo(f"samyama server: the node failed: {error}", err=True)
+        return Exit.BUG
+    return Exit.DONE

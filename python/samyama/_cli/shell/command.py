@@ -1,0 +1,151 @@
+"""``samyama shell``: runs Cypher from a terminal, a pipe or a file."""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import click
+
+from samyama._base.exit_codes import Exit
+from samyama._cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option, is_by_default
+from samyama._cli.credentials import credentials_options
+from samyama._cli.output import echo
+from samyama.errors import SamyamaError
+
+__all__ = ["command"]
+
+
+@click.command()
+@click.argument("uri", required=False, envvar=URI_VARIABLE)
+@click.option(
+    "--path",
+    type=click.Path(file_okay=False),
+    help="Open the directory of an embedded database here, without a server. MEMORY: a new one, kept nowhere.",
+)
+@click.option(
+    "-c", "--command", "commands", multiple=True, help="Run this and end; may be repeated."
+)
+@click.option(
+    "-f",
+    "--file",
+    "files",
+    multiple=True,
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="Run the statements of this file and end; may be repeated.",
+)
+@click.option(
+    "--format",
+    "format_",
+    type=click.Choice(["table", "plain", "csv", "json"]),
+    help="How rows are printed (default: table on a terminal, else plain).",
+)
+@credentials_options
+@click.option("--database", help="The database to begin with (default: the user's home database).")
+@click.option(
+    "--param",
+    "parameters",
+    multiple=True,
+    metavar="'NAME => EXPRESSION'",
+    help="Set a parameter; may be repeated.",
+)
+@click.option(
+    "--summary/--no-summary",
+    default=None,
+    help="Say after each statement what it did (default: on a terminal).",
+)
+@ca_option
+def command(
+    uri: str | None,
+    path: str | None,
+    commands: tuple[str, ...],
+    files: tuple[Path, ...],
+    format_: str | None,
+    database: str | None,
+    parameters: tuple[str, ...],
+    summary: bool | None,
+) -> None:
+    """Run Cypher on a server, or on a directory.
+
+    URI is neo4j://HOST:PORT[,HOST:PORT]... for a cluster or bolt://HOST:PORT for one server. For a
+    cluster, the shell connects to the leader, and to another member if that one is lost. The
+    default is SAMYAMA_URI, or else bolt://127.0.0.1:7687. With +s behind the scheme (neo4j+s://)
+    the connection is encrypted and the server's certificate is checked; with +ssc it is not
+    checked. Without -c and -f, statements are read
+    from the terminal or from standard input. They end with a semicolon. Lines that begin with a
+    colon are commands of the shell; :help lists them.
+
+    Exit code 0: everything was done. 1: the input ended inside a transaction, which was rolled
+    back. 3: no server answers. 4: a statement failed, and those after it were not run, or the server
+    refuses the user or the password. 5: a write may or may not have been done.
+
+    \b
+    Examples:
+      samyama shell
+      echo 'MATCH (n) RETURN count(n);' | samyama shell --format csv neo4j://127.0.0.1:7687
+      samyama shell --path ./graph -c 'CREATE (:Person {name: "Ada"})'
+    """
+    from samyama._cli.shell import Shell, StatementFailed, connect_embedded, connect_remote
+    from samyama._cli.shell.commands import Leave
+    from samyama._cli.shell.terminal import run_terminal
+
+    if path is not None and uri is not None and not is_by_default(uri):
+        raise click.UsageError("give a URI or --path, not both")
+    try:
+        if path is not None:
+            connection = connect_embedded(None if path == "MEMORY" else _checked(path))
+        else:
+            connection = connect_remote(uri or URI_DEFAULT)
+    except ValueError as error:
+        raise click.UsageError(str(error)) from None
+    except OSError as error:
+        echo(f"samyama shell: {error}", err=True)
+        if path is None:
+            echo("`samyama server` starts a server; --path opens a directory.", err=True)
+        sys.exit(Exit.REFUSED if path is not None else Exit.UNREACHABLE)
+    except SamyamaError as error:
+        echo(f"samyama shell: {error}", err=True)
+        sys.exit(Exit.REFUSED)
+    is_interactive = not commands and not files and sys.stdin.isatty()
+    on_terminal = sys.stdout.isatty()
+    shell = Shell(
+        connection,
+        sys.stdout,
+        sys.stdout if is_interactive and on_terminal else sys.stderr,
+        format=format_ or ("table" if on_terminal else "plain"),
+        database=database,
+        summaries=on_terminal if summary is None else summary,
+        pages=is_interactive and on_terminal,
+    )
+    try:
+        with suppress(Leave):
+            for parameter in parameters:
+                shell.run_text(f":param {parameter}", "--param")
+            if is_interactive:
+                shell.say(f"Connected to {connection.where()}. :help lists commands, :exit leaves.")
+                run_terminal(shell)
+                return
+            for text in commands:
+                shell.run_text(text, "-c")
+            # Line ends are not translated, because a name or a string may contain a carriage return.
+            for file in files:
+                shell.run_text(file.read_bytes().decode(), str(file))
+            if not commands and not files:
+                shell.run_text(sys.stdin.buffer.read().decode(), "standard input")
+        if not is_interactive:
+            shell.end_script()
+    except StatementFailed as failed:
+        sys.exit(failed.exit)
+    finally:
+        connection.close()
+
+
+def _checked(path: str) -> str:
+    """Return the path, and say so if a database will be created there. Raises: OSError: it has other files."""
+    names = {one.name for one in Path(path).expanduser().glob("*")} - {"lost+found"}
+    if not names:
+        echo(f"samyama shell: {path} has no database; creating a new one.", err=True)
+    elif not names & {"IDENTITY", "LOCK"}:
+        raise OSError(f"{path} is no database, and not empty: give a new or an empty directory")
+    return path

@@ -1,0 +1,269 @@
+"""The shell's own commands, which are lines that begin with ``:``."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+import webbrowser
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, NamedTuple
+from urllib.parse import urlencode
+
+from rich.table import Table
+
+from samyama._cli.shell.render import FORMATS
+from samyama._client.convert.literals import display, quote_name
+
+if TYPE_CHECKING:
+    from samyama._cli.shell.shell import Shell
+
+__all__ = ["COMMANDS", "CommandError", "Leave", "run_command"]
+
+
+_TRANSACTIONS = """CALL samyama.history.range() YIELD latest
+    CALL samyama.history.transactions(CASE WHEN latest > 20 THEN latest - 20 ELSE 0 END)
+    YIELD txId, commitTime, executingUser, nodesCreated, nodesDeleted,
+        relationshipsCreated, relationshipsDeleted, propertiesSet
+    RETURN txId, commitTime, executingUser AS user, [nodesCreated, -nodesDeleted] AS nodes,
+        [relationshipsCreated, -relationshipsDeleted] AS relationships, propertiesSet AS properties"""
+_CHANGES = """CALL samyama.history.changes($number) YIELD event
+    RETURN event.operation AS operation, coalesce(event.labels, event.type) AS entity, event.elementId AS elementId,
+        event.state.before AS before, event.state.after AS after"""
+
+
+class CommandError(Exception):
+    """A command cannot be carried out; the message says what would be right."""
+
+
+class Leave(Exception):
+    """Raised to end the shell, because the user asked for it."""
+
+
+class Command(NamedTuple):
+    """One command. ``usage`` describes its arguments only."""
+
+    run: Callable[[Shell, str], None]
+    usage: str
+    help: str
+
+
+def run_command(shell: Shell, line: str) -> None:
+    """Run one command line.
+
+    Raises:
+        CommandError: there is no such command, or it does not accept the argument.
+        Leave: the user wants to end the shell.
+    """
+    name, *rest = line.split(maxsplit=1)
+    command = COMMANDS.get(name)
+    if command is None:
+        near = [known for known in COMMANDS if known.startswith(name)]
+        hint = f"; did you mean {near[0]}?" if near else "; :help lists the commands"
+        raise CommandError(f"there is no command {name}{hint}")
+    command.run(shell, rest[0].strip() if rest else "")
+
+
+def _help(shell: Shell, _: str) -> None:
+    table = Table(box=None, show_header=False, pad_edge=False)
+    for name, command in COMMANDS.items():
+        table.add_row(f"{name} {command.usage}".rstrip(), command.help)
+    shell.console.print(table)
+    shell.say(
+        "Cypher ends with ; and may go over many lines. Ctrl-C ends a statement, Ctrl-D the shell."
+        " help, exit and quit need no colon."
+    )
+
+
+def _auto(shell: Shell, text: str) -> None:
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    if not text:
+        raise CommandError("write :auto and a statement")
+    shell.print_query(text, shell.parameters)
+
+
+def _begin(shell: Shell, _: str) -> None:
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open already; :commit or :rollback ends it")
+    if shell.moment is not None:
+        raise CommandError("the past does not change, so it needs no transaction; :at now returns")
+    shell.begin()
+
+
+def _commit(shell: Shell, _: str) -> None:
+    if shell.transaction is None:
+        raise CommandError("no transaction is open; :begin opens one")
+    shell.say(f"Committed: {shell.commit()}")
+
+
+def _rollback(shell: Shell, _: str) -> None:
+    if shell.transaction is None:
+        raise CommandError("no transaction is open; :begin opens one")
+    shell.rollback()
+    shell.say("Rolled back.")
+
+
+def _isolation(shell: Shell, text: str) -> None:
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    if text not in ("serializable", "snapshot", "default"):
+        raise CommandError(
+            "write :isolation serializable, :isolation snapshot or :isolation default"
+        )
+    shell.isolation = None if text == "default" else text
+
+
+def _param(shell: Shell, text: str) -> None:
+    """Set parameters from ``name => expression`` or ``{name: expression, ...}``, or remove all with ``clear``."""
+    if text == "clear":
+        shell.parameters.clear()
+        return
+    if text.startswith("{"):
+        values = shell.evaluate(text)
+        assert isinstance(values, dict), "an expression in braces is a map"
+        shell.parameters.update(values)
+        return
+    name, arrow, expression = text.partition("=>")
+    name = name.strip().removeprefix("$").strip("`")
+    if not arrow or not name or not expression.strip():
+        raise CommandError("write :param name => expression, or :param {name: expression, ...}")
+    shell.parameters[name] = shell.evaluate(expression.strip())
+
+
+def _params(shell: Shell, text: str) -> None:
+    if text == "clear":
+        shell.parameters.clear()
+        return
+    if text:
+        raise CommandError("write :params, or :params clear")
+    for name, value in sorted(shell.parameters.items()):
+        shell.print_line(f":param {quote_name(name)} => {display(value)}")
+
+
+def _use(shell: Shell, text: str) -> None:
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open; it stays with the database that it began on")
+    if not text:
+        raise CommandError("write :use DATABASE")
+    shell.use(text.strip("`"))
+
+
+def _at(shell: Shell, text: str) -> None:
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    if not text:
+        raise CommandError(
+            "write :at and a transaction, a time such as 2026-12-29T14:02:00Z, or now"
+        )
+    shell.go_to(None if text == "now" else text)
+    if shell.moment is not None:
+        shell.say(f"Statements read the graph as of {text}, and cannot write. :at now returns.")
+
+
+def _changes(shell: Shell, text: str) -> None:
+    if text and not (text.isascii() and text.isdigit()):
+        raise CommandError("write :changes, or :changes and the number of a transaction")
+    shell.print_query(_CHANGES if text else _TRANSACTIONS, {"number": int(text or 0)})
+
+
+def _source(shell: Shell, text: str) -> None:
+    words = shlex.split(text)
+    if len(words) != 1:
+        raise CommandError("write :source FILE")
+    try:
+        source = Path(words[0]).expanduser().read_bytes().decode()
+    except (OSError, UnicodeDecodeError) as error:
+        raise CommandError(f"{words[0]}: {error}") from None
+    shell.run_text(source, words[0])
+
+
+def _format(shell: Shell, text: str) -> None:
+    if text not in FORMATS:
+        raise CommandError(f"write :format {'|'.join(FORMATS)}; it is {shell.format}")
+    shell.format = text
+
+
+def _history(shell: Shell, text: str) -> None:
+    if text not in ("", "clear"):
+        raise CommandError("write :history, or :history clear")
+    if shell.history is None:
+        raise CommandError("there is a history only at a terminal that can edit lines")
+    if text == "clear":
+        shell.history.clear()
+        return
+    entries = shell.history.entries()
+    for number, entry in enumerate(entries, 1):
+        shell.print_line(f"{number:>5}  {entry}")
+
+
+def _status(shell: Shell, _: str) -> None:
+    shell.print_line(f"connected to {shell.connection.where()}")
+    shell.print_line(f"database {shell.database_name()}, parameters {len(shell.parameters)}")
+    if shell.moment is not None:
+        shell.print_line(f"as of {shell.moment}")
+        return
+    is_open = shell.transaction is not None
+    shell.print_line(f"transaction {'open' if is_open else 'none'}")
+    if not is_open and shell.connection.leader is not None:
+        shell.print_line(f"leader {shell.connection.leader(shell.database) or 'unknown'}")
+        shell.print_query("SHOW SERVERS YIELD name, address, state, health")
+
+
+def _schema(shell: Shell, _: str) -> None:
+    shell.print_query(
+        "SHOW INDEXES YIELD name, type, entityType, labelsOrTypes, properties, owningConstraint"
+    )
+    shell.print_query("SHOW CONSTRAINTS YIELD name, type, entityType, labelsOrTypes, properties")
+
+
+def _graph(shell: Shell, _: str) -> None:
+    """Show the last statement that only read in the console.
+
+    Others are left out because they may contain passwords, and the browser remembers addresses. So
+    parameters are left out, too.
+    """
+    if shell.connection.console is None:
+        raise CommandError("only a server has a console; this database is open in the shell itself")
+    if shell.transaction is not None:
+        raise CommandError("a transaction is open; :commit or :rollback ends it")
+    if not shell.last_read:
+        raise CommandError("run a query first; :graph shows the last one that changed nothing")
+    place = urlencode({"query": shell.last_read, "database": shell.database_name()})
+    address = f"{shell.connection.console()}#{place}"
+    shell.print_line(address)
+    has_desktop = sys.platform != "linux" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys()
+    if shell.console.is_terminal and has_desktop:
+        webbrowser.open(address)
+
+
+def _exit(_shell: Shell, _: str) -> None:
+    raise Leave
+
+
+COMMANDS = {
+    ":help": Command(_help, "", "this list"),
+    ":auto": Command(
+        _auto, "STATEMENT", "run it in a transaction of its own, as is done outside of :begin"
+    ),
+    ":begin": Command(_begin, "", "open a transaction; what follows belongs to it"),
+    ":commit": Command(_commit, "", "commit it"),
+    ":rollback": Command(_rollback, "", "undo it"),
+    ":isolation": Command(_isolation, "LEVEL", "serializable, snapshot or default, from now on"),
+    ":param": Command(_param, "name => expression", "set a parameter, used as $name"),
+    ":params": Command(_params, "[clear]", "list the parameters, or forget them"),
+    ":use": Command(_use, "DATABASE", "go to a database"),
+    ":at": Command(_at, "TRANSACTION|TIME|now", "read the graph as it was then"),
+    ":changes": Command(
+        _changes, "[TRANSACTION]", "the last transactions, or what one has changed"
+    ),
+    ":source": Command(_source, "FILE", "run the statements in a file"),
+    ":format": Command(_format, "|".join(FORMATS), "how results are printed"),
+    ":schema": Command(_schema, "", "indexes and constraints"),
+    ":graph": Command(_graph, "", "open the last query in the console, which draws its answer"),
+    ":status": Command(_status, "", "what the shell is connected to"),
+    ":history": Command(_history, "[clear]", "list what was typed, or forget it"),
+    ":exit": Command(_exit, "", "leave; so do :quit and Ctrl-D"),
+    ":quit": Command(_exit, "", "the same"),
+}

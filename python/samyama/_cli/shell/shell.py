@@ -1,0 +1,359 @@
+"""Runs statements and commands, prints their results, and reports errors.
+
+Rows go to standard output. On a terminal, messages about them go there too; otherwise messages go
+to standard error, so that a pipe receives rows only.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import IO, Any, Protocol, cast
+
+from rich.text import Text
+
+from samyama._base.exit_codes import Exit
+from samyama._cli.shell.commands import CommandError, Leave, run_command
+from samyama._cli.shell.completion import Names
+from samyama._cli.shell.connection import Connection
+from samyama._cli.shell.pager import PagerLeft, Screen
+from samyama._cli.shell.plans import print_plan
+from samyama._cli.shell.render import describe, print_result
+from samyama._cli.terminal import Console
+from samyama._client.results import Result
+from samyama._client.session import Query, Session, Transaction
+from samyama._client.summary import Summary
+from samyama._cypher import CypherError
+from samyama._cypher.lexer import STRING, tokenize
+from samyama._cypher.statements import Splitter, Statement
+from samyama.errors import OutcomeUnknown, SamyamaError, TransientError
+
+__all__ = ["History", "Shell", "StatementFailed"]
+
+
+class StatementFailed(Exception):
+    """A statement or command failed, and the user was told why. ``exit`` is the exit code for a script."""
+
+    def __init__(self, exit: Exit) -> None:
+        super().__init__(exit.name)
+        self.exit = exit
+
+
+class History(Protocol):
+    """The statements that the user typed, the oldest first."""
+
+    def entries(self) -> list[str]: ...
+
+    def clear(self) -> None: ...
+
+
+def _console(file: IO[str]) -> Console:
+    """Return a new console. None is used twice, because a console that Ctrl-C interrupts may stay silent for good."""
+    return Console(file=file, highlight=False)
+
+
+class Shell:
+    """The state of one user's session: connection, open transaction, parameters and output.
+
+    Args:
+        connection: Runs the statements. The shell does not close it.
+        out: Receives the rows.
+        messages: Receives everything else.
+        format: ``table``, ``plain``, ``csv`` or ``json``.
+        database: The name of the database. None is the user's home database.
+        summaries: Print after each statement what it did.
+        pages: Show results that are longer than the screen in a pager.
+    """
+
+    def __init__(
+        self,
+        connection: Connection,
+        out: IO[str],
+        messages: IO[str],
+        *,
+        format: str,
+        database: str | None = None,
+        summaries: bool = True,
+        pages: bool = False,
+    ) -> None:
+        self.connection = connection
+        self._out = out
+        self._messages = messages
+        self.format = format
+        self.database = database
+        self.summaries = summaries
+        self.pages = pages
+        #: The history of typed lines; set by the terminal if it can edit lines.
+        self.history: History | None = None
+        self.parameters: dict[str, Any] = {}
+        #: The transaction or the time whose graph statements read. None is the present.
+        self.moment: str | None = None
+        #: The isolation level of new transactions. None is the default of the database.
+        self.isolation: str | None = None
+        #: The last statement that only read.
+        self.last_read = ""
+        self.transaction: Transaction | None = None
+        self._session: Session | None = None
+        self._names: Names | None = None
+
+    @property
+    def console(self) -> Console:
+        """A new console for rows."""
+        return _console(self._out)
+
+    # ------------------------------------------------------------------------------------------------ running
+
+    def run_text(self, text: str, name: str) -> None:
+        """Run all statements of a text, until one fails.
+
+        Raises: StatementFailed: a statement failed. Leave: the text ended the shell.
+        """
+        splitter = Splitter()
+        statements = list(splitter.feed(text if text.endswith("\n") else text + "\n"))
+        if (last := splitter.finish()) is not None:
+            statements.append(last)
+        for statement in statements:
+            try:
+                self.run(statement)
+            except StatementFailed:
+                self.warn(f"{name}, line {statement.line}: stopped here")
+                raise
+
+    def run(self, statement: Statement) -> None:
+        """Run one statement or command.
+
+        Raises: StatementFailed: it failed, and the user was told why. Leave: the user wants to end the shell.
+        """
+        if statement.is_command:
+            self._guarded(lambda: run_command(self, statement.text))
+        else:
+            self._guarded(lambda: self._run_cypher(statement.text))
+
+    def _run_cypher(self, text: str) -> None:
+        if self.print_query(text, self.parameters).query_type == "r":
+            self.last_read = text
+
+    def print_query(self, text: str, parameters: dict[str, Any] | None = None) -> Summary:
+        """Run Cypher, and print its rows and what it did."""
+        began = time.perf_counter()
+        result = self._start(text, parameters or {})
+        rows = self._print_rows(result) if result.keys() else 0
+        summary = result.consume()
+        self._describe(summary, rows, (time.perf_counter() - began) * 1000)
+        if summary.query_type != "r":
+            self._names = None
+        return summary
+
+    def _print_rows(self, result: Result) -> int | None:
+        """Print the rows and return their number, or None if the user closed the pager before the last one."""
+        if not self.pages:
+            return print_result(self.console, result, self.format)
+        screen = Screen(self._out, self.console.height)
+        # TextIOBase is no IO[str] for the type checker, but it has all methods that the console
+        # uses.
+        paged = Console(file=cast("IO[str]", screen), width=self.console.width, highlight=False)
+        try:
+            return print_result(paged, result, self.format)
+        except PagerLeft:
+            return None
+        finally:
+            screen.finish()
+
+    def _start(self, text: str, parameters: dict[str, Any]) -> Result:
+        if self.transaction is not None:
+            return self.transaction.run(text, parameters)
+        return self.session().run(Query(text, self._metadata()), parameters)
+
+    def _metadata(self) -> dict[str, str]:
+        metadata = {"samyama.as_of": self.moment, "samyama.isolation": self.isolation}
+        return {key: value for key, value in metadata.items() if value is not None}
+
+    def go_to(self, moment: str | None) -> None:
+        """Read the graph of a moment from now on, if the database keeps it."""
+        before, self.moment = self.moment, moment
+        try:
+            self._start("RETURN 1", {}).consume()
+        except SamyamaError:
+            self.moment = before
+            raise
+
+    def evaluate(self, expression: str) -> Any:
+        """Return the value of a Cypher expression, for a parameter.
+
+        It may contain a password. So a syntax error does not quote it, and its strings are sent as parameters,
+        because a server lists and logs the texts of statements.
+        """
+        try:
+            tokens, parameters = tokenize(expression), dict(self.parameters)
+            for at, kind in reversed(list(enumerate(tokens.kinds))):
+                if kind == STRING:
+                    parameters[name := f"__string{at}"] = tokens.values[at]
+                    before, behind = expression[: tokens.starts[at]], expression[tokens.ends[at] :]
+                    expression = f"{before} ${name} {behind}"
+            # The line break ends a comment, if the expression ends in one.
+            return self._start(f"RETURN {expression}\nAS value", parameters).single(strict=True)[0]
+        except (CypherError, SamyamaError) as error:
+            if isinstance(error, SamyamaError) and not error.code.endswith("SyntaxError"):
+                raise
+            self._note_end_of_transaction()
+            raise CommandError(
+                "the value is no valid expression; if it is no secret, RETURN it to see why"
+            ) from None
+
+    def session(self) -> Session:
+        """Return the current session. After :meth:`use` or a lost connection this is a new one."""
+        if self._session is None:
+            self._session = self.connection.session(self.database)
+        return self._session
+
+    # ------------------------------------------------------------------------------------------- transactions
+
+    def begin(self) -> None:
+        """Open a transaction."""
+        self.database_name()  # It cannot be asked for while a transaction is open.
+        self.transaction = self.session().begin_transaction(self._metadata())
+
+    def commit(self) -> str:
+        """Commit the open transaction and return its bookmark."""
+        assert self.transaction is not None, "there is a transaction to commit"
+        transaction, self.transaction = self.transaction, None
+        return transaction.commit()
+
+    def rollback(self) -> None:
+        """Roll back the open transaction."""
+        assert self.transaction is not None, "there is a transaction to roll back"
+        transaction, self.transaction = self.transaction, None
+        transaction.rollback()
+
+    def end_script(self) -> None:
+        """End a script. If a transaction is still open, roll it back and say so, because its changes are lost.
+
+        Raises: StatementFailed: a transaction was open.
+        """
+        if self.transaction is not None:
+            self.rollback()
+            self.warn(
+                "the transaction that was open at the end was rolled back: there was no :commit"
+            )
+            raise StatementFailed(Exit.NO)
+
+    def use(self, database: str) -> None:
+        """Switch to another database, if it exists."""
+        before, self.database = self.database, database
+        self._session = self._names = None
+        try:
+            self.session().run("RETURN 1").consume()
+        except SamyamaError:
+            self.database, self._session = before, None
+            raise
+        self.moment = None
+
+    def database_name(self) -> str:
+        """Return the name of the current database. Only the server knows that of the home database."""
+        if self.database is None:
+            query = Query("RETURN 1", metadata={"samyama.read": "stale"})
+            self.database = self.session().run(query).consume().database
+        return self.database or ""
+
+    def choose_database(self) -> None:
+        """Choose the home database if none is chosen yet, or ``system`` if the home database cannot be used."""
+        try:
+            self.database_name()
+        except SamyamaError as error:
+            self.say(error.message, "yellow")
+            if not error.code.endswith("CredentialsExpired"):
+                self.database, self._session = "system", None
+                self.say("SHOW DATABASES lists the databases, and :use DATABASE goes to one.")
+        except ConnectionError as error:
+            self._lost(error)
+
+    # ---------------------------------------------------------------------------------------------- completion
+
+    def names(self) -> Names:
+        """Return the names in the database for completion. They are read again after a write of this shell."""
+        if self._names is None and self.transaction is None:
+            session = self.session()
+            self._names = Names.fetch(lambda text: [str(v) for v in session.run(text).value()])
+        return self._names or Names()
+
+    # ------------------------------------------------------------------------------------------------- saying
+
+    def print_line(self, text: str) -> None:
+        """Print a line of the result."""
+        self.console.print(Text(text), soft_wrap=True)
+
+    def say(self, text: str, style: str = "dim") -> None:
+        """Print a message about the result."""
+        _console(self._messages).print(Text(text, style=style), soft_wrap=True)
+
+    def warn(self, text: str) -> None:
+        """Print a message about an error."""
+        self.say(text, "bold red")
+
+    def _describe(self, summary: Summary, rows: int | None, elapsed_ms: float) -> None:
+        plan = summary.profile or summary.plan
+        if plan is not None:
+            # The user asked for the plan, so it is part of the result and not a message.
+            print_plan(self.console, plan)
+        if not self.summaries:
+            return
+        for notification in summary.notifications:
+            self.say(f"{notification['severity'].lower()}: {notification['description']}", "yellow")
+        self.say(describe(summary, rows, elapsed_ms))
+
+    def _guarded(self, work: Callable[[], None]) -> None:
+        """Call ``work``. If it fails, tell the user why and raise :class:`StatementFailed`."""
+        try:
+            work()
+        except (StatementFailed, Leave, BrokenPipeError):
+            # BrokenPipeError means that the reader of standard output has gone away.
+            raise
+        except CommandError as error:
+            self.warn(str(error))
+            raise StatementFailed(Exit.WRONG_USE) from None
+        except KeyboardInterrupt:
+            self._note_end_of_transaction()
+            self.warn("cancelled")
+            raise StatementFailed(Exit.NO) from None
+        except OutcomeUnknown as error:
+            self._failed(error)
+            self.warn("Whether it was done is not known: look before you repeat it.")
+            raise StatementFailed(Exit.UNKNOWN) from None
+        except SamyamaError as error:
+            self._failed(error)
+            if isinstance(error, TransientError):
+                self.warn("Nothing was done; the same may succeed when it is run again.")
+            raise StatementFailed(Exit.REFUSED) from None
+        except (OverflowError, TypeError, ValueError) as error:
+            # The engine has no type for the value of a parameter.
+            self.warn(str(error))
+            raise StatementFailed(Exit.WRONG_USE) from None
+        except ConnectionError as error:
+            self._lost(error)
+            raise StatementFailed(Exit.UNKNOWN) from None
+
+    def _failed(self, error: SamyamaError) -> None:
+        self.warn(error.message)
+        self.say(error.code, "red")
+        self._note_end_of_transaction()
+
+    def _note_end_of_transaction(self) -> None:
+        if self.transaction is not None and self.transaction.closed():
+            self.transaction = None
+            self.warn("The transaction was rolled back.")
+
+    def _lost(self, error: ConnectionError) -> None:
+        self.warn(str(error))
+        had_transaction, self.transaction, self._session = self.transaction, None, None
+        if had_transaction is not None:
+            self.warn("The transaction is rolled back, unless it was being committed.")
+        else:
+            self.warn("If it was a write, it may have been done: look before you repeat it.")
+        if self.connection.reconnect is None:
+            return
+        try:
+            self.connection.reconnect()
+        except OSError as again:
+            self.warn(f"It could not be connected again: {again}")
+        else:
+            self.say(f"Connected again: {self.connection.where()}")

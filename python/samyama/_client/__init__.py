@@ -1,0 +1,1 @@
+"""Embedded and remote clients, with their sessions, results and retries."""

@@ -1,0 +1,549 @@
+"""The embedded database for ``asyncio``: the same names and meanings as in :mod:`samyama._client.database`.
+
+Each call runs on a thread of a pool that belongs to the database, so the event loop is never
+blocked. Every call that is under way has a thread of its own: with a small pool, a commit could
+queue behind statements that wait for that very transaction to end. When a task is cancelled, its
+call tells the engine to stop, waits until it has stopped, and resets the session, which can then be
+used again.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from types import TracebackType
+from typing import Any, Concatenate, Literal, ParamSpec, TypeVar, overload
+
+from samyama._client.aio_results import AsyncResult, Worker
+from samyama._client.database import Database, LogLevel
+from samyama._client.parameters import merge_parameters
+from samyama._client.results import FETCH_ROWS, EagerResult
+from samyama._client.session import AccessMode, Backoff, Query, Session, Transaction, access_mode_of
+from samyama._engine.config.paths import with_absolute_paths
+from samyama._engine.config.schema import Settings
+from samyama._engine.procedures.user_code import UserCode
+from samyama.errors import TransientError
+
+__all__ = ["AsyncDatabase", "AsyncResult", "AsyncSession", "AsyncTransaction"]
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+#: Largest number of calls under way at the same time, each on its own thread; further calls wait.
+#: It is larger than the number that the engine admits by default.
+_CALLS_MAX = 2_048
+
+
+class AsyncDatabase:
+    """:class:`Database` for ``asyncio``. Open it with ``async with`` or with :meth:`open`.
+
+    Args:
+        path: The directory of the database, or None for a database in memory.
+        settings: Settings that differ from the defaults, as in :func:`samyama.open`.
+        log_level: How much the engine logs to stderr.
+
+    Examples:
+        >>> import asyncio
+        >>> async def main():
+        ...     async with samyama.AsyncDatabase() as db:
+        ...         await db.define_procedure("people() :: (n :: INTEGER)", "MATCH (p) RETURN count(p) AS n")
+        ...         await db.execute_query("CREATE (:Person {name: $name})", name="Ada")
+        ...         async with await db.begin() as tx:
+        ...             await tx.run("CREATE (:Person {name: 'Charles'})")
+        ...         async with db.session() as session:
+        ...             await session.run("CREATE (:Person {name: 'Mary'})")
+        ...         return [record["n"] async for record in await db.execute("CALL people()")]
+        >>> asyncio.run(main())
+        [3]
+    """
+
+    def __init__(
+        self,
+        path: str | Path | None = None,
+        *,
+        settings: Settings | None = None,
+        log_level: LogLevel = "off",
+    ) -> None:
+        # The database opens later, perhaps in another working directory.
+        path = path and Path(path).expanduser().absolute()
+        settings = settings and with_absolute_paths(settings)
+        self._make = lambda: Database(path, settings=settings, log_level=log_level)
+        #: None after closing, which stands for the event loop's own pool. Calls then return or fail at once.
+        self._threads: ThreadPoolExecutor | None = ThreadPoolExecutor(
+            _CALLS_MAX, thread_name_prefix="samyama-async"
+        )
+        self._database: Database | None = None
+
+    async def open(self) -> AsyncDatabase:
+        """Open the database on a thread, because reading a long log takes time.
+
+        Returns:
+            This database.
+
+        Raises:
+            OSError: The directory is in use, or cannot be read.
+
+        Examples:
+            >>> import asyncio
+            >>> async def main():
+            ...     db = await samyama.AsyncDatabase().open()
+            ...     await db.close()
+            >>> asyncio.run(main())
+        """
+        if self._database is None:
+            loop = asyncio.get_running_loop()
+            self._database = await loop.run_in_executor(self._threads, self._make)
+        return self
+
+    def _opened(self) -> Database:
+        if self._database is None:
+            raise RuntimeError("the database is not open: use `async with`, or `await db.open()`")
+        return self._database
+
+    async def __aenter__(self) -> AsyncDatabase:
+        return await self.open()
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed.
+
+        A statement that another task is running raises RuntimeError. If it is a write, it may have been committed.
+
+        Examples:
+            >>> import asyncio
+            >>> async def main():
+            ...     db = await samyama.AsyncDatabase().open()
+            ...     await db.close()
+            >>> asyncio.run(main())
+        """
+        if self._database is not None:
+            # Not on the database's own threads: all of them may be busy with calls that this ends.
+            await asyncio.to_thread(self._database.close)
+            if (threads := self._threads) is not None:
+                self._threads = None
+                threads.shutdown(wait=False)
+
+    async def define_procedure(
+        self,
+        signature: str,
+        body: str | None = None,
+        *,
+        rows: Sequence[Sequence[Any]] | None = None,
+        mode: Literal["READ", "WRITE"] = "READ",
+        description: str = "",
+    ) -> None:
+        """Define a procedure that queries of this database may CALL; see :meth:`Database.define_procedure`.
+
+        Args:
+            signature: ``name(argument :: TYPE, ...) :: (column :: TYPE, ...)``.
+            body: A query that sees the arguments as variables and returns the columns.
+            rows: Constant rows instead of a body. Each row holds values for the arguments, then for the
+                columns. A call returns the columns of the rows whose argument values equal those of the
+                call.
+            mode: ``WRITE`` if the body may write.
+            description: The text that SHOW PROCEDURES shows.
+
+        Raises:
+            ValueError: The signature, the rows or the body is wrong. The message says where.
+            RuntimeError: The database has not been opened.
+        """
+        database = self._opened()
+        await asyncio.get_running_loop().run_in_executor(
+            self._threads,
+            lambda: database.define_procedure(
+                signature, body, rows=rows, mode=mode, description=description
+            ),
+        )
+
+    async def register(self, code: UserCode) -> None:
+        """Let queries of this database call Python code; see :meth:`Database.register`.
+
+        Args:
+            code: A function with the decorator :func:`samyama.procedure` or :func:`samyama.function`. It is not async.
+
+        Raises:
+            TypeError: It has no such decorator.
+            ValueError: Its name has no namespace, or is that of something built in.
+            RuntimeError: The database has not been opened.
+
+        Examples:
+            >>> import asyncio
+            >>> @samyama.function("math.double")
+            ... def double(number: int) -> int:
+            ...     return 2 * number
+            >>> async def main():
+            ...     async with samyama.AsyncDatabase() as db:
+            ...         await db.register(double)
+            ...         return await (await db.execute("RETURN math.double(2)")).value()
+            >>> asyncio.run(main())
+            [4]
+        """
+        await asyncio.get_running_loop().run_in_executor(
+            self._threads, self._opened().register, code
+        )
+
+    def session(
+        self,
+        *,
+        default_access_mode: AccessMode = "WRITE",
+        database: str | None = None,
+        impersonated_user: str | None = None,
+        fetch_size: int = FETCH_ROWS,
+    ) -> AsyncSession:
+        """Open a session; see :meth:`Database.session`.
+
+        Args:
+            default_access_mode: ``READ`` forbids writes in this session.
+            database: The name or alias of a database: one that CREATE DATABASE has made, ``neo4j`` or
+                ``system``. None means the home database. An unknown name fails at the first statement.
+            impersonated_user: The user on whose behalf statements run. They see and change only what this
+                user may see and change. None means no restriction.
+            fetch_size: How many rows a result fetches at a time; -1 fetches all at once.
+
+        Returns:
+            The session, for one thread at a time. Close it, or use it as a context manager.
+
+        Raises:
+            ValueError: ``default_access_mode`` or ``fetch_size`` is invalid.
+            RuntimeError: The database has not been opened.
+        """
+        session = self._opened().session(
+            default_access_mode=default_access_mode,
+            database=database,
+            impersonated_user=impersonated_user,
+            fetch_size=fetch_size,
+        )
+        return AsyncSession(Worker(lambda: self._threads, session), session)
+
+    async def execute(
+        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
+    ) -> AsyncResult:
+        """Run one statement in a transaction of its own; its rows are fetched as they are read.
+
+        Args:
+            query: The Cypher statement, as text or as a :class:`Query` with options.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            RuntimeError: The database has not been opened.
+        """
+        return await self.session().run(query, parameters, **named)
+
+    @overload
+    async def execute_query(
+        self,
+        query_: str,
+        parameters_: Mapping[str, Any] | None = None,
+        routing_: Literal["w", "r"] = "w",
+        database_: str | None = None,
+        *,
+        result_transformer_: Callable[[AsyncResult], Awaitable[T]],
+        **named: Any,
+    ) -> T: ...
+
+    @overload
+    async def execute_query(
+        self,
+        query_: str,
+        parameters_: Mapping[str, Any] | None = None,
+        routing_: Literal["w", "r"] = "w",
+        database_: str | None = None,
+        **named: Any,
+    ) -> EagerResult: ...
+
+    async def execute_query(
+        self,
+        query_: str,
+        parameters_: Mapping[str, Any] | None = None,
+        routing_: Literal["w", "r"] = "w",
+        database_: str | None = None,
+        *,
+        result_transformer_: Callable[[AsyncResult], Awaitable[Any]] | None = None,
+        **named: Any,
+    ) -> Any:
+        """Run one statement, again if it conflicts with other transactions, and return all its rows at once.
+
+        Args:
+            query_: The statement.
+            parameters_: Its parameters. Those passed by name take precedence. Parameters whose names end in
+                ``_`` must be passed here.
+            routing_: ``r`` forbids writes, and ``w`` allows them.
+            database_: As in :meth:`session`.
+            result_transformer_: A coroutine function that is called with the :class:`AsyncResult`. A write is
+                committed before that, and stays if it raises.
+            **named: Parameters by name.
+
+        Returns:
+            The records, the summary and the column names, or the value of ``result_transformer_``.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            ValueError: ``routing_`` is neither ``r`` nor ``w``.
+            TransientError: The transaction still fails after 30 seconds of retries.
+            RuntimeError: The database has not been opened.
+        """
+        transform = result_transformer_ or AsyncResult.to_eager_result
+        parameters = merge_parameters(parameters_, named)
+        mode = access_mode_of(routing_)
+        async with self.session(default_access_mode=mode, database=database_) as session:
+            return await transform(await _retried(lambda: session.run(query_, parameters)))
+
+    async def begin(self, *, read_only: bool = False) -> AsyncTransaction:
+        """Begin a transaction of several statements: ``async with await db.begin() as transaction``.
+
+        Args:
+            read_only: True forbids writes.
+
+        Returns:
+            The transaction. As a context manager it commits, or rolls back on an exception.
+
+        Raises:
+            RuntimeError: The database has not been opened.
+        """
+        session = self.session(default_access_mode="READ" if read_only else "WRITE")
+        return await session.begin_transaction()
+
+
+class AsyncSession:
+    """Runs one statement or transaction at a time. Made by :meth:`AsyncDatabase.session`.
+
+    Examples:
+        >>> import asyncio
+        >>> async def column(tx, query):
+        ...     return await (await tx.run(query)).value()
+        >>> async def main():
+        ...     async with samyama.AsyncDatabase() as db:
+        ...         session = db.session()
+        ...         await session.run("CREATE (:Counter {n: 1})")
+        ...         async with await session.begin_transaction() as tx:
+        ...             await tx.run("MATCH (c:Counter) SET c.n = c.n + 1")
+        ...         await session.execute_write(column, "MATCH (c:Counter) SET c.n = c.n + 1")
+        ...         print(await session.execute_read(column, "MATCH (c:Counter) RETURN c.n"))
+        ...         await session.close()
+        >>> asyncio.run(main())
+        [3]
+    """
+
+    def __init__(self, worker: Worker, session: Session) -> None:
+        self._worker = worker
+        self._session = session
+
+    async def __aenter__(self) -> AsyncSession:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def close(self) -> None:
+        """Roll back the open transaction, if any. Rows that have not been fetched are lost."""
+        await self._worker.do(self._session.close)
+
+    async def run(
+        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
+    ) -> AsyncResult:
+        """Run an auto-commit statement. A write is committed when this returns.
+
+        Args:
+            query: The Cypher statement, as text or as a :class:`Query` with options.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            RuntimeError: A transaction is open in this session.
+        """
+        result = await self._worker.do(lambda: self._session.run(query, parameters, **named))
+        return AsyncResult(self._worker, result)
+
+    async def begin_transaction(
+        self, metadata: Mapping[str, Any] | None = None, timeout: float | None = None
+    ) -> AsyncTransaction:
+        """Begin a transaction of several statements; see :meth:`Session.begin_transaction`.
+
+        Args:
+            metadata: Shown by SHOW TRANSACTIONS, as in :class:`Query`.
+            timeout: Seconds after which the engine ends the transaction, as in :class:`Query`.
+
+        Returns:
+            The transaction. As a context manager it commits, or rolls back on an exception.
+
+        Raises:
+            RuntimeError: A transaction is open in this session.
+            ClientError: The database of the session does not exist.
+        """
+        transaction = await self._worker.do(
+            lambda: self._session.begin_transaction(metadata, timeout)
+        )
+        return AsyncTransaction(self._worker, transaction)
+
+    async def execute_read(
+        self,
+        work: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]],
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> T:
+        """Await ``work`` in a transaction that may only read.
+
+        Args:
+            work: A coroutine function that takes the transaction. It may be called more than once.
+            *args: Further positional arguments of ``work``.
+            **kwargs: Keyword arguments of ``work``.
+
+        Returns:
+            The value that ``work`` returns.
+
+        Raises:
+            TransientError: The transaction still fails after 30 seconds of retries.
+            RuntimeError: A transaction is open in this session.
+            ClientError: A statement is wrong, or tries to write.
+        """
+        return await self._managed(True, work, *args, **kwargs)
+
+    async def execute_write(
+        self,
+        work: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]],
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> T:
+        """Await ``work`` in a transaction and commit it. On a conflict, run ``work`` again from the start.
+
+        Args:
+            work: A coroutine function that takes the transaction. It may be called more than once.
+            *args: Further positional arguments of ``work``.
+            **kwargs: Keyword arguments of ``work``.
+
+        Returns:
+            The value that ``work`` returns.
+
+        Raises:
+            TransientError: The transaction still fails after 30 seconds of retries.
+            RuntimeError: A transaction is open in this session.
+            ClientError: A statement is wrong, or violates a constraint.
+        """
+        return await self._managed(False, work, *args, **kwargs)
+
+    async def _managed(
+        self,
+        read_only: bool,
+        work: Callable[Concatenate[AsyncTransaction, P], Awaitable[T]],
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> T:
+        async def once() -> T:
+            begun = await self._worker.do(lambda: self._session._begin(read_only))
+            async with AsyncTransaction(self._worker, begun) as transaction:
+                return await work(transaction, *args, **kwargs)
+
+        return await _retried(once)
+
+
+class AsyncTransaction:
+    """An open transaction. ``async with`` commits it at the end, or rolls it back if an exception is raised.
+
+    Examples:
+        >>> import asyncio
+        >>> async def main():
+        ...     async with samyama.AsyncDatabase() as db:
+        ...         tx = await db.begin()
+        ...         try:
+        ...             result = await tx.run("CREATE (a:Account {balance: 10}) RETURN a.balance >= 0")
+        ...             if all(await result.value()):
+        ...                 await tx.commit()
+        ...             else:
+        ...                 await tx.rollback()
+        ...         finally:
+        ...             await tx.close()
+        ...         return tx.closed()
+        >>> asyncio.run(main())
+        True
+    """
+
+    def __init__(self, worker: Worker, transaction: Transaction) -> None:
+        self._worker = worker
+        self._transaction = transaction
+
+    async def __aenter__(self) -> AsyncTransaction:
+        return self
+
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        await self._worker.do(lambda: self._transaction.__exit__(kind, error, trace))
+
+    async def run(
+        self, query: str, parameters: Mapping[str, Any] | None = None, /, **named: Any
+    ) -> AsyncResult:
+        """Run a statement, which sees the changes of earlier ones. If it fails, the transaction is rolled back.
+
+        Args:
+            query: The Cypher statement.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            TransientError: The transaction conflicts with another one. Run it again from the start.
+            RuntimeError: The transaction has ended or failed.
+        """
+        result = await self._worker.do(lambda: self._transaction.run(query, parameters, **named))
+        return AsyncResult(self._worker, result)
+
+    def closed(self) -> bool:
+        """Return True if the transaction was committed or rolled back, or has failed."""
+        return self._transaction.closed()
+
+    async def commit(self) -> str:
+        """Commit the transaction and return its bookmark.
+
+        Returns:
+            The bookmark, which identifies the state of the database after the commit.
+
+        Raises:
+            TransientError: The transaction conflicts with another one. Run it again from the start.
+            RuntimeError: The transaction has ended or failed.
+        """
+        return await self._worker.do(self._transaction.commit)
+
+    async def rollback(self) -> None:
+        """Undo all changes. Does nothing if the transaction has failed, because it is rolled back already."""
+        await self._worker.do(self._transaction.rollback)
+
+    async def close(self) -> None:
+        """Roll the transaction back, unless it has ended."""
+        await self._worker.do(self._transaction.close)
+
+
+async def _retried(work: Callable[[], Awaitable[T]]) -> T:
+    """Await ``work()``, and again after a pause each time it raises a TransientError, until the retries are used up."""
+    backoff = Backoff()
+    while True:
+        try:
+            return await work()
+        except TransientError as error:
+            await asyncio.sleep(backoff.pause_s(error))

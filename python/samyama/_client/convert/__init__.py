@@ -1,0 +1,1 @@
+"""Converts results for other libraries: pandas, Arrow, networkx, HTML. Each library is imported on first use."""

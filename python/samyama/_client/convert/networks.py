@@ -1,0 +1,59 @@
+"""Converts the nodes and relationships of a result to a networkx graph."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from samyama._base.optional import require
+from samyama._client.record import Record
+from samyama.types import Node, Path, Relationship
+
+if TYPE_CHECKING:
+    import networkx
+
+__all__ = ["entities", "to_networkx"]
+
+
+def to_networkx(records: Iterable[Record]) -> networkx.MultiDiGraph[str]:
+    """Return a graph of all nodes and relationships in the records, also those inside lists, maps and paths.
+
+    The keys of nodes and edges are element ids. The attributes ``labels`` and ``type`` always hold
+    the labels and the type; a property of the same name is left out.
+    """
+    graph: networkx.MultiDiGraph[str] = require("networkx", "networkx").MultiDiGraph()
+    for record in records:
+        for entity in entities(list(record)):
+            if isinstance(entity, Node):
+                graph.add_node(entity.element_id, **{**entity, "labels": set(entity.labels)})
+    # Edges come after all nodes: adding an edge first would create its end nodes without
+    # properties.
+    for record in records:
+        for entity in entities(list(record)):
+            if isinstance(entity, Relationship):
+                _add_edge(graph, entity)
+    return graph
+
+
+def _add_edge(graph: Any, relationship: Relationship) -> None:
+    start, end = relationship.start_node, relationship.end_node
+    if start is None or end is None:
+        return  # The statement that returned it has deleted it, so its ends are unknown.
+    attributes = {**relationship, "type": relationship.type}
+    graph.add_edge(start.element_id, end.element_id, relationship.element_id, **attributes)
+
+
+def entities(value: Any) -> Iterator[Node | Relationship]:
+    """Return all nodes and relationships in a value, also those inside lists, maps and paths."""
+    match value:
+        case Node() | Relationship():
+            yield value
+        case Path():
+            yield from value.nodes
+            yield from value.relationships
+        case list():
+            for item in value:
+                yield from entities(item)
+        case dict():
+            for item in value.values():
+                yield from entities(item)

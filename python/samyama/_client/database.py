@@ -1,0 +1,387 @@
+"""The embedded database: the engine inside this process, without sockets. Names are those of Neo4j's driver.
+
+>>> import samyama
+>>> with samyama.open() as db:
+...     db.execute_query("CREATE (:Person {name: $name})", name="Ada").summary.counters.nodes_created
+...     records, summary, keys = db.execute_query("MATCH (p:Person) RETURN p.name AS name")
+...     records[0]["name"]
+1
+'Ada'
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from pathlib import Path
+from typing import Any, Literal, TypeVar, overload
+from weakref import WeakSet
+
+import msgspec
+
+from samyama import _core
+from samyama._base.directory import check_not_foreign, node_id_of
+from samyama._client.parameters import merge_parameters
+from samyama._client.results import FETCH_ROWS, EagerResult, Result
+from samyama._client.session import AccessMode, Query, Session, Transaction, access_mode_of, retried
+from samyama._engine.config.paths import with_absolute_paths
+from samyama._engine.config.schema import Cluster, Listen, Log, Reads, Settings
+from samyama._engine.procedures import defined, host
+from samyama._engine.procedures.own import OwnProcedures
+from samyama._engine.procedures.user_code import InProcess, ThreadState, UserCode, check_declaration
+
+__all__ = ["Database", "open"]
+
+T = TypeVar("T")
+
+LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
+
+
+def open(
+    path: str | Path | None = None,
+    *,
+    settings: Settings | None = None,
+    log_level: LogLevel = "off",
+) -> Database:
+    """Open a database in this process.
+
+    Args:
+        path: The directory that holds the database; it is created if it is missing. None keeps the database
+            in memory, and its content is lost when it is closed.
+        settings: Settings that differ from the defaults. The sections ``node`` and ``listen`` and the key
+            ``log.level`` are ignored.
+        log_level: How much the engine logs to stderr. The first database of a process that is opened with a
+            level other than ``off`` decides for all databases of the process.
+
+    Returns:
+        The open database. Close it, or use it as a context manager.
+
+    Raises:
+        OSError: The directory is in use, or its files are damaged. The message says which and where.
+
+    Examples:
+        >>> with samyama.open() as db:
+        ...     db.execute("RETURN 1 + 1 AS sum").value()
+        [2]
+    """
+    return Database(path, settings=settings, log_level=log_level)
+
+
+class Database:
+    """An embedded database, which several threads may use at once. As a context manager, it closes itself.
+
+    Args:
+        path: The directory of the database, or None for a database in memory.
+        settings: Settings that differ from the defaults, as in :func:`samyama.open`.
+        log_level: How much the engine logs to stderr.
+
+    Raises:
+        OSError: The directory is in use, or cannot be read.
+
+    Examples:
+        >>> database = samyama.Database()
+        >>> database.execute("MATCH (n) RETURN count(n)").value()
+        [0]
+        >>> database.close()
+    """
+
+    def __init__(
+        self,
+        path: str | Path | None = None,
+        *,
+        settings: Settings | None = None,
+        log_level: LogLevel = "off",
+    ) -> None:
+        if path:
+            check_not_foreign(path := Path(path).expanduser())
+        self._start(path, Settings() if settings is None else settings, log_level)
+        members = self._node.members()
+        if len(members) > 1:
+            self.close()
+            raise OSError(
+                f"{path} belongs to node {node_id_of(Path(str(path)))} of a cluster of {len(members)}:"
+                " run `samyama server` on it, or connect to the cluster"
+            )
+
+    def _start(self, path: str | Path | None, base: Settings, log_level: LogLevel) -> None:
+        id = 1 if path is None else node_id_of(Path(path)) or 1
+        settings = msgspec.structs.replace(
+            base,
+            node=msgspec.structs.replace(
+                base.node, id=id, data_directory="" if path is None else str(path)
+            ),
+            listen=Listen(bolt="", peer="127.0.0.1:0", http=""),
+            log=Log(level=log_level, format=base.log.format),
+        )
+        settings = with_absolute_paths(settings)
+        # The engine would import these itself, but the program cannot exit while Python code runs below the engine.
+        host.library()
+        self._thread_state = ThreadState()
+        self._registered: WeakSet[InProcess] = WeakSet()
+        _core.reserve_standard_streams()
+        self._procedures = OwnProcedures(settings)
+        try:
+            document = msgspec.json.encode(settings).decode()
+            self._node = _core.Node.start(document, self._procedures.definitions)
+        except BaseException:
+            self._procedures.close()
+            raise
+
+    def __enter__(self) -> Database:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed.
+
+        A statement that another thread is running raises RuntimeError. If it is a write, it may have been committed.
+        """
+        self._node.stop(False)
+        self._procedures.close()
+        for registered in list(self._registered):
+            registered.close()
+
+    def define_procedure(
+        self,
+        signature: str,
+        body: str | None = None,
+        *,
+        rows: Sequence[Sequence[Any]] | None = None,
+        mode: Literal["READ", "WRITE"] = "READ",
+        description: str = "",
+    ) -> None:
+        """Define a procedure that queries of this database may CALL. It replaces one with the same name.
+
+        Args:
+            signature: ``name(argument :: TYPE, ...) :: (column :: TYPE, ...)``.
+            body: A query that sees the arguments as variables and returns the columns.
+            rows: Constant rows instead of a body. Each row holds values for the arguments, then for the
+                columns. A call returns the columns of the rows whose argument values equal those of the
+                call.
+            mode: ``WRITE`` if the body may write.
+            description: The text that SHOW PROCEDURES shows.
+
+        Raises:
+            ValueError: The signature, the rows or the body is wrong. The message says where.
+
+        Examples:
+            >>> with samyama.open() as db:
+            ...     db.define_procedure("code(name :: STRING) :: (code :: INTEGER)", rows=[["a", 1], ["b", 2]])
+            ...     db.execute("CALL code('b')").value()
+            [2]
+        """
+        if (body is None) == (rows is None):
+            raise ValueError("a procedure has either a body or rows")
+        if rows is not None:
+            definition = defined.table(signature, rows, description)
+        else:
+            definition = defined.Definition(signature, str(body), description, mode)
+        self._procedures.replace(definition, self._node.define_procedures)
+
+    def register(self, code: UserCode) -> None:
+        """Let queries of this database call Python code. It replaces a procedure or function with the same name.
+
+        The code runs on threads of this process, and several calls can run at once.
+
+        Args:
+            code: A function with the decorator :func:`samyama.procedure` or :func:`samyama.function`.
+
+        Raises:
+            TypeError: It has no such decorator.
+            ValueError: Its name has no namespace, or is that of something built in.
+
+        Examples:
+            >>> @samyama.function("math.double")
+            ... def double(number: int) -> int:
+            ...     return 2 * number
+            >>> db.register(double)
+            >>> db.execute("UNWIND [1, 2] AS x RETURN math.double(x)").value()
+            [2, 4]
+        """
+        check_declaration(code)
+        registered = InProcess(code, self._thread_state)
+        self._procedures.replace(registered, self._node.define_procedures)
+        self._registered.add(registered)
+
+    def session(
+        self,
+        *,
+        default_access_mode: AccessMode = "WRITE",
+        database: str | None = None,
+        impersonated_user: str | None = None,
+        fetch_size: int = FETCH_ROWS,
+    ) -> Session:
+        """Open a session, which runs one statement or transaction at a time.
+
+        Args:
+            default_access_mode: ``READ`` forbids writes in this session.
+            database: The name or alias of a database: one that CREATE DATABASE has made, ``neo4j`` or
+                ``system``. None means the home database. An unknown name fails at the first statement.
+            impersonated_user: The user on whose behalf statements run. They see and change only what this
+                user may see and change. None means no restriction.
+            fetch_size: How many rows a result fetches at a time; -1 fetches all at once.
+
+        Returns:
+            The session, for one thread at a time. Close it, or use it as a context manager.
+
+        Raises:
+            ValueError: ``default_access_mode`` or ``fetch_size`` is invalid.
+            RuntimeError: The caller is a procedure or function that this database is calling.
+
+        Examples:
+            >>> _ = db.execute("CREATE DATABASE films WAIT")
+            >>> with db.session(database="films") as session:
+            ...     session.run("CREATE (:Film)").consume().database
+            'films'
+        """
+        if self._thread_state.is_in_call:
+            # The calling statement holds one of a limited number of threads, and the new one would wait for another.
+            raise RuntimeError(
+                "a procedure or function cannot open a session of the database that calls it, because the two"
+                " statements could deadlock: make it a procedure, and use context.run"
+            )
+        return Session(
+            self._node.session(),
+            default_access_mode=default_access_mode,
+            database=database,
+            impersonated_user=impersonated_user,
+            fetch_size=fetch_size,
+        )
+
+    def execute(
+        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
+    ) -> Result:
+        """Run one statement in a transaction of its own, in the home database.
+
+        A write is committed when this returns. A statement that fails because of a conflict is not run
+        again. :meth:`execute_query` does that, and can choose another database.
+
+        Args:
+            query: The Cypher statement, as text or as a :class:`Query` with options.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+
+        Examples:
+            >>> with samyama.open() as db:
+            ...     for record in db.execute("UNWIND range(1, $n) AS i RETURN i * i AS square", n=3):
+            ...         print(record["square"])
+            1
+            4
+            9
+        """
+        return self.session().run(query, parameters, **named)
+
+    @overload
+    def execute_query(
+        self,
+        query_: str,
+        parameters_: Mapping[str, Any] | None = None,
+        routing_: Literal["w", "r"] = "w",
+        database_: str | None = None,
+        *,
+        result_transformer_: Callable[[Result], T],
+        **named: Any,
+    ) -> T: ...
+
+    @overload
+    def execute_query(
+        self,
+        query_: str,
+        parameters_: Mapping[str, Any] | None = None,
+        routing_: Literal["w", "r"] = "w",
+        database_: str | None = None,
+        **named: Any,
+    ) -> EagerResult: ...
+
+    def execute_query(
+        self,
+        query_: str,
+        parameters_: Mapping[str, Any] | None = None,
+        routing_: Literal["w", "r"] = "w",
+        database_: str | None = None,
+        *,
+        result_transformer_: Callable[[Result], Any] = Result.to_eager_result,
+        **named: Any,
+    ) -> Any:
+        """Run one statement in a transaction of its own, again if it meets conflicts, and return all its rows at once.
+
+        Args:
+            query_: The statement.
+            parameters_: Its parameters. Those passed by name take precedence. Parameters whose names end in
+                ``_`` must be passed here.
+            routing_: ``r`` forbids writes, and ``w`` allows them.
+            database_: As in :meth:`session`.
+            result_transformer_: Called with the :class:`Result`; what it returns is returned. A write is committed
+                before that, and stays if it raises.
+            **named: Parameters by name.
+
+        Returns:
+            The records, the summary and the column names, or the value of ``result_transformer_``.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            ValueError: ``routing_`` is neither ``r`` nor ``w``.
+            TransientError: The transaction still fails after 30 seconds of retries.
+
+        Examples:
+            >>> with samyama.open() as db:
+            ...     records, summary, keys = db.execute_query("RETURN $x AS x", x=1)
+            >>> records[0]["x"], keys
+            (1, ['x'])
+        """
+        mode = access_mode_of(routing_)
+        parameters = merge_parameters(parameters_, named)
+        with self.session(default_access_mode=mode, database=database_) as session:
+            # A write is committed when `run` returns, so an error of the transformer must not repeat it.
+            return result_transformer_(retried(lambda: session.run(query_, parameters)))
+
+    def begin(self, *, read_only: bool = False) -> Transaction:
+        """Begin a transaction of several statements, in the home database.
+
+        Args:
+            read_only: True forbids writes.
+
+        Returns:
+            The transaction. As a context manager it commits, or rolls back on an exception.
+
+        Examples:
+            >>> with db.begin() as tx:
+            ...     _ = tx.run("CREATE (:Person {name: 'Ada'})")
+            ...     tx.run("MATCH (p:Person) RETURN p.name").value()
+            ['Ada']
+        """
+        session = self.session(default_access_mode="READ" if read_only else "WRITE")
+        return session.begin_transaction()
+
+
+#: Peer address of all other members in `open_lost_member`. Nothing listens there, so no running
+#: member is contacted.
+_NOWHERE = "127.0.0.1:1"
+_MEMBERS_MAX = 100
+
+
+def open_lost_member(path: str | Path) -> Database:
+    """Open the data directory of one member of a cluster whose majority is lost.
+
+    The database can only be read. The member cannot learn from the others what was committed last,
+    so all reads are ``stale`` and may lack the newest acknowledged writes. It never contacts the
+    other members, even if some still run.
+
+    Raises: OSError: for the same reasons as :func:`open`.
+    """
+    dial = {str(id): _NOWHERE for id in range(1, _MEMBERS_MAX)}
+    settings = Settings(reads=Reads(level="stale"), cluster=Cluster(dial=dial))
+    database = Database.__new__(Database)
+    database._start(path, settings, "off")
+    return database

@@ -1,0 +1,505 @@
+"""Results of the embedded API: their records are fetched in batches. Names are those of Neo4j's driver."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, TypeVar, overload
+
+from samyama._base.optional import require
+from samyama._client.record import Record
+from samyama._client.summary import Summary
+from samyama._core import ArrowEncoder
+from samyama.errors import ResultError
+
+if TYPE_CHECKING:
+    import networkx
+    import pandas
+    import pyarrow
+
+    from samyama._client.conversation import Conversation
+    from samyama._client.convert.notebook import Plan
+
+__all__ = ["EagerResult", "Result"]
+
+T = TypeVar("T")
+
+#: Rows that are fetched at a time, as in Neo4j's driver.
+FETCH_ROWS = 1_000
+#: The same for Arrow, whose rows need less memory.
+ARROW_FETCH_ROWS = 8_192
+
+
+class EagerResult(NamedTuple):
+    """A result that has been read completely. It unpacks like a tuple.
+
+    Attributes:
+        records: All rows.
+        summary: What the statement did.
+        keys: The names of the columns.
+
+    Examples:
+        >>> records, summary, keys = db.execute_query("RETURN 1 AS x")
+        >>> records, keys
+        ([<Record x=1>], ['x'])
+    """
+
+    records: list[Record]
+    summary: Summary
+    keys: list[str]
+
+    def _repr_html_(self) -> str:
+        from samyama._client.convert.html import render_table
+
+        return render_table(self.keys, [record.values() for record in self.records], more=False)
+
+    def _repr_mimebundle_(self, **_: object) -> dict[str, Any]:
+        from samyama._client.convert.notebook import graph_bundle
+
+        return graph_bundle(record.values() for record in self.records)
+
+
+class Result:
+    """The rows of one statement, fetched in batches as they are read. Iterate once, or take all rows at once.
+
+    The engine computes rows on demand, so each method that reads rows can also raise an error of
+    the statement.
+
+    Examples:
+        >>> result = db.execute("UNWIND range(1, 4) AS x RETURN x")
+        >>> result.keys(), result.peek()
+        (['x'], <Record x=1>)
+        >>> result.fetch(2)
+        [<Record x=1>, <Record x=2>]
+        >>> [record["x"] for record in result]
+        [3, 4]
+        >>> result.closed()
+        True
+    """
+
+    def __init__(
+        self,
+        conversation: Conversation,
+        query: str,
+        keys: list[str],
+        qid: int,
+        fetch_rows: int | None = FETCH_ROWS,
+    ) -> None:
+        self._conversation = conversation
+        self._query = query
+        self._keys = {key: i for i, key in enumerate(keys)}
+        self._qid = qid
+        self._fetch_rows = fetch_rows
+        #: The rows that are fetched and not yet read.
+        self._rows: deque[tuple[Any, ...]] = deque()
+        self._summary: Summary | None = None
+        #: Why no more rows can be fetched; None if they can, or if all have been fetched.
+        self._closed: str | None = None
+        self._consumed = False
+        #: The rows that other libraries have read as an Arrow stream.
+        self._table: pyarrow.Table | None = None
+
+    def __del__(self) -> None:
+        """Tell the engine to stop computing rows that nobody will read, for example after ``break`` in a loop."""
+        # Ctrl-C may have interrupted `__init__`.
+        if hasattr(self, "_closed") and self._is_streaming:
+            self._conversation.abandon(self._qid)
+
+    def __iter__(self) -> Iterator[Record]:
+        # A generator would end after an error, and a part of the rows would pass for all.
+        return self
+
+    def __next__(self) -> Record:
+        if not self._rows and not self._has_row():
+            raise StopIteration
+        return Record(self._keys, self._rows.popleft())
+
+    def keys(self) -> list[str]:
+        """Return the names of the columns."""
+        return list(self._keys)
+
+    def closed(self) -> bool:
+        """Return True if no more rows can be read."""
+        has_ended = self._summary is not None and not self._rows
+        return self._consumed or self._closed is not None or has_ended
+
+    def peek(self) -> Record | None:
+        """Return the next row without consuming it, or None if there is none.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+        """
+        return Record(self._keys, self._rows[0]) if self._has_row() else None
+
+    def fetch(self, n: int) -> list[Record]:
+        """Return the next ``n`` rows, or fewer if fewer remain.
+
+        Args:
+            n: The largest number of rows to return.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+        """
+        # No row is taken before all are there, so an error loses none.
+        self._buffer(n)
+        return [Record(self._keys, self._rows.popleft()) for _ in range(min(n, len(self._rows)))]
+
+    def fetch_all(self) -> list[Record]:
+        """Return all remaining rows.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x").fetch_all()
+            [<Record x=1>, <Record x=2>]
+        """
+        return self._convert_all(lambda records: records)
+
+    @overload
+    def single(self, strict: Literal[False] = False) -> Record | None: ...
+
+    @overload
+    def single(self, strict: Literal[True]) -> Record: ...
+
+    def single(self, strict: bool = False) -> Record | None:
+        """Return the only row, or None if there is none.
+
+        Args:
+            strict: True makes a result without rows an error.
+
+        Raises:
+            ResultError: There is more than one row, or there is none and ``strict`` is true.
+
+        Examples:
+            >>> db.execute("RETURN 1 AS x").single()
+            <Record x=1>
+        """
+        rows = self.fetch(2)
+        if len(rows) == 2 or (strict and not rows):
+            self.consume()
+            found = "more" if rows else "none"
+            raise ResultError(f"one row was expected, there is {found}: {self._query}")
+        self.consume()
+        return rows[0] if rows else None
+
+    def value(self, key: int | str = 0, default: Any = None) -> list[Any]:
+        """Return one column of all remaining rows: that of ``key``, by default the first.
+
+        Args:
+            key: The name of a column, or its position from 0.
+            default: The value to use if the column does not exist.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x, -x AS y").value("y")
+            [-1, -2]
+        """
+        return self._convert_all(lambda records: [record.value(key, default) for record in records])
+
+    def values(self, *keys: int | str) -> list[list[Any]]:
+        """Return the values of all remaining rows, one list per row.
+
+        Args:
+            *keys: Names of columns, or their positions from 0. The default is all columns.
+
+        Raises:
+            KeyError: No column has such a name.
+            IndexError: No column has such a position.
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x, -x AS y").values()
+            [[1, -1], [2, -2]]
+        """
+        return self._convert_all(lambda records: [record.values(*keys) for record in records])
+
+    def data(self, *keys: int | str) -> list[dict[str, Any]]:
+        """Return all remaining rows as plain Python values; see :meth:`Record.data`.
+
+        Args:
+            *keys: Names of columns, or their positions from 0. The default is all columns.
+
+        Raises:
+            KeyError: No column has such a name.
+            IndexError: No column has such a position.
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x").data()
+            [{'x': 1}, {'x': 2}]
+        """
+        return self._convert_all(lambda records: [record.data(*keys) for record in records])
+
+    def to_eager_result(self) -> EagerResult:
+        """Return all remaining rows, the summary and the names of the columns.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("RETURN 1 AS x").to_eager_result().records
+            [<Record x=1>]
+        """
+        records = self.fetch_all()
+        return EagerResult(records, self.consume(), self.keys())
+
+    def consume(self) -> Summary:
+        """Discard the remaining rows.
+
+        Returns:
+            The summary of the statement.
+
+        Raises:
+            ResultError: The transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("CREATE (p:Person) RETURN p").consume().counters.nodes_created
+            1
+        """
+        if self._summary is None:
+            self._require_open()
+            self._fetch(None, discard=True)
+        self._mark_consumed()
+        assert self._summary is not None, "the engine ends every result with a summary"
+        return self._summary
+
+    @property
+    def plan(self) -> Plan | None:
+        """The plan, if the statement begins with EXPLAIN or PROFILE. Discards the remaining rows.
+
+        A notebook draws it; needs ``pip install 'samyama-db[notebook]'``.
+        """
+        from samyama._client.convert.notebook import Plan
+
+        summary = self.consume()
+        plan = summary.profile or summary.plan
+        return None if plan is None else Plan(plan)
+
+    # ------------------------------------------------------------------------------------------------ exports
+
+    def to_df(self, expand: bool = False) -> pandas.DataFrame:
+        """Return all remaining rows as a pandas data frame; needs ``pip install 'samyama-db[pandas]'``.
+
+        Args:
+            expand: Spread nodes, relationships, lists and maps over several columns, with names such as
+                ``n().labels``, ``n().prop.x`` and ``r->.type``.
+
+        Returns:
+            A frame of the shape (rows, columns).
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2, 3] AS x RETURN x, -x AS y").to_df().shape
+            (3, 2)
+        """
+        from samyama._client.convert.frames import to_pandas
+
+        return self._convert_all(lambda records: to_pandas(self.keys(), records, expand=expand))
+
+    def to_arrow(self, column_types: Mapping[str, str] | None = None) -> pyarrow.Table:
+        """Return all remaining rows as an Arrow table; needs ``pip install 'samyama-db[arrow]'``.
+
+        Args:
+            column_types: The types of some columns, such as ``{"price": "FLOAT", "tags": "LIST<STRING>"}``. The types
+                of the others follow from their values.
+
+        Returns:
+            A table of the shape (rows, columns).
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+            TypeError: A column holds nodes, relationships or paths, or values of different types.
+            ValueError: ``column_types`` names an unknown column or type.
+
+        Examples:
+            >>> db.execute("UNWIND [1, 2] AS x RETURN x").to_arrow().to_pydict()
+            {'x': [1, 2]}
+        """
+        from samyama._client.convert.arrow import read_table
+
+        (stream,) = self._arrow_parts(column_types, is_whole=True)
+        return read_table(stream)
+
+    def to_arrow_reader(
+        self, column_types: Mapping[str, str] | None = None
+    ) -> pyarrow.RecordBatchReader:
+        """Return the remaining rows as Arrow batches, which are computed as they are read.
+
+        The types of the columns follow from the first batch, about 2 MB of rows. A later value that does not fit makes
+        the reader raise TypeError, so declare the type of a column that may begin with nulls or integers only.
+
+        Args:
+            column_types: As for :meth:`to_arrow`.
+
+        Returns:
+            The reader. It takes the place of this result.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+            TypeError: A column holds nodes, relationships or paths, or values of different types.
+            ValueError: ``column_types`` names an unknown column or type.
+
+        Examples:
+            >>> reader = db.execute("UNWIND [1, 2] AS x RETURN x").to_arrow_reader({"x": "FLOAT"})
+            >>> [batch.to_pydict() for batch in reader]
+            [{'x': [1.0, 2.0]}]
+        """
+        from samyama._client.convert.arrow import open_reader
+
+        return open_reader(
+            self._arrow_parts(column_types, is_whole=False), self._conversation.interrupt
+        )
+
+    def __arrow_c_stream__(self, requested_schema: object = None) -> object:
+        """Return the rows to libraries that read Arrow, for example ``polars.DataFrame(db.execute(...))``."""
+        # DuckDB asks several times, and expects all rows each time.
+        if self._table is None:
+            self._table = self.to_arrow()
+        return self._table.__arrow_c_stream__(requested_schema)
+
+    def to_networkx(self) -> networkx.MultiDiGraph[str]:
+        """Return the nodes and relationships that remain as a graph; needs ``pip install 'samyama-db[networkx]'``.
+
+        The graph's keys are element ids. Its attributes are the properties, and also ``labels`` on
+        nodes and ``type`` on edges.
+
+        Raises:
+            ResultError: The result was consumed, or its transaction ended before the rows were fetched.
+
+        Examples:
+            >>> graph = db.execute("CREATE p = (:A)-[:R]->(:B) RETURN p").to_networkx()
+            >>> graph.number_of_nodes(), graph.number_of_edges()
+            (2, 1)
+        """
+        from samyama._client.convert.networks import to_networkx
+
+        return self._convert_all(to_networkx)
+
+    def _repr_html_(self) -> str:
+        """Show the next rows as a table in a notebook. They can still be read afterwards."""
+        from samyama._client.convert.html import ROWS_SHOWN_MAX, render_table
+
+        self._has_row()
+        ahead = list(self._rows)
+        more = len(ahead) > ROWS_SHOWN_MAX or self._summary is None
+        return render_table(self.keys(), [list(row) for row in ahead[:ROWS_SHOWN_MAX]], more=more)
+
+    def _repr_mimebundle_(self, **_: object) -> dict[str, Any]:
+        """Draw the nodes of the next rows in a notebook, if there are any. The table stays as its plain form."""
+        from samyama._client.convert.notebook import graph_bundle
+
+        self._has_row()
+        return graph_bundle(self._rows)
+
+    # ------------------------------------------------------------------------------------------------ fetching
+
+    def _has_row(self) -> bool:
+        """Return True if there is a next row. Fetches rows if none are buffered."""
+        self._buffer(1)
+        return bool(self._rows)
+
+    def _buffer(self, n: int | None) -> None:
+        """Fetch until ``n`` rows are buffered, or all if it is None or there are fewer."""
+        self._require_unconsumed()
+        while self._summary is None and (n is None or len(self._rows) < n):
+            self._require_open()
+            self._fetch(None if n is None else self._fetch_rows)
+
+    def _convert_all(self, convert: Callable[[list[Record]], T]) -> T:
+        """Convert the remaining rows. If that fails, they stay, so that a second attempt does not get only a part."""
+        self._buffer(None)
+        converted = convert([Record(self._keys, row) for row in self._rows])
+        self._rows.clear()
+        return converted
+
+    def _arrow_parts(
+        self, column_types: Mapping[str, str] | None, *, is_whole: bool
+    ) -> Iterator[bytes]:
+        """Yield the remaining rows as the parts of an Arrow stream: one if ``is_whole``."""
+        require("pyarrow", "arrow")
+        encoder = ArrowEncoder(self.keys(), list((column_types or {}).items()))
+        try:
+            while self._move_rows(encoder, None if is_whole else ARROW_FETCH_ROWS):
+                if not is_whole and encoder.has_full_batch():
+                    yield encoder.encode(False)
+            yield encoder.encode(True)
+        except BaseException:
+            # The rows in the encoder are lost, so the rest must not pass for all.
+            self._mark_consumed()
+            raise
+
+    def _move_rows(self, encoder: ArrowEncoder, n: int | None) -> bool:
+        """Give the fetched rows and up to ``n`` more to an encoder. Return False at the end."""
+        self._require_unconsumed()
+        # Rows wait here at the beginning, and after the session has run another statement.
+        encoder.add(list(self._rows))
+        self._rows.clear()
+        if self._summary is not None:
+            return False
+        self._require_open()
+        self._fetch(n, into=encoder)
+        return True
+
+    def _take_rows(self, n: int) -> list[tuple[Any, ...]]:
+        """Return the fetched rows as plain tuples, or else up to ``n`` new ones. None are left if the list is empty."""
+        self._fetch_rows = n
+        self._buffer(1)
+        rows = list(self._rows)
+        self._rows.clear()
+        return rows
+
+    def _take_buffered(self) -> Record | None:
+        """Return the next row if it has been fetched already, else None."""
+        return next(self) if self._rows else None
+
+    def _mark_consumed(self) -> None:
+        """Make every later read fail."""
+        self._consumed = True
+        self._rows.clear()
+
+    def _require_unconsumed(self) -> None:
+        if self._consumed:
+            raise ResultError(f"the result has been consumed: {self._query}")
+
+    def _require_open(self) -> None:
+        if self._closed is not None:
+            raise ResultError(f"{self._closed}: {self._query}")
+
+    def _fetch(
+        self, n: int | None, discard: bool = False, into: ArrowEncoder | None = None
+    ) -> None:
+        try:
+            rows, summary = self._conversation.pull(self._qid, n, discard, into)
+            self._rows.extend(rows)
+            if summary is not None:
+                self._summary = Summary(self._query, summary)
+        except BaseException:
+            self._closed = "the result ended with an error"
+            raise
+
+    @property
+    def _is_streaming(self) -> bool:
+        """True if the engine may still hold rows of this result."""
+        return self._summary is None and self._closed is None
+
+    def _buffer_all(self) -> None:
+        """Take all remaining rows from the engine, so that the session can run another statement."""
+        if self._consumed:
+            self._discard("the result has been consumed")
+        else:
+            self._fetch(None)
+
+    def _discard(self, why: str) -> None:
+        """Make the engine drop the rows that are not fetched yet. ``why`` is told to whoever asks for them."""
+        self._conversation.pull(self._qid, None, True, None)
+        self._closed = why
+
+    def _end(self, why: str) -> None:
+        """Mark the result as ended without asking the engine. ``why`` is told to whoever asks for more rows."""
+        if self._is_streaming:
+            self._closed = why

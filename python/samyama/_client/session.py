@@ -1,0 +1,383 @@
+"""Sessions and transactions, and the retries after a conflict. Names are those of Neo4j's driver."""
+
+from __future__ import annotations
+
+import logging
+import random
+import time
+from collections.abc import Callable, Mapping
+from types import TracebackType
+from typing import Any, Concatenate, Literal, ParamSpec, TypeVar
+
+from samyama._client.conversation import Conversation, Statements
+from samyama._client.parameters import merge_parameters
+from samyama._client.results import FETCH_ROWS, Result
+from samyama.errors import TransientError
+
+__all__ = ["AccessMode", "Backoff", "Query", "Session", "Transaction", "access_mode_of", "retried"]
+
+P = ParamSpec("P")
+T = TypeVar("T")
+
+AccessMode = Literal["READ", "WRITE"]
+
+#: For how long a transaction that meets conflicts is run again, as in Neo4j's driver.
+_RETRY_TIME_S_MAX = 30.0
+_RETRY_PAUSE_S_FIRST, _RETRY_PAUSE_S_MAX = 0.002, 0.5
+
+
+class Query:
+    """A statement with its own options, for :meth:`Session.run`.
+
+    Args:
+        text: The query.
+        metadata: Shown by SHOW TRANSACTIONS. Keys that begin with ``samyama.`` are instructions to the
+            engine.
+        timeout: Seconds after which the engine ends the transaction. It cannot be longer than
+            ``limits.query_timeout_ms``, which also applies with None and 0.
+
+    Examples:
+        >>> db.execute(samyama.Query("RETURN $x", metadata={"app": "shop"}, timeout=30.0), x=1).value()
+        [1]
+    """
+
+    def __init__(
+        self,
+        text: str,
+        metadata: Mapping[str, Any] | None = None,
+        timeout: float | None = None,
+    ) -> None:
+        self.text = text
+        self.metadata = metadata
+        self.timeout = timeout
+
+
+class Session:
+    """Runs one statement or transaction at a time. Made by :meth:`Database.session`.
+
+    Examples:
+        >>> session = db.session()
+        >>> session.run("RETURN $x + $y", {"x": 1}, y=2).value()
+        [3]
+        >>> session.close()
+    """
+
+    def __init__(
+        self,
+        statements: Statements,
+        *,
+        default_access_mode: AccessMode = "WRITE",
+        database: str | None = None,
+        impersonated_user: str | None = None,
+        fetch_size: int = FETCH_ROWS,
+    ) -> None:
+        if default_access_mode not in ("READ", "WRITE"):
+            raise ValueError(f"default_access_mode is READ or WRITE, not {default_access_mode!r}")
+        if fetch_size < 1 and fetch_size != -1:
+            raise ValueError(f"fetch_size is at least 1, or -1 for all rows, not {fetch_size}")
+        self._conversation = Conversation(statements, None if fetch_size == -1 else fetch_size)
+        self._read_only = default_access_mode == "READ"
+        self._database = database
+        self._impersonated_user = impersonated_user
+
+    def __enter__(self) -> Session:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        """Roll back the open transaction, if any. Rows that have not been fetched are lost."""
+        self._conversation.close()
+
+    def run(
+        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
+    ) -> Result:
+        """Run an auto-commit statement. A write is committed when this returns.
+
+        Args:
+            query: The Cypher statement, as text or as a :class:`Query` with options.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            RuntimeError: A transaction is open in this session.
+        """
+        text, metadata, timeout = query, None, None
+        if isinstance(query, Query):
+            text, metadata, timeout = query.text, query.metadata, query.timeout
+        options = self._options(metadata, timeout)
+        return self._conversation.run(str(text), merge_parameters(parameters, named), options)
+
+    def begin_transaction(
+        self, metadata: Mapping[str, Any] | None = None, timeout: float | None = None
+    ) -> Transaction:
+        """Begin a transaction of several statements.
+
+        Args:
+            metadata: Shown by SHOW TRANSACTIONS, as in :class:`Query`.
+            timeout: Seconds after which the engine ends the transaction, as in :class:`Query`.
+
+        Returns:
+            The transaction. As a context manager it commits, or rolls back on an exception.
+
+        Raises:
+            RuntimeError: A transaction is open in this session.
+            ClientError: The database of the session does not exist.
+
+        Examples:
+            >>> with db.session() as session, session.begin_transaction(timeout=30.0) as tx:
+            ...     tx.run("CREATE (:Person)").consume().counters.nodes_created
+            1
+        """
+        self._conversation.begin(self._options(metadata, timeout))
+        return Transaction(self._conversation)
+
+    def execute_read(
+        self, work: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """Run ``work`` in a transaction that may only read.
+
+        Args:
+            work: A function that takes the transaction. It may be called more than once.
+            *args: Further positional arguments of ``work``.
+            **kwargs: Keyword arguments of ``work``.
+
+        Returns:
+            The value that ``work`` returns.
+
+        Raises:
+            TransientError: The transaction still fails after 30 seconds of retries.
+            RuntimeError: A transaction is open in this session.
+            ClientError: A statement is wrong, or tries to write.
+
+        Examples:
+            >>> with db.session() as session:
+            ...     session.execute_read(lambda tx: tx.run("MATCH (n) RETURN count(n)").value())
+            [0]
+        """
+        return self._managed(True, work, *args, **kwargs)
+
+    def execute_write(
+        self, work: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
+    ) -> T:
+        """Run ``work`` in a transaction and commit it. On a conflict, run ``work`` again from the start.
+
+        Args:
+            work: A function that takes the transaction. It may be called more than once.
+            *args: Further positional arguments of ``work``.
+            **kwargs: Keyword arguments of ``work``.
+
+        Returns:
+            The value that ``work`` returns.
+
+        Raises:
+            TransientError: The transaction still fails after 30 seconds of retries.
+            RuntimeError: A transaction is open in this session.
+            ClientError: A statement is wrong, or violates a constraint.
+
+        Examples:
+            >>> def count_up(tx, name):
+            ...     return tx.run("MERGE (c:Counter {name: $name}) SET c.n = coalesce(c.n, 0) + 1 RETURN c.n",
+            ...                   name=name).single(strict=True)[0]
+            >>> with samyama.open() as db, db.session() as session:
+            ...     [session.execute_write(count_up, "visits") for _ in range(3)]
+            [1, 2, 3]
+        """
+        return self._managed(False, work, *args, **kwargs)
+
+    def _managed(
+        self,
+        read_only: bool,
+        work: Callable[Concatenate[Transaction, P], T],
+        *args: P.args,
+        **kwargs: P.kwargs,
+    ) -> T:
+        def once() -> T:
+            with self._begin(read_only) as transaction:
+                return work(transaction, *args, **kwargs)
+
+        return retried(once)
+
+    def _begin(self, read_only: bool) -> Transaction:
+        options = self._options(None, None)
+        self._conversation.begin({**options, "read_only": True} if read_only else options)
+        return Transaction(self._conversation)
+
+    @property
+    def _is_in_transaction(self) -> bool:
+        return self._conversation.transaction is not None
+
+    def _interrupt(self) -> None:
+        """Tell the call that runs on another thread to end soon."""
+        self._conversation.interrupt()
+
+    def _reset(self) -> None:
+        self._conversation.reset()
+
+    def _options(self, metadata: Mapping[str, Any] | None, timeout: float | None) -> dict[str, Any]:
+        options: dict[str, Any] = {}
+        if self._read_only:
+            options["read_only"] = True
+        if self._database is not None:
+            options["database"] = self._database
+        if self._impersonated_user is not None:
+            options["impersonated_user"] = self._impersonated_user
+        if metadata:
+            options["metadata"] = dict(metadata)
+        if timeout is not None:
+            options["timeout_ms"] = round(timeout * 1000)
+        return options
+
+
+class Transaction:
+    """An open transaction. ``with`` commits it at the end, or rolls it back if an exception is raised.
+
+    :meth:`Database.begin` and :meth:`Session.begin_transaction` make transactions.
+
+    Examples:
+        >>> tx = db.begin()
+        >>> tx.run("CREATE (p:Person {name: $name}) RETURN p.name", name="Ada").value()
+        ['Ada']
+        >>> tx.close()
+        >>> tx.closed()
+        True
+    """
+
+    def __init__(self, conversation: Conversation) -> None:
+        self._conversation = conversation
+        #: After this transaction has failed, the session can begin another one, which this object must not touch.
+        self._identity = conversation.transaction
+        self._ended = False
+
+    def __enter__(self) -> Transaction:
+        return self
+
+    def __exit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        trace: TracebackType | None,
+    ) -> None:
+        if self._ended:
+            return
+        if error is None:
+            self.commit()
+        else:
+            self.rollback()
+
+    def run(
+        self, query: str, parameters: Mapping[str, Any] | None = None, /, **named: Any
+    ) -> Result:
+        """Run a statement, which sees the changes of earlier ones. If it fails, the transaction is rolled back.
+
+        Args:
+            query: The Cypher statement.
+            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
+            **named: Parameters by name, which take precedence.
+
+        Returns:
+            The result, whose rows are fetched as they are read.
+
+        Raises:
+            QueryError: The statement does not compile, or fails while it runs.
+            ConstraintError: The statement would violate a constraint.
+            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
+            TransientError: The transaction conflicts with another one. Run it again from the start.
+            RuntimeError: The transaction has ended or failed.
+        """
+        self._require_open()
+        return self._conversation.run(query, merge_parameters(parameters, named), None)
+
+    def closed(self) -> bool:
+        """Return True if the transaction was committed or rolled back, or has failed."""
+        return self._ended or self._conversation.transaction is not self._identity
+
+    def commit(self) -> str:
+        """Commit the transaction. Rows that have not been fetched are lost.
+
+        Returns:
+            The bookmark, which identifies the state of the database after the commit.
+
+        Raises:
+            TransientError: The transaction conflicts with another one. Run it again from the start.
+            RuntimeError: The transaction has ended or failed.
+
+        Examples:
+            >>> tx = db.begin()
+            >>> _ = tx.run("CREATE (:Person)")
+            >>> bookmark = tx.commit()
+            >>> db.execute("MATCH (p:Person) RETURN count(p)").value()
+            [1]
+        """
+        self._require_open()
+        self._ended = True
+        return self._conversation.commit()
+
+    def rollback(self) -> None:
+        """Undo all changes. Does nothing if the transaction has failed, because it is rolled back already.
+
+        Examples:
+            >>> tx = db.begin()
+            >>> _ = tx.run("CREATE (:Person)")
+            >>> tx.rollback()
+            >>> db.execute("MATCH (p:Person) RETURN count(p)").value()
+            [0]
+        """
+        if not self.closed():
+            self._conversation.rollback()
+        self._ended = True
+
+    def close(self) -> None:
+        """Roll the transaction back, unless it has ended."""
+        self.rollback()
+
+    def _require_open(self) -> None:
+        if self._ended:
+            raise RuntimeError("the transaction has ended")
+        if self.closed():
+            self._ended = True
+            raise RuntimeError("the transaction was rolled back when one of its statements failed")
+
+
+def access_mode_of(routing: str) -> AccessMode:
+    """Return the access mode for the option ``routing_`` of ``execute_query``."""
+    if routing not in ("r", "w"):
+        raise ValueError(f"routing_ is 'r' or 'w', not {routing!r}")
+    return "READ" if routing == "r" else "WRITE"
+
+
+class Backoff:
+    """Decides how long a transaction waits before it is run again, and when it is given up."""
+
+    def __init__(self) -> None:
+        self._deadline = time.monotonic() + _RETRY_TIME_S_MAX
+        self._pause_s = _RETRY_PAUSE_S_FIRST
+
+    def pause_s(self, error: TransientError) -> float:
+        """Return the seconds to wait after ``error``. Raise it if the time for retries is used up."""
+        pause_s, self._pause_s = self._pause_s, min(self._pause_s * 2, _RETRY_PAUSE_S_MAX)
+        if time.monotonic() + pause_s >= self._deadline:
+            raise error
+        if pause_s < self._pause_s == _RETRY_PAUSE_S_MAX:
+            logging.getLogger("samyama").warning(
+                "Retrying for up to %d s: %s", _RETRY_TIME_S_MAX, error
+            )
+        # The pause is random, so that two transactions that conflicted do not meet again.
+        return pause_s * random.uniform(0.5, 1.0)
+
+
+def retried(work: Callable[[], T]) -> T:
+    """Call ``work``, and again after a pause each time it raises a TransientError, until the retries are used up."""
+    backoff = Backoff()
+    while True:
+        try:
+            return work()
+        except TransientError as error:
+            time.sleep(backoff.pause_s(error))

@@ -1,0 +1,81 @@
+"""Compiles a text to the bytes of a plan. The engine calls :func:`compile`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence, Set
+
+from samyama._cypher import errors as e
+from samyama._cypher import plan
+from samyama._cypher.catalog import Catalog, decode
+from samyama._cypher.depth import with_room
+from samyama._cypher.errors import CypherError
+from samyama._cypher.parser import TOO_DEEP, parse
+from samyama._cypher.planner import plan_statement
+from samyama._cypher.procedures import Registry
+from samyama._cypher.procedures.registry import decode as decode_registry
+from samyama._cypher.semantic import analyse
+
+__all__ = ["compile", "compile_plan", "do_nothing"]
+
+
+def compile(
+    text: str,
+    literals: Sequence[tuple[int, int]] = (),
+    parameter_types: Mapping[str, str] | None = None,
+    catalog: bytes = b"",
+    procedures: bytes = b"",
+) -> bytes:
+    """Compile one statement.
+
+    Args:
+        text: The query, as the client sent it.
+        literals: Character spans of the literals that the plan cache stripped, in order; the plan refers to
+            them by number.
+        parameter_types: The type class of each parameter that was given.
+        catalog: Names, counts and indexes, as MessagePack; empty: an empty graph.
+        procedures: The declarations of all procedures, as MessagePack; empty: none.
+
+    Raises: CypherError: the query is wrong, or needs what is not supported yet.
+
+    Example:
+        >>> len(compile("RETURN 1 AS one")) > 0
+        True
+    """
+    known = decode(catalog) if catalog else Catalog()
+    registry = decode_registry(procedures)
+
+    def encoded() -> bytes:
+        return plan.encode(compile_plan(text, literals, known, registry, parameter_types))
+
+    try:
+        return with_room(encoded)
+    except RecursionError:
+        raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None
+
+
+def do_nothing() -> None:
+    """Return at once. A thread that enters a function raises the exception that another thread has set for it."""
+
+
+def compile_plan(
+    text: str,
+    literals: Sequence[tuple[int, int]] = (),
+    catalog: Catalog | None = None,
+    registry: Registry | None = None,
+    parameter_types: Mapping[str, str] | None = None,
+    without: Set[str] = frozenset(),
+) -> plan.Plan:
+    """Compiles like :func:`compile`, but returns the plan itself. ``without`` holds names of rules to leave out."""
+    spans = [(start, end) for start, end in literals]
+    registry = registry or Registry()
+
+    def compiled() -> plan.Plan:
+        statement = parse(text, spans)
+        known = catalog or Catalog()
+        analysis = analyse(text, statement, registry, parameter_types, known.composite)
+        return plan_statement(text, statement, known, spans, registry, analysis, without)
+
+    try:
+        return with_room(compiled)
+    except RecursionError:
+        raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None

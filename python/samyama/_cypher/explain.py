@@ -1,0 +1,263 @@
+"""Writes a plan as text for people: a tree of operators, each with a short description."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable
+from typing import Any
+
+from samyama._cypher import plan as p
+
+__all__ = ["Names", "details", "render"]
+
+
+class Names:
+    """Names variables and stripped literals by their numbers.
+
+    A subclass that knows the text of the query can return the names that stand there.
+    """
+
+    def slot(self, number: int) -> str:
+        return f"_{number}"
+
+    def literal(self, number: int) -> str:
+        return f"$#{number}"
+
+
+#: Matches a placeholder for a slot (``_``) or a stripped literal (``#``), with its number.
+#: Descriptions are built with placeholders, which :func:`details` replaces at the end. No query can
+#: contain the character U+0000 that encloses a placeholder.
+_PLACE = re.compile("\0([_#])([0-9]+)\0")
+
+
+def _slot(number: int) -> str:
+    return f"\0_{number}\0"
+
+
+def render(operator: Any, depth: int = 0) -> str:
+    """Returns the tree as text: one line for each operator, its inputs below it and indented by two blanks."""
+    about = details(operator)
+    lines = ["  " * depth + type(operator).__name__ + (f" {about}" if about else "")]
+    for name in ("input", "right", "body"):
+        child = getattr(operator, name, None)
+        if isinstance(child, p.Operator_) and not isinstance(child, p.Argument):
+            lines.append(render(child, depth + 1))
+    if isinstance(operator, p.Union):
+        lines += [render(child, depth + 1) for child in operator.inputs]
+    return "\n".join(lines)
+
+
+def details(operator: Any, names: Names | None = None) -> str:
+    """Describes what an operator does, for example ``_0:Person`` for a scan of a label. Its name is not included."""
+    described = _DETAILS.get(type(operator))
+    if described is None:
+        return ""
+    known = names or Names()
+    calls = {"_": known.slot, "#": known.literal}
+    return _PLACE.sub(lambda found: calls[found[1]](int(found[2])), described(operator))
+
+
+def _arrow(direction: str, what: str) -> str:
+    """Returns the relationship part of a pattern, which the caller puts between its two nodes."""
+    before, after = _ARROWS[direction]
+    return f"{before}[{what}]{after}"
+
+
+def _relationship_scan(operator: p.RelationshipScan) -> str:
+    what = f"{_slot(operator.relationship)}:{'|'.join(operator.types)}"
+    pattern = f"({_slot(operator.start)}){_arrow(operator.direction, what)}({_slot(operator.end)})"
+    return pattern + _id_bounds(operator.relationship, operator.ids)
+
+
+def _id_bounds(slot: int, ids: p.IdBounds | None) -> str:
+    if ids is None:
+        return ""
+    lower = "" if ids.lower is None else f"{_text(ids.lower)} <= "
+    upper = "" if ids.upper is None else f" <= {_text(ids.upper)}"
+    return f" WHERE {lower}id({_slot(slot)}){upper}"
+
+
+def _relationship_seek(operator: p.RelationshipIndexSeek) -> str:
+    what = f"{_slot(operator.relationship)}:{operator.type}({_seek(operator)})"
+    return f"({_slot(operator.start)}){_arrow(operator.direction, what)}({_slot(operator.end)})"
+
+
+def _walk(operator: p.Expand | p.VarLengthExpand) -> str:
+    what = ":" + "|".join(operator.types) if operator.types else ""
+    into = " into" if operator.into else ""
+    if isinstance(operator, p.VarLengthExpand):
+        what += f"*{operator.min}..{'' if operator.max is None else operator.max}"
+        into += " pruned" if operator.distinct_ends else ""
+        into += f" where {_text(operator.predicate)}" if operator.predicate else ""
+        into += f" at most {_texts(operator.longest)}" if operator.longest else ""
+    return (
+        f"({_slot(operator.from_)}){_arrow(operator.direction, what)}({_slot(operator.to)}){into}"
+    )
+
+
+def _stateful(operator: p.StatefulShortestPath) -> str:
+    text = (
+        f"{_text(operator.count)}{' groups' if operator.groups else ''} ({_slot(operator.from_)})"
+    )
+    for segment in operator.segments:
+        text += "()".join(
+            _arrow(step.direction, ":" * bool(step.types) + "|".join(step.types))
+            for step in segment.steps
+        )
+        if segment.is_list:
+            text += f"{{{segment.min},{'' if segment.max is None else segment.max}}}"
+        text += f"({_slot(segment.end)})"
+    return text + (" into" if operator.into else "")
+
+
+def _without(operator: p.Eager) -> str:
+    return f"without {', '.join(map(_slot, operator.dead))}" if operator.dead else ""
+
+
+def _hash_join(operator: p.HashJoin) -> str:
+    return _pairs(map(_text, operator.left_keys), operator.right_keys)
+
+
+def _projection(operator: p.Projection) -> str:
+    return _pairs((f"{_slot(slot)}" for slot in operator.slots), operator.expressions)
+
+
+def _pairs(left: Iterable[str], right: Iterable[p.Expression]) -> str:
+    return ", ".join(f"{one} = {_text(other)}" for one, other in zip(left, right, strict=True))
+
+
+def _aggregation(operator: p.Aggregation) -> str:
+    parts = [
+        f"{_slot(slot)} = {_text(key)}"
+        for slot, key in zip(operator.key_slots, operator.keys, strict=True)
+    ]
+    for one in operator.aggregates:
+        parts.append(f"{_slot(one.slot)} = {one.function}({_texts(one.arguments)})")
+    return ", ".join(parts)
+
+
+def _sort(operator: p.Sort) -> str:
+    keys = [
+        _text(key) + (" DESC" if down else "")
+        for key, down in zip(operator.keys, operator.descending, strict=True)
+    ]
+    return ", ".join(keys) + (f" LIMIT {_text(operator.limit)}" if operator.limit else "")
+
+
+def _seek(operator: p.NodeIndexSeek | p.RelationshipIndexSeek) -> str:
+    """Describes what an index seek asks of each key of the index."""
+    texts = [
+        f"{key} = {_text(value)}" for key, value in zip(operator.keys, operator.equal, strict=False)
+    ]
+    key = operator.keys[min(len(texts), len(operator.keys) - 1)]
+    if operator.in_list is not None:
+        texts.append(f"{key} in {_text(operator.in_list)}")
+    if operator.prefix is not None:
+        texts.append(f"{key} starts_with {_text(operator.prefix)}")
+    if operator.fragment:
+        texts.append(f"{key} may contain {_text(operator.fragment)}")
+    if operator.area:
+        texts.append(f"{key} may lie in {_text(operator.area)}")
+    if operator.lower is not None:
+        texts.append(f"{key} >{'=' if operator.lower_included else ''} {_text(operator.lower)}")
+    if operator.upper is not None:
+        texts.append(f"{key} <{'=' if operator.upper_included else ''} {_text(operator.upper)}")
+    texts = texts or [f"{key} is not null"]
+    if isinstance(operator, p.NodeIndexSeek) and isinstance(operator.descending, bool):
+        texts.append("descending" if operator.descending else "ascending")
+    return ", ".join(texts)
+
+
+def _counted(operator: p.CountStore) -> str:
+    def node(label: str | None) -> str:
+        return f"(:{label})" if label else "()"
+
+    if operator.kind == "nodes":
+        return node(operator.label)
+    types = ":" + "|".join(operator.types) if operator.types else ""
+    return f"{node(operator.start_label)}-[{types}]->{node(operator.end_label)}"
+
+
+def _texts(expressions: Iterable[p.Expression]) -> str:
+    return ", ".join(map(_text, expressions))
+
+
+def _text(expression: Any) -> str:
+    written = _TEXTS.get(type(expression))
+    return written(expression) if written is not None else type(expression).__name__
+
+
+def _comparison(expression: p.Comparison) -> str:
+    parts = [_text(expression.operands[0])]
+    for operator, operand in zip(expression.operators, expression.operands[1:], strict=True):
+        parts += [operator, _text(operand)]
+    return " ".join(parts)
+
+
+def _has_labels(expression: p.HasLabels) -> str:
+    name = expression.labels.name if isinstance(expression.labels, p.LabelName) else "..."
+    return f"{_text(expression.entity)}:{name}"
+
+
+def _function(expression: p.Function) -> str:
+    if expression.name in (p.HAS_ALL_LABELS, p.HAS_ANY_LABEL):
+        entity, value = map(_text, expression.arguments)
+        return f"{entity}:${'any' if expression.name == p.HAS_ANY_LABEL else ''}({value})"
+    return f"{expression.name}({_texts(expression.arguments)})"
+
+
+def _run_on_graph(operator: p.RunOnGraph) -> str:
+    graph = operator.graph
+    name = graph.value if isinstance(graph, p.Literal) else _text(graph)
+    pieces = (piece if isinstance(piece, str) else f"\0#{piece}\0" for piece in operator.text)
+    return f"{name}: {''.join(pieces)}"
+
+
+_ARROWS = {"out": ("-", "->"), "in": ("<-", "-"), "both": ("-", "-")}
+#: Writes the description of an operator. Operators that are missing here have no description.
+_DETAILS: dict[type, Callable[[Any], str]] = {
+    p.NodeByLabelScan: lambda o: f"{_slot(o.slot)}:{o.label}{_id_bounds(o.slot, o.ids)}",
+    p.AllNodesScan: lambda o: f"{_slot(o.slot)}{_id_bounds(o.slot, o.ids)}",
+    p.NodeByIdSeek: lambda o: f"{_slot(o.slot)} = {_text(o.ids)}",
+    p.NodeIndexSeek: lambda o: f"{_slot(o.slot)}:{o.label}({_seek(o)})",
+    p.RelationshipIndexSeek: _relationship_seek,
+    p.RelationshipScan: _relationship_scan,
+    p.HashJoin: _hash_join,
+    p.StatefulShortestPath: _stateful,
+    p.Eager: _without,
+    p.DynamicLabelNodeLookup: lambda o: (
+        f"{_slot(o.slot)}:$({_text(o.labels)}) {_pairs(o.keys, o.values)}".strip()
+    ),
+    p.CountStore: lambda o: f"{_slot(o.slot)} = {_counted(o)}",
+    p.Delete: lambda o: _texts(o.targets),
+    p.Expand: _walk,
+    p.VarLengthExpand: _walk,
+    p.Filter: lambda o: _text(o.predicate),
+    p.Projection: _projection,
+    p.Aggregation: _aggregation,
+    p.Sort: _sort,
+    p.Skip: lambda o: _text(o.count),
+    p.Limit: lambda o: _text(o.count),
+    p.Unwind: lambda o: f"{_slot(o.slot)} in {_text(o.list)}",
+    p.Create: lambda o: f"{len(o.nodes)} nodes, {len(o.relationships)} relationships",
+    p.ProcedureCall: lambda o: o.name,
+    p.RunOnGraph: _run_on_graph,
+}
+#: Writes an expression. Kinds of expressions that are missing here are shown by the name of the
+#: kind.
+_TEXTS: dict[type, Callable[[Any], str]] = {
+    p.Literal: lambda e: "null" if e.value is None else repr(e.value),
+    p.Parameter: lambda e: f"${e.name}",
+    p.AutoParameter: lambda e: f"\0#{e.index}\0",
+    p.Slot: lambda e: f"{_slot(e.slot)}",
+    p.Property: lambda e: f"{_text(e.entity)}.{e.key}",
+    p.Comparison: _comparison,
+    p.Binary: lambda e: f"({_text(e.left)} {e.operator} {_text(e.right)})",
+    p.And: lambda e: " AND ".join(map(_text, e.operands)),
+    p.Or: lambda e: " OR ".join(map(_text, e.operands)),
+    p.Unary: lambda e: f"{e.operator}({_text(e.operand)})",
+    p.Function: _function,
+    p.HasLabels: _has_labels,
+    p.Once: lambda e: _text(e.value),
+    p.ListLiteral: lambda e: f"[{_texts(e.items)}]",
+}

@@ -1,0 +1,226 @@
+"""Parses GRANT, DENY and REVOKE, of privileges and of roles.
+
+A privilege on several labels or databases becomes several rows, as SHOW PRIVILEGES shows them.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from itertools import product
+from operator import sub
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.lexer import EOF, NAME, OPERATOR, PARAMETER, QUOTED
+from samyama._cypher.parser.clauses import Clauses
+from samyama._cypher.privileges import Privilege, find
+
+__all__ = ["Privileges"]
+
+#: The greatest number of words that name a privilege: EXECUTE BOOSTED USER DEFINED FUNCTIONS.
+WORDS_MAX = 5
+#: The lists of a command multiply. This bounds the number of their combinations, and the size of the names in these.
+COMBINATIONS_MAX = 10_000
+COMBINED_CHARACTERS_MAX = 4 << 20
+#: The kinds of elements, with the kinds of segments that each word means.
+ELEMENTS = {
+    "ELEMENT": ("NODE", "RELATIONSHIP"),
+    "NODE": ("NODE",),
+    "RELATIONSHIP": ("RELATIONSHIP",),
+}
+#: The resource of a privilege on a whole graph or on all data. That of the others is ``database``.
+RESOURCES = {"GRAPH": "graph", "DATA": "all_data"}
+#: The fields ``segment``, ``pattern`` and ``user`` of a row.
+Segment = tuple[str, str, ast.Expr | None]
+
+
+class Privileges(Clauses):
+    """The part of the parser for GRANT, DENY and REVOKE."""
+
+    def account_name(self, what: str) -> ast.Expr:
+        """Parses the name of a user, role or database, which can be a parameter."""
+        start = self.start()
+        if self.kinds[self.at] == PARAMETER:
+            self.at += 1
+            return ast.Parameter(start, self.end(), str(self.values[self.at - 1]))
+        name = self.expect_name(f"{what} or a parameter")
+        return ast.Literal(start, self.end(), name)
+
+    def account_names(self, what: str) -> list[ast.Expr]:
+        names = [self.account_name(what)]
+        while self.accept_op(","):
+            names.append(self.account_name(what))
+        return names
+
+    def database_name(self) -> ast.Expr:
+        """Parses the name of a database. Such names are not case-sensitive."""
+        name = self.account_name("the name of a database")
+        if isinstance(name, ast.Literal):
+            parts = [str(name.value)]
+            while self.accept_op("."):
+                parts.append(self.expect_name("the name of a database"))
+            name.value, name.end = ".".join(parts).lower(), self.end()
+            if name.value == "*":
+                self.fail("A database cannot have the name `*`", e.BAD_NAME, name.start)
+        return name
+
+    def change_privileges(self) -> ast.Command:
+        """Parses a whole GRANT, DENY or REVOKE."""
+        start, word = self.start(), self.uppers[self.at]
+        self.at += 1
+        if word != "DENY" and self._begins_roles():
+            self.at += 1
+            roles = self.account_names("the name of a role")
+            self.expect_word("FROM" if word == "REVOKE" else "TO")
+            users = self.account_names("the name of a user")
+            self._check_combinations(start, len(roles) * len(users))
+            return ast.AssignRoles(start, self.end(), roles, users, word == "REVOKE")
+        if self.is_word("IMMUTABLE"):
+            self.fail("IMMUTABLE privileges are not supported", e.NOT_SUPPORTED)
+        change = word.lower()
+        if word == "REVOKE" and (self.is_word("GRANT") or self.is_word("DENY")):
+            change += f"_{self.uppers[self.at].lower()}"
+            self.at += 1
+        rows = self._rows()
+        self.expect_word("FROM" if word == "REVOKE" else "TO")
+        end, roles = self.end(), self.account_names("the name of a role")
+        self._check_combinations(start, len(rows) * len(roles))
+        return ast.ChangePrivileges(start, end, change, rows, roles)
+
+    def _check_combinations(self, start: int, count: int) -> None:
+        own = slice(bisect_left(self.starts, start), self.at)
+        longest = max(map(sub, self.ends[own], self.starts[own]))
+        count_max = min(COMBINATIONS_MAX, COMBINED_CHARACTERS_MAX // longest)
+        if count > count_max:
+            message = f"This command has {count} combinations of names, and the limit is {count_max}; split it"
+            self.fail(message, e.TOO_MANY_COMBINATIONS, start)
+
+    def _begins_roles(self) -> bool:
+        """Returns whether names of roles follow, and not the privilege ROLE MANAGEMENT."""
+        is_role = self.is_word("ROLE") or self.is_word("ROLES")
+        return is_role and not self.is_words("ROLE", "MANAGEMENT", "ON")
+
+    # --------------------------------------------------------------------------------------------- one privilege
+
+    def _rows(self) -> list[ast.PrivilegeRow]:
+        """Parses a privilege with what it is on, up to TO or FROM."""
+        start = self.start()
+        found = self._privilege()
+        takes = found[0].takes
+        resource, parts = None, None
+        segments: list[Segment] = [("database", "*", None)]
+        if "properties" in takes:
+            self.expect_op("{")
+            resource, parts = "property", self._names_or_all("a property key")
+            self.expect_op("}")
+        elif "labels" in takes:
+            resource, parts = "label", self._names_or_all("a label")
+        elif "users" in takes:
+            segments = self._users()
+        elif takes and takes <= {"PROCEDURE", "FUNCTION", "SETTING"}:
+            segments = [(kind, name, None) for kind in takes for name in self._globs()]
+        self.expect_word("ON")
+        graph = "HOME" if self.is_word("HOME") else "*"
+        privilege, databases = self._target(found)
+        if privilege.on == "GRAPH":
+            segments = self._elements_of(privilege)
+        resource = resource or RESOURCES.get(privilege.on, "database")
+        parts = parts or ["*"]
+        self._check_combinations(start, len(databases) * len(parts) * len(segments))
+        return [
+            ast.PrivilegeRow(
+                start, self.end(), privilege.action, resource, part, graph, database, *segment
+            )
+            for database, part, segment in product(databases, parts, segments)
+        ]
+
+    def _privilege(self) -> list[Privilege]:
+        """Parses the words that name a privilege, and returns all that they can mean."""
+        words: list[str] = []
+        while len(words) < WORDS_MAX and self.kinds[self.at + len(words)] == NAME:
+            words.append(self.uppers[self.at + len(words)])
+        count, found = find(" ".join(words))
+        if not found:
+            self.fail_expected("a privilege such as MATCH {*}, ACCESS or CREATE USER")
+        self.at += count
+        return found
+
+    def _names_or_all(self, what: str) -> list[str] | None:
+        """Parses ``*`` or names. Returns None for ``*``."""
+        if self.accept_op("*"):
+            return None
+        names = [self.expect_name(f"{what} or '*'")]
+        while self.accept_op(","):
+            names.append(self.expect_name(what))
+        if "*" in names:
+            self.fail("A privilege cannot be about the name `*`", e.BAD_NAME)
+        return names
+
+    def _users(self) -> list[Segment]:
+        """Parses ``(*)`` or ``(user, ...)``. Without them all users are meant."""
+        segments: list[Segment] = [("USER", "*", None)]
+        if not self.accept_op("("):
+            return segments
+        if not self.accept_op("*"):
+            segments = [
+                ("USER", "", user) for user in self.account_names("the name of a user or '*'")
+            ]
+        self.expect_op(")")
+        return segments
+
+    def _globs(self) -> list[str]:
+        globs = [self._glob()]
+        while self.accept_op(","):
+            globs.append(self._glob())
+        return globs
+
+    def _glob(self) -> str:
+        """Parses a pattern for names, such as ``apoc.*``. It ends at the first blank."""
+        parts, first = [], self.at
+        while self.kinds[self.at] != EOF and (self.at == first or self.start() == self.end()):
+            if self.kinds[self.at] == OPERATOR and self.uppers[self.at] not in (".", "*", "?"):
+                break
+            is_quoted = self.kinds[self.at] == QUOTED
+            text = self.text[self.start() : self.ends[self.at]]
+            parts.append(str(self.values[self.at]) if is_quoted else text)
+            self.at += 1
+        if not parts:
+            self.fail_expected("a name or a pattern such as apoc.*")
+        return "".join(parts)
+
+    # ------------------------------------------------------------------------------------------- what it is on
+
+    def _target(self, found: list[Privilege]) -> tuple[Privilege, list[ast.Expr | None]]:
+        """Parses what stands between ON and the elements. Returns the privilege that fits, and the databases."""
+        at, is_home = self.start(), self.accept_word("HOME")
+        word = self.uppers[self.at].removesuffix("S") if not self.is_word("DBMS") else "DBMS"
+        if self.is_word("CIDR"):
+            self.fail("LOAD ON CIDR is not supported; write LOAD ON ALL DATA", e.NOT_SUPPORTED)
+        if self.is_words("ALL", "DATA"):
+            self.at, word = self.at + 1, "DATA"
+        privilege = next((one for one in found if one.on == word), None)
+        if privilege is None or (is_home and word not in ("GRAPH", "DATABASE")):
+            wanted = " or ".join(f"ON {'ALL ' * (one.on == 'DATA')}{one.on}" for one in found)
+            self.fail(f"{found[0].words} is a privilege {wanted}", at=at)
+        self.at += 1
+        if is_home or word in ("DBMS", "DATA") or self.accept_op("*"):
+            return privilege, [None]
+        graphs: list[ast.Expr | None] = [self.database_name()]
+        while self.accept_op(","):
+            graphs.append(self.database_name())
+        return privilege, graphs
+
+    def _elements_of(self, privilege: Privilege) -> list[Segment]:
+        """Parses ELEMENTS, NODES or RELATIONSHIPS with their names. Without them all elements are meant."""
+        if "labels" in privilege.takes:
+            return [("NODE", "*", None)]
+        kinds, names = ELEMENTS["ELEMENT"], None
+        if "entities" in privilege.takes:
+            word = self.uppers[self.at].removesuffix("S")
+            if word == "FOR":
+                message = "Privileges for a pattern with properties are not supported"
+                self.fail(message, e.NOT_SUPPORTED)
+            if word in ELEMENTS:
+                self.at += 1
+                kinds, names = ELEMENTS[word], self._names_or_all("a label or type")
+        return [(kind, name, None) for name in names or ["*"] for kind in kinds]

@@ -1,0 +1,291 @@
+"""Parses whole statements: queries, their composition by UNION, NEXT and WHEN, and commands."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.depth import with_room
+from samyama._cypher.errors import CypherError
+from samyama._cypher.lexer import EOF, FLOAT, INTEGER, QUOTED, tokenize
+from samyama._cypher.parser.commands import Commands
+
+__all__ = ["TOO_DEEP", "parse", "parse_expression"]
+
+#: The error message if Python's recursion limit is reached before the parser's own limits.
+TOO_DEEP = "The query nests too deep; split it into several clauses"
+RUNTIMES = ("slotted", "interpreted", "legacy", "pipelined", "parallel", "default")
+#: These options tune Neo4j's planner and runtime, and cannot change an answer. In lower case.
+TUNING_OPTIONS = (
+    *("planner", "replan", "connectcomponentsplanner", "updatestrategy", "inferschemaparts"),
+    *("expressionengine", "operatorengine", "interpretedpipesfallback", "cache"),
+    *("parallelruntimesupport", "eageranalyzer", "statefulshortestplanningmode"),
+)
+
+
+class Parser(Commands):
+    """The complete parser."""
+
+    def statement(self) -> ast.Statement:
+        """Parses one statement. Of a prefix such as ``CYPHER 5 planner=cost``, only ``runtime`` has an effect."""
+        start, mode, runtime = self.start(), "run", ""
+        versions: set[str] = set()
+        while True:
+            if self.is_word("CYPHER") and not self.is_op("(", 1):
+                runtime = self._prefix(versions) or runtime
+            elif self.accept_word("EXPLAIN"):
+                mode = "explain"
+            elif self.accept_word("PROFILE"):
+                mode = "profile"
+            else:
+                break
+        use = self._use()
+        body: ast.Query | ast.Command | None = self.command()
+        if body is None:
+            body = self.query(use)
+            # It can also stand in braces, or behind `WITH *`.
+            use = body.parts[0].use
+        elif use is not None and use.name is None:
+            self.fail("A command needs the name of its graph behind USE", at=use.start)
+        self.accept_op(";")
+        if self.kinds[self.at] != EOF:
+            self.fail_expected("a clause or the end of the query")
+        database = None if use is None else use.name
+        if self.inlined_literals or self._may_compare_literals_in_names():
+            self.stripped.is_value_used = True
+        return ast.Statement(start, self.end(), mode, body, self.stripped, database, runtime)
+
+    def _may_compare_literals_in_names(self) -> bool:
+        """Returns whether the values of stripped literals can decide if a column has the same name as something else.
+
+        ``RETURN 1, 2`` is valid and ``RETURN 1, 1`` is not. For the parts of a UNION it is the other way round.
+        """
+        shapes = [
+            tuple(self.uppers[at] for at in column)
+            for column in self.unaliased_columns
+            if any(self.starts[at] in self.literals for at in column)
+        ]
+        if not shapes:
+            return False
+        return len(set(shapes)) < len(shapes) or any(
+            kind == QUOTED and not str(value).isidentifier()
+            for kind, value in zip(self.kinds, self.values, strict=True)
+        )
+
+    def _prefix(self, versions: set[str]) -> str:
+        """Parses CYPHER with its options, and adds its version. Returns the runtime that it names, or an empty text."""
+        runtime = ""
+        self.at += 1
+        if self.kinds[self.at] in (INTEGER, FLOAT):
+            at = self.start()
+            versions.add(self.version())
+            if len(versions) > 1:
+                self.fail("A statement has one version of Cypher", e.BAD_OPTION, at)
+        while self.is_name() and self.is_op("=", 1):
+            at, option = self.start(), self.expect_name().lower()
+            self.at += 1
+            value = self.expect_name("the value of the option").lower()
+            if option == "runtime":
+                if value not in RUNTIMES:
+                    self.fail(f"The runtimes are {', '.join(RUNTIMES)}", e.BAD_OPTION, at)
+                runtime = value
+            elif option not in TUNING_OPTIONS:
+                self.fail(f"Unsupported option `{option}`", e.BAD_OPTION, at)
+        return runtime
+
+    def _use(self) -> ast.Use | None:
+        """Parses USE, if it stands here."""
+        if not (self.is_word("USE") and self.is_name(1)):
+            return None
+        start = self.start()
+        self.expect_word("USE")
+        at = self.start()
+        name = self.database_name()
+        assert isinstance(name, ast.Literal), "a name stands here, not a parameter"
+        graph = str(name.value)
+        if not self.accept_op("("):
+            return ast.Use(start, self.end(), graph)
+        if graph not in ("graph.byname", "graph.byelementid"):
+            message = f"USE takes a name, graph.byName() or graph.byElementId(), not {graph}()"
+            self.fail(message, e.UNKNOWN_FUNCTION, at)
+        argument = self.expression()
+        self.expect_op(")")
+        return ast.Use(start, self.end(), None, graph, argument)
+
+    def query(self, use: ast.Use | None = None) -> ast.Query:
+        """Parses a query. ``use`` is the USE at the beginning of the statement, which was read before.
+
+        Queries that are joined by NEXT become one list of clauses.
+        """
+        start, first = self.start(), self._union(use)
+        if not self.is_word("NEXT"):
+            return first
+        clauses = self._as_clauses(first)
+        while self.accept_word("NEXT"):
+            clauses.append(ast.Next(self.starts[self.at - 1], self.end()))
+            clauses += self._as_clauses(self._union())
+        return _of_clauses(start, self.end(), clauses)
+
+    def _as_clauses(self, query: ast.Query) -> list[ast.Clause]:
+        """Returns the clauses for a query that stands beside NEXT or behind THEN."""
+        if (use := _first_use(query)) is not None:
+            message = "USE is not supported beside NEXT or in WHEN; write USE name { ... } around the whole query"
+            self.fail(message, e.NOT_SUPPORTED, use.start)
+        return _unwrapped(query).clauses
+
+    def _union(self, use: ast.Use | None = None) -> ast.Query:
+        """Parses the queries that UNION joins, which may be one, or a WHEN."""
+        if use is None and self.is_word("WHEN"):
+            return self._conditional()
+        start = self.start()
+        parts, all_flags = [self._single_query(use)], []
+        while self.accept_word("UNION"):
+            all_flags.append(self.accept_word("ALL"))
+            if not all_flags[-1]:
+                self.accept_word("DISTINCT")
+            parts.append(self._single_query())
+        return ast.Query(start, self.end(), parts, all_flags)
+
+    def _conditional(self) -> ast.Query:
+        """Parses ``WHEN a THEN x WHEN b THEN y ELSE z``.
+
+        The number of the branch is computed first, so that no condition sees what a branch has written::
+
+            LET branch = CASE WHEN a THEN 0 WHEN b THEN 1 ELSE 2 END
+            { FILTER branch = 0 { x } UNION ALL FILTER branch = 1 { y } UNION ALL FILTER branch = 2 { z } }
+        """
+        start = self.start()
+        name = f"\0branch{start}"
+        choice = ast.Case(start, start, None, [], [], None)
+        parts: list[ast.SingleQuery] = []
+        while choice.otherwise is None and (self.is_word("WHEN") or self.is_word("ELSE")):
+            at = self.start()
+            number = ast.Literal(at, at, len(parts))
+            if self.accept_word("ELSE"):
+                choice.otherwise = number
+            else:
+                self.expect_word("WHEN")
+                choice.whens.append(self.expression())
+                choice.thens.append(number)
+                self.expect_word("THEN")
+            body = self._single_query()
+            clauses = self._as_clauses(ast.Query(at, body.end, [body], []))
+            test = ast.Comparison(at, at, [ast.Variable(at, at, name), number], ["="])
+            chosen = ast.Projection(at, at, False, False, True, [], [], None, None, test)
+            branch = ast.Operand(at, body.end, _of_clauses(at, body.end, clauses), per_row=True)
+            parts.append(ast.SingleQuery(at, body.end, [chosen, branch]))
+        end, item = self.end(), ast.Item(start, start, choice, name, True)
+        choose = ast.Projection(
+            start, start, False, False, True, [item], [], None, None, None, True
+        )
+        branches = ast.Query(start, end, parts, [True] * (len(parts) - 1))
+        return _of_clauses(start, end, [choose, ast.Operand(start, end, branches, per_row=True)])
+
+    def _braces(self, use: ast.Use | None) -> ast.SingleQuery:
+        start = self.start()
+        self.expect_op("{")
+        self.enter()
+        inner = self.query()
+        self.leave()
+        self.expect_op("}")
+        if use is None:
+            return _unwrapped(inner)
+        if _first_use(inner) is None:
+            return ast.SingleQuery(start, self.end(), _unwrapped(inner).clauses, use)
+        return ast.SingleQuery(start, self.end(), [ast.Operand(start, inner.end, inner)], use)
+
+    def _single_query(self, use: ast.Use | None = None) -> ast.SingleQuery:
+        start = self.start()
+        use = use or self._use()
+        if self.is_op("{"):
+            return self._braces(use)
+        clauses: list[ast.Clause] = []
+        while (clause := self.clause()) is not None:
+            clauses.append(clause)
+            at = self.start()
+            if (later := self._use()) is not None:
+                # Only the WITH that imports the variables of a subquery can stand before USE.
+                if use is not None or len(clauses) > 1 or not _names_only(clause):
+                    message = "USE can only appear at the beginning of a (sub-)query"
+                    self.fail(message, e.MISPLACED_USE, at)
+                use = later
+        if not clauses:
+            self.fail_expected("a clause such as MATCH, CREATE or RETURN")
+        return ast.SingleQuery(start, self.end(), clauses, use)
+
+    def subquery_body(self) -> ast.Query:
+        """Parses the inside of EXISTS, COUNT or COLLECT, which is a query, or only patterns with WHERE."""
+        start = self.start()
+        if self.is_op("(") or (self.is_name() and self.is_op("=", 1)) or self.begins_match_mode():
+            paths = self.graph_pattern()
+            where = self.expression() if self.accept_word("WHERE") else None
+            match = ast.Match(start, self.end(), False, paths, where)
+            return ast.Query(start, self.end(), [ast.SingleQuery(start, self.end(), [match])], [])
+        return self.query()
+
+
+def _of_clauses(start: int, end: int, clauses: list[ast.Clause]) -> ast.Query:
+    return ast.Query(start, end, [ast.SingleQuery(start, end, clauses)], [])
+
+
+def _unwrapped(query: ast.Query) -> ast.SingleQuery:
+    """Returns the only part of a query, or a part that has the whole UNION as its only clause."""
+    if len(query.parts) == 1:
+        return query.parts[0]
+    return ast.SingleQuery(query.start, query.end, [ast.Operand(query.start, query.end, query)])
+
+
+def _first_use(query: ast.Query) -> ast.Use | None:
+    """Returns a USE of the query itself. Those of its subqueries do not count."""
+    for part in query.parts:
+        inner = (_first_use(one.query) for one in part.clauses if isinstance(one, ast.Operand))
+        if (use := part.use or next(filter(None, inner), None)) is not None:
+            return use
+    return None
+
+
+def _names_only(clause: ast.Clause) -> bool:
+    """Returns whether a clause is a WITH that only names variables."""
+    if not isinstance(clause, ast.Projection) or clause.is_return:
+        return False
+    return all(isinstance(item.expression, ast.Variable) for item in clause.items)
+
+
+def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:
+    """Parses one statement.
+
+    Args:
+        text: The statement.
+        literals: The start and end of each literal that the plan cache stripped, in order.
+
+    Raises: CypherError: the text is not valid Cypher.
+
+    Example:
+        >>> parse("RETURN 1 + 2 AS three").body.parts[0].clauses[0].items[0].name
+        'three'
+    """
+    tokens = tokenize(text)
+    if literals:
+        # The plan cache has a lexer of its own. Where the two disagreed, the plan would contain the
+        # literal's value and be reused for a text with another value.
+        ends = dict(zip(tokens.starts, tokens.ends, strict=True))
+        assert all(ends.get(start) == end for start, end in literals), "what is stripped is a token"
+    numbers = {start: number for number, (start, _) in enumerate(literals)}
+    try:
+        return with_room(lambda: Parser(tokens, numbers).statement())
+    except RecursionError:
+        # The caller's own calls count too, so Python's limit can be reached before the parser's.
+        raise CypherError(text, 0, TOO_DEEP, e.NESTED_TOO_DEEP) from None
+
+
+def parse_expression(text: str) -> ast.Expr:
+    """Parses a text that is one expression, such as the default value of an argument.
+
+    Raises: CypherError: the text is not an expression.
+    """
+    parser = Parser(tokenize(text), {})
+    found = parser.expression()
+    if parser.kinds[parser.at] != EOF:
+        parser.fail_expected("the end of the expression")
+    return found

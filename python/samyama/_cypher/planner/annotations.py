@@ -1,0 +1,202 @@
+"""Adds what EXPLAIN shows to a finished plan: a description of each operator and its estimated number of rows.
+
+The estimates use the same counts and assumptions as ``estimates``, but work on operators instead of
+a query graph.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+import msgspec
+
+from samyama._cypher import plan as p
+from samyama._cypher.catalog import Catalog
+from samyama._cypher.explain import Names, details
+from samyama._cypher.planner.estimates import (
+    FILE_GUESS,
+    GROUPS_SHARE,
+    LIST_GUESS,
+    list_length,
+    path_rows,
+    share_of,
+)
+from samyama._cypher.planner.rules.index_seek import BETWEEN_SHARE, PREFIX_SHARE, RANGE_SHARE
+
+__all__ = ["annotate"]
+
+#: The fields of each operator that hold further inputs beside ``input``.
+_SIDES: dict[type, tuple[str, ...]] = {
+    kind: tuple(name for name in ("right", "body") if name in kind.__struct_fields__)
+    for kind in p.Operator_.__subclasses__()
+}
+
+
+def annotate(
+    operator: Any,
+    catalog: Catalog,
+    argument_rows: float = 1.0,
+    names: Names | None = None,
+    labels: dict[int, str] | None = None,
+) -> Any:
+    """Returns the operator with descriptions and estimates, also for all operators below it.
+
+    ``argument_rows`` is the number of rows that ``Argument`` returns, for all runs of this part of
+    the plan together. ``labels`` holds a label of each slot that has one. The caller leaves it out.
+    """
+    if labels is None:
+        labels = {}
+        _find_labels(operator, labels)
+    kind = type(operator)
+    if kind is p.Argument:
+        return msgspec.structs.replace(operator, info=p.Info(rows=argument_rows))
+    changes: dict[str, Any] = {}
+    before, right = argument_rows, 0.0
+    child = getattr(operator, "input", None)
+    if isinstance(child, p.Operator_):
+        changes["input"] = child = annotate(child, catalog, argument_rows, names, labels)
+        before = child.info.rows
+    for name in _SIDES[kind]:
+        child = getattr(operator, name, None)
+        if isinstance(child, p.Operator_):
+            is_join = isinstance(operator, p.HashJoin | p.CartesianProduct)
+            outer = argument_rows if is_join else before
+            changes[name] = child = annotate(child, catalog, outer, names, labels)
+            right = child.info.rows
+    if kind is p.Union:
+        changes["inputs"] = [
+            annotate(one, catalog, argument_rows, names, labels) for one in operator.inputs
+        ]
+        rows = sum(one.info.rows for one in changes["inputs"])
+    elif isinstance(operator, p.Expand | p.VarLengthExpand):
+        rows = before * _fan_out(operator, catalog, labels.get(operator.from_))
+    else:
+        counted = _ROWS.get(kind)
+        rows = before if counted is None else counted(operator, before, right, catalog)
+    changes["info"] = p.Info(details=details(operator, names), rows=rows)
+    return msgspec.structs.replace(operator, **changes)
+
+
+def _find_labels(operator: Any, labels: dict[int, str]) -> None:
+    """Notes a label for each slot, from the scans, seeks and filters of a plan."""
+    match operator:
+        case p.NodeByLabelScan() | p.NodeIndexSeek():
+            labels[operator.slot] = operator.label
+        case p.Filter(
+            predicate=p.HasLabels(entity=p.Slot(slot=slot), labels=p.LabelName(name=name))
+        ):
+            labels.setdefault(slot, name)
+    for name in ("input", *_SIDES[type(operator)]):
+        child = getattr(operator, name, None)
+        if isinstance(child, p.Operator_):
+            _find_labels(child, labels)
+    for child in getattr(operator, "inputs", ()):
+        _find_labels(child, labels)
+
+
+def _relationships(types: list[str], catalog: Catalog) -> float:
+    if not types:
+        return float(catalog.relationships)
+    return float(sum(catalog.types.get(name, 0) for name in types))
+
+
+def _fan_out(walk: p.Expand | p.VarLengthExpand, catalog: Catalog, label: str | None) -> float:
+    """Returns the estimated number of rows for each input row of an expansion.
+
+    ``label`` is a label of the node at which it begins.
+    """
+    onward = _relationships(walk.types, catalog) / max(1, catalog.nodes)
+    if walk.direction == "both":
+        onward *= 2
+    degree = onward
+    if label is not None and label in catalog.patterns:
+        by_type = catalog.patterns[label]
+        sides = [by_type.get(name, (0, 0)) for name in walk.types or ("",)]
+        out, into = sum(one for one, _ in sides), sum(other for _, other in sides)
+        total = {"out": out, "in": into, "both": out + into}[walk.direction]
+        degree = total / max(1, catalog.labels.get(label, 0))
+    if isinstance(walk, p.VarLengthExpand):
+        rows = path_rows(walk.min, walk.max, degree, onward)
+        degree = min(rows, float(catalog.nodes)) if walk.distinct_ends else rows
+    return degree / max(1, catalog.nodes) if walk.into else degree
+
+
+def _sought(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog) -> float:
+    """Returns the estimated number of rows for each input row of an index seek."""
+    entity, name = (
+        ("node", seek.label) if isinstance(seek, p.NodeIndexSeek) else ("relationship", seek.type)
+    )
+    index = next(
+        (
+            index
+            for index in catalog.indexes
+            if index.entity == entity and index.label == name and index.keys == seek.keys
+        ),
+        None,
+    )
+    if index is None:
+        return 1.0
+    each = index.entries / max(1, index.distinct)
+    if len(seek.equal) == len(seek.keys):
+        return each
+    if seek.in_list is not None:
+        return each * list_length(seek.in_list)
+    share = PREFIX_SHARE if seek.prefix or seek.fragment or seek.area else RANGE_SHARE
+    if seek.lower is not None and seek.upper is not None:
+        share = BETWEEN_SHARE
+    return index.entries * share / (max(1, index.distinct) if seek.equal else 1)
+
+
+def _share(predicate: p.Expression, catalog: Catalog) -> float:
+    """Returns the estimated share of rows that fulfil a predicate."""
+    if isinstance(predicate, p.And):
+        share = 1.0
+        for operand in predicate.operands:
+            share *= _share(operand, catalog)
+        return share
+    if isinstance(predicate, p.HasLabels) and isinstance(predicate.labels, p.LabelName):
+        return min(1.0, catalog.labels.get(predicate.labels.name, 0) / max(1, catalog.nodes))
+    return share_of(predicate)
+
+
+def _at_most(count: p.Expression, rows: float) -> float:
+    """Limits a number of rows by the LIMIT in the plan, or by ten if the plan cache stripped the number."""
+    if isinstance(count, p.Literal) and isinstance(count.value, int):
+        return min(rows, float(count.value))
+    return min(rows, LIST_GUESS)
+
+
+def _rows_sorted(operator: p.Sort, before: float, _: float, __: Catalog) -> float:
+    return before if operator.limit is None else _at_most(operator.limit, before)
+
+
+def _rows_scanned(operator: p.RelationshipScan, before: float, _: float, catalog: Catalog) -> float:
+    both = 2 if operator.direction == "both" else 1
+    return before * _relationships(operator.types, catalog) * both
+
+
+#: Estimates the rows of an operator. The arguments are the operator, the rows of its input, the
+#: rows of its right side for all input rows together, and the catalogue. Operators that are missing
+#: here return one row for each input row.
+_ROWS: dict[type, Callable[[Any, float, float, Catalog], float]] = {
+    p.AllNodesScan: lambda _, before, __, catalog: before * catalog.nodes,
+    p.NodeByLabelScan: lambda o, before, _, catalog: before * catalog.labels.get(o.label, 0),
+    p.NodeIndexSeek: lambda o, before, _, catalog: before * _sought(o, catalog),
+    p.RelationshipIndexSeek: lambda o, before, _, catalog: before * _sought(o, catalog),
+    p.RelationshipScan: _rows_scanned,
+    p.Filter: lambda o, before, _, catalog: before * _share(o.predicate, catalog),
+    p.Aggregation: lambda o, before, *_: max(1.0, before * GROUPS_SHARE) if o.keys else 1.0,
+    p.Distinct: lambda _, before, *__: before * GROUPS_SHARE,
+    p.Sort: _rows_sorted,
+    p.Limit: lambda o, before, *_: _at_most(o.count, before),
+    p.Unwind: lambda o, before, *_: before * list_length(o.list),
+    p.LoadCsv: lambda _, before, *__: before * FILE_GUESS,
+    p.RunOnGraph: lambda _, before, *__: before * LIST_GUESS,
+    p.ProcedureCall: lambda o, before, *_: before if o.is_function else before * LIST_GUESS,
+    p.HashJoin: lambda _, before, right, __: max(before, right),
+    p.CartesianProduct: lambda _, before, right, __: before * right,
+    p.OptionalApply: lambda _, before, right, __: max(before, right),
+    p.Merge: lambda _, before, right, __: max(before, right),
+    p.Apply: lambda _, __, right, ___: right,
+}

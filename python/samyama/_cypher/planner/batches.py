@@ -1,0 +1,257 @@
+"""Plans a statement with CALL { } IN TRANSACTIONS as stages, which pass rows to each other in a parameter.
+
+The clauses before such a CALL become the outer plan of a stage, whose rows are cut into batches. The inner plan
+gets one batch, runs the subquery for each of its rows, and is one transaction. The clauses after the last CALL
+become the root of the statement's plan. It gets the rows of all batches.
+
+Other clauses that write are a stage without an inner plan, and one transaction. So is the call of a procedure that
+commits transactions by itself.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+
+from samyama._cypher import ast
+from samyama._cypher import plan as p
+from samyama._cypher.planner.context import Context, Names
+from samyama._cypher.planner.expressions import Lowering
+from samyama._cypher.planner.graphs import writes
+from samyama._cypher.planner.patterns import Patterns
+from samyama._cypher.planner.projection import Column
+from samyama._cypher.planner.query import Part
+from samyama._cypher.planner.rules import improved
+from samyama._cypher.semantic.signatures import CSV_POSITION
+from samyama._cypher.tree import walk
+
+__all__ = ["ROWS", "is_batched", "plan_batches"]
+
+#: The parameter that holds the rows. No query can write this name.
+ROWS = "\0rows"
+#: The number of rows of a batch if the query does not say it.
+DEFAULT_ROWS = 1_000
+#: Each stage looks through all later clauses for the variables that they use.
+STAGES_MAX = 100
+#: The column that stands for a row if the subquery uses no variables.
+_ROW = "\0row"
+
+
+def is_batched(context: Context, query: ast.Query) -> bool:
+    """Returns whether a query is several transactions."""
+    clauses = query.parts[0].clauses
+    return len(query.parts) == 1 and (
+        _commits(context, clauses[0]) or any(map(_has_batches, clauses))
+    )
+
+
+def _commits(context: Context, clause: ast.Clause) -> bool:
+    procedure = (
+        context.registry.find(clause.name) if isinstance(clause, ast.ProcedureCall) else None
+    )
+    return procedure is not None and procedure.commits
+
+
+def _has_batches(clause: ast.Clause) -> bool:
+    return isinstance(clause, ast.CallSubquery) and clause.in_transactions
+
+
+def plan_batches(
+    context: Context, query: ast.Query
+) -> tuple[p.Operator, list[Column], list[p.Batched]]:
+    """Plans the query. Returns the root's operator and columns, and the stages that run before it."""
+    clauses, stages = query.parts[0].clauses, _Stages(context)
+    waiting: list[ast.Clause] = []
+    for at, clause in enumerate(clauses):
+        if at == 0 and isinstance(clause, ast.ProcedureCall) and _commits(context, clause):
+            yielded = [variable for _, variable in clause.yields or []]
+            stages.add_committing_call(clause, set(yielded))
+            if len(clauses) == 1:
+                return stages.root([(name, 0, None) for name in yielded])
+        elif isinstance(clause, ast.CallSubquery) and clause.in_transactions:
+            if stages.writes(waiting):
+                stages.add_whole(waiting, _used(clauses[at:]))
+                waiting = []
+            stages.add_batches(waiting, clause, _used(clauses[at:]))
+            waiting = []
+        else:
+            waiting.append(clause)
+    if stages.writes(waiting):
+        return stages.root(stages.add_last(waiting))
+    if all(isinstance(clause, ast.Finish) for clause in waiting):
+        return stages.root([])
+    part = _over_rows(context, stages.names or [])
+    # As behind any write, a LIMIT does not skip rows.
+    context.writes = True
+    part.run(waiting)
+    return part.source, part.columns, stages.found
+
+
+class _Stages:
+    """The stages so far. ``names`` are the variables in the rows of the last one."""
+
+    def __init__(self, context: Context) -> None:
+        self.context, self.found = context, list[p.Batched]()
+        self.names: list[str] | None = None
+
+    def writes(self, clauses: list[ast.Clause]) -> bool:
+        return writes(self.context, ast.SingleQuery(0, 0, clauses))
+
+    def _planned(
+        self, clauses: list[ast.Clause], committing_call: ast.ProcedureCall | None = None
+    ) -> Part:
+        if len(self.found) >= STAGES_MAX:
+            message = (
+                f"More than {STAGES_MAX} CALL {{ }} IN TRANSACTIONS in a query are not supported"
+            )
+            self.context.not_supported(ast.Node(0, 0), message)
+        own = _separate(self.context)
+        own.committing_call = committing_call
+        part = (
+            Part(own, p.Argument(), {}, top=True)
+            if self.names is None
+            else _over_rows(own, self.names)
+        )
+        part.run(clauses)
+        return part
+
+    def _passing_on(self, part: Part, used: set[str]) -> p.Plan:
+        """Returns the plan that returns those of its variables that are used later."""
+        if not (names := sorted(used & set(part.names))):
+            # A row needs at least one column, so that it can be passed on.
+            names, slot = [_ROW], part.context.new_slot()
+            part.names = {_ROW: slot}
+            part.source = p.Projection(
+                input=part.source, slots=[slot], expressions=[p.Literal(True)]
+            )
+        self.names = names
+        columns: list[Column] = [(name, part.names[name], None) for name in names]
+        return _plan(part.context, part.source, columns, "rw" if part.context.writes else "r")
+
+    def _add_alone(self, plan: p.Plan) -> None:
+        self.found.append(p.Batched(plan, None, p.Literal(1), "fail", status=False))
+
+    def add_whole(self, clauses: list[ast.Clause], used: set[str]) -> None:
+        self._add_alone(self._passing_on(self._planned(clauses), used))
+
+    def add_committing_call(self, call: ast.ProcedureCall, yielded: set[str]) -> None:
+        """Adds the call, and then its WHERE, which has to see what the call has committed."""
+        bare = replace(call, where=None, optional=False)
+        self._add_alone(self._passing_on(self._planned([bare], bare), yielded))
+        if call.where is None and not call.optional:
+            return
+        part = self._planned([])
+        if call.where is not None:
+            predicate = Lowering(part.context, part.names, Patterns).lower(call.where)
+            part.source = p.Filter(input=part.source, predicate=predicate)
+        if call.optional:
+            slots = list(part.names.values())
+            part.source = p.OptionalApply(input=p.Argument(), right=part.source, slots=slots)
+        self._add_alone(self._passing_on(part, yielded))
+
+    def add_batches(self, before: list[ast.Clause], call: ast.CallSubquery, used: set[str]) -> None:
+        assert call.batches is not None, "the caller has looked"
+        outer = self._passing_on(self._planned(before), used)
+        inner, names = _inner(self.context, self.names or [], call)
+        status, rows = call.batches.report, _rows(self.context, call.batches)
+        self.names = names if status is None else [*names, status]
+        on_error: Any = call.batches.on_error
+        retry_seconds = Lowering(self.context, {}, Patterns).optional(call.batches.retry_seconds)
+        self.found.append(
+            p.Batched(outer, inner, rows, on_error, status is not None, retry_seconds)
+        )
+
+    def add_last(self, clauses: list[ast.Clause]) -> list[Column]:
+        """Adds the clauses with which the statement ends, and returns its columns."""
+        part = self._planned(clauses)
+        columns = part.columns if isinstance(clauses[-1], ast.Projection) else []
+        self._add_alone(_plan(part.context, part.source, columns, "rw" if columns else "w"))
+        self.names = [name for name, _, _ in columns]
+        return columns
+
+    def root(self, columns: list[Column]) -> tuple[p.Operator, list[Column], list[p.Batched]]:
+        """Returns the root that only returns these columns of the last stage."""
+        if not columns:
+            slot = self.context.new_slot()
+            return p.Unwind(input=p.Argument(), slot=slot, list=p.ListLiteral([])), [], self.found
+        part = _over_rows(self.context, self.names or [])
+        return (
+            part.source,
+            [(name, part.names[name], item) for name, _, item in columns],
+            self.found,
+        )
+
+
+def _used(clauses: list[ast.Clause]) -> set[str]:
+    """Returns the names of all variables in these clauses."""
+    found: set[str] = set()
+    for clause in clauses:
+        for node in walk(clause):
+            if isinstance(node, ast.Variable):
+                found.add(node.name)
+            elif isinstance(node, ast.NodePattern | ast.RelationshipPattern | ast.PathPattern):
+                found |= {node.variable} if node.variable is not None else set()
+            elif isinstance(node, ast.Call) and node.name.lower() in CSV_POSITION:
+                found.add(CSV_POSITION[node.name.lower()])
+            elif isinstance(node, ast.Hint):
+                found.update(node.variables)
+    return found
+
+
+def _separate(context: Context) -> Context:
+    """Returns a context with its own slots. It shares parameters, warnings and requirements with the statement."""
+    other = Context(
+        context.text,
+        context.catalog,
+        context.spans,
+        context.registry,
+        context.analysis,
+        context.without,
+    )
+    other.parameters, other.notifications = context.parameters, context.notifications
+    other.requires = context.requires
+    return other
+
+
+def _inner(context: Context, names: list[str], call: ast.CallSubquery) -> tuple[p.Plan, list[str]]:
+    """Returns the plan that runs the subquery for one batch, and the names of its columns."""
+    own = _separate(context)
+    part = _over_rows(own, names)
+    part.batch = True
+    part.call_subquery(call)
+    every = [*names, *(name for name in part.names if name not in names)]
+    columns: list[Column] = [(name, part.names[name], None) for name in every]
+    return _plan(own, part.source, columns, "rw"), every
+
+
+def _over_rows(context: Context, names: list[str]) -> Part:
+    """Returns a part of a query whose variables come from the parameter, in the order of ``names``."""
+    row = context.new_slot()
+    bound: Names = {name: context.new_slot() for name in names}
+    source: p.Operator = p.Unwind(input=p.Argument(), slot=row, list=p.Parameter(ROWS))
+    values: list[p.Expression] = [
+        p.Index(p.Slot(row), p.Literal(place)) for place in range(len(bound))
+    ]
+    source = p.Projection(input=source, slots=list(bound.values()), expressions=values)
+    part = Part(context, source, bound, top=True)
+    part.single = False
+    return part
+
+
+def _plan(context: Context, source: p.Operator, columns: list[Column], kind: str) -> p.Plan:
+    root = improved(context, source, [slot for _, slot, _ in columns])
+    return p.Plan(
+        version=p.IR_VERSION,
+        kind=kind,  # type: ignore[arg-type]
+        mode="run",
+        slots=max(1, context.slots),
+        columns=[p.Column([name]) for name, _, _ in columns],
+        parameters=[],
+        root=root,
+    )
+
+
+def _rows(context: Context, batches: ast.Batches) -> p.Expression:
+    if batches.rows is None:
+        return p.Literal(DEFAULT_ROWS)
+    return Lowering(context, {}, Patterns).lower(batches.rows)

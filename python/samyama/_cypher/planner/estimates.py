@@ -1,0 +1,220 @@
+"""Estimates numbers of rows from the exact counts of the store.
+
+The counts by label, by type, and by label, type and direction are exact. Two things are assumed:
+that predicates do not depend on each other, and which share of nodes fulfils a predicate without an
+index.
+
+The cost of a plan is the number of rows that its operators produce.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from samyama._cypher import plan as p
+from samyama._cypher.catalog import Catalog
+from samyama._cypher.planner.access import Access
+from samyama._cypher.planner.query_graph import QueryGraph, Relationship
+
+__all__ = [
+    "FILE_GUESS",
+    "GROUPS_SHARE",
+    "LIST_GUESS",
+    "Estimates",
+    "label_of",
+    "list_length",
+    "path_rows",
+]
+
+#: The assumed share of rows that fulfil an equality, and the share for every other predicate.
+EQUAL_SHARE, OTHER_SHARE = 0.1, 0.5
+#: The assumed number of relationships of a path without a limit.
+LENGTH_GUESS = 5
+#: What is assumed if nothing is known: the number of elements of a list or of rows of a procedure,
+#: the number of lines of a file, and the number of groups for each row.
+LIST_GUESS, FILE_GUESS, GROUPS_SHARE = 10.0, 1_000.0, 0.3
+
+
+def label_of(expression: p.Expression, slot: int) -> str | None:
+    """Returns the label if the predicate tests exactly one label of the node in ``slot``, else None."""
+    if (
+        isinstance(expression, p.HasLabels)
+        and isinstance(expression.labels, p.LabelName)
+        and expression.entity == p.Slot(slot)
+    ):
+        return expression.labels.name
+    return None
+
+
+class Estimates:
+    """The estimates for one MATCH. Its predicates are read once."""
+
+    def __init__(self, catalog: Catalog, graph: QueryGraph) -> None:
+        self.catalog = catalog
+        #: The rarest label of each node, by slot.
+        self.labels: dict[int, str] = {}
+        #: The share of nodes or relationships that fulfil their other predicates, by slot.
+        self.shares: dict[int, float] = {}
+        #: Results of ``expand_direction``: the cost of a relationship, by its slot and by whether
+        #: it is followed from its left end.
+        self.costs: dict[tuple[int, bool], float] = {}
+        single = [(min(q.needs), q.expression) for q in graph.predicates if len(q.needs) == 1]
+        for slot, expression in single:
+            if (label := label_of(expression, slot)) is not None:
+                self._note_label(slot, label)
+        if len(graph.relationships) > 1:
+            self._infer_labels(graph.relationships)
+        for slot, expression in single:
+            if label_of(expression, slot) is None:
+                self.shares[slot] = self.shares.get(slot, 1.0) * self._share(slot, expression)
+
+    def _note_label(self, slot: int, label: str) -> None:
+        """Keeps the rarest label of a node, because it gives the best estimate."""
+        known, counts = self.labels.get(slot), self.catalog.labels
+        if known is None or counts.get(label, 0) < counts.get(known, 0):
+            self.labels[slot] = label
+
+    def _infer_labels(self, relationships: Iterable[Relationship]) -> None:
+        """Assumes a label for a node without one, if all relationships of a type have it at that end."""
+        labelled = set(self.labels)
+        for one in relationships:
+            if not one.types or (one.length and one.length[0] == 0):
+                continue
+            for end in {one.left, one.right} - labelled:
+                for label in self.catalog.patterns:
+                    if self._share_of_ends(one, end, label) == 1.0:
+                        self._note_label(end, label)
+
+    def _share(self, slot: int, expression: p.Expression) -> float:
+        """Returns the share of nodes that fulfil a predicate. For an equality, an index knows it."""
+        if isinstance(expression, p.Comparison) and expression.operators == ["="]:
+            for index in self.catalog.indexes:
+                is_own = (index.entity, index.label) == ("node", self.labels.get(slot))
+                if (
+                    is_own
+                    and index.kind == "range"
+                    and index.distinct
+                    and len(index.keys) == 1
+                    and p.Property(p.Slot(slot), index.keys[0]) in expression.operands
+                ):
+                    return 1 / index.distinct
+        return share_of(expression)
+
+    def fan_out(self, relationship: Relationship, start: int) -> float:
+        """Returns the rows for each node in ``start``, before the predicates on the other end."""
+        is_left = start == relationship.left
+        degree = self._degree(relationship, self.labels.get(start), is_left)
+        if relationship.length is None:
+            return degree
+        return path_rows(*relationship.length, degree, self._onward(relationship, is_left))
+
+    def _degree(self, relationship: Relationship, label: str | None, is_left: bool) -> float:
+        """Returns the number of relationships of a node with this label, as seen from the start of a step."""
+        catalog, types = self.catalog, relationship.types
+        if label is not None and label in catalog.patterns:
+            total = sum(self._sides(label, name, relationship, is_left) for name in types or ("",))
+            return total / max(1, catalog.labels.get(label, 0))
+        both = 2 if relationship.direction == "both" else 1
+        return self._total(types) * both / max(1, catalog.nodes)
+
+    def _onward(self, relationship: Relationship, is_left: bool) -> float:
+        """Returns the number of relationships with which a path goes on from a node that it has reached.
+
+        Nodes in the middle of a path can have other labels than those at its ends. In a tree of
+        comments below articles, for example, only the first step is as wide as articles have
+        comments. So the degrees of all known labels are taken, weighted by how often a
+        relationship ends at them.
+        """
+        types = relationship.types or ("",)
+        total = self._total(relationship.types) * (2 if relationship.direction == "both" else 1)
+        reached, degrees = 0.0, 0.0
+        for label in {*self.labels.values()} & self.catalog.patterns.keys():
+            ends = sum(self._sides(label, name, relationship, not is_left) for name in types)
+            reached += ends
+            degrees += ends * self._degree(relationship, label, is_left)
+        # Where the known labels do not account for all ends, the others have the average degree.
+        rest = max(0.0, total - reached)
+        degrees += rest * self._degree(relationship, None, is_left)
+        return degrees / max(1.0, reached + rest)
+
+    def _total(self, types: Sequence[str]) -> int:
+        if not types:
+            return self.catalog.relationships
+        return sum(self.catalog.types.get(name, 0) for name in types)
+
+    def _sides(self, label: str, name: str, relationship: Relationship, is_left: bool) -> int:
+        """Returns the number of relationships at nodes with a label, in the direction in which they are followed.
+
+        ``name`` is the type, and empty for any type.
+        """
+        by_type = self.catalog.patterns[label]
+        out, into = by_type.get(name, (0, 0))
+        if relationship.direction == "both":
+            return out + into
+        return out if (relationship.direction == "out") == is_left else into
+
+    def share_at(self, relationship: Relationship, end: int) -> float:
+        """Returns the share of a step's rows that fulfil the predicates on the relationship and its end node."""
+        share = self.shares.get(end, 1.0) * self.shares.get(relationship.slot, 1.0)
+        label = self.labels.get(end)
+        if label is None:
+            return share
+        if label in self.catalog.patterns:
+            ends = self._share_of_ends(relationship, end, label)
+            if relationship.length is None or ends == 1.0:
+                return share * ends
+        return share * self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
+
+    def _share_of_ends(self, relationship: Relationship, end: int, label: str) -> float:
+        """Returns the share of all such relationships that have the label at this end."""
+        total = self._total(relationship.types) * (2 if relationship.direction == "both" else 1)
+        is_left, types = end == relationship.left, relationship.types or ("",)
+        ends = sum(self._sides(label, name, relationship, is_left) for name in types)
+        return min(1.0, ends / max(1, total))
+
+    def share_between(self, relationship: Relationship) -> float:
+        """Returns the share of rows whose two bound nodes have the relationship."""
+        ends = self.catalog.labels.get(self.labels.get(relationship.right, ""), self.catalog.nodes)
+        return min(1.0, self.fan_out(relationship, relationship.left) / max(1, ends))
+
+    def share_of_rest(self, access: Access) -> float:
+        """Returns the share of an access's rows that fulfil the predicates it does not cover."""
+        share = 1.0
+        covered = [q.expression for q in access.covers]
+        for slot in access.binds:
+            label = self.labels.get(slot)
+            if access.relationship is not None and label in self.catalog.patterns:
+                share *= self._share_of_ends(access.relationship, slot, label)
+            elif label is not None and not any(label_of(q, slot) for q in covered):
+                share *= self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
+            share *= self.shares.get(slot, 1.0)
+            for predicate in access.covers:
+                if predicate.needs == {slot} and label_of(predicate.expression, slot) is None:
+                    share /= self._share(slot, predicate.expression)
+        return min(1.0, share)
+
+
+def path_rows(low: int, high: int | None, degree: float, onward: float) -> float:
+    """Returns the estimated number of paths of ``low`` to ``high`` relationships from one node.
+
+    ``degree`` is the number of relationships at this node, and ``onward`` that at the others.
+    """
+    longest = LENGTH_GUESS if high is None else min(high, LENGTH_GUESS)
+    if high is None or low <= high:
+        longest = max(low, longest)
+    # Longer paths would change no decision, and their number would overflow.
+    lengths = range(max(1, low), longest + 1)
+    rows = sum(degree * onward ** min(length - 1, 20) for length in lengths)
+    return min(rows + (low == 0), 1e12)
+
+
+def list_length(expression: p.Expression) -> float:
+    """Returns the number of elements of a list, which is known only if the query writes them."""
+    return float(len(expression.items)) if isinstance(expression, p.ListLiteral) else LIST_GUESS
+
+
+def share_of(expression: p.Expression) -> float:
+    """Returns the assumed share of rows that fulfil a predicate."""
+    if isinstance(expression, p.Comparison) and expression.operators == ["="]:
+        return EQUAL_SHARE
+    return OTHER_SHARE

@@ -1,0 +1,307 @@
+"""Finds out which labels, types and property keys an operator reads or writes, as far as the plan shows them.
+
+A footprint can contain too much but never too little. In place of a set of names, None means *any
+name*. If the names are not known, as for a procedure, a deletion or a function that reads a whole
+entity, the footprint contains any name, or is ``everything``.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import Any
+
+from samyama._cypher import plan as p
+from samyama._cypher.semantic.signatures import READS, Reads
+
+__all__ = ["Footprint", "conflict", "names_read", "own_footprint"]
+
+#: A set of names, or None for any name.
+Names = set[str] | None
+#: What functions read, by name: those that users call, and those that only the planner writes.
+_FUNCTIONS = READS | {
+    p.MAP_PROJECTION: frozenset([Reads.PROPERTIES]),
+    p.RELATIONSHIPS_BY_ID: frozenset([Reads.RELATIONSHIPS]),
+    p.HAS_ALL_LABELS: frozenset([Reads.LABELS]),
+    p.HAS_ANY_LABEL: frozenset([Reads.LABELS]),
+}
+#: Arguments that are certainly no entity: `point({x: 1, y: 2})` reads nothing of the graph.
+_NO_ENTITIES = (p.MapLiteral, p.Literal, p.AutoParameter)
+_DELETIONS_AND_COMMANDS = (
+    p.Delete,
+    p.ProcedureCall,
+    p.RunOnGraph,
+    p.CreateIndex,
+    p.DropIndex,
+    p.CreateConstraint,
+    p.DropConstraint,
+)
+_WALKS = (
+    p.RelationshipScan,
+    p.Expand,
+    p.VarLengthExpand,
+    p.ShortestPath,
+    p.BoundRelationships,
+    p.SegmentStep,
+)
+
+
+def _add(one: Names, other: Names) -> Names:
+    return None if one is None or other is None else one | other
+
+
+def _meet(one: Names, other: Names) -> bool:
+    """Returns whether both can contain the same name. An empty set contains no name, even if the other side is any."""
+    if one is None:
+        return other is None or bool(other)
+    return bool(one) if other is None else bool(one & other)
+
+
+@dataclass(slots=True)
+class Footprint:
+    """What one or several operators read and write."""
+
+    #: The labels by which nodes are searched for.
+    scanned: Names = field(default_factory=set)
+    #: The labels that are tested.
+    tested: Names = field(default_factory=set)
+    #: The types of relationships that are followed.
+    walked: Names = field(default_factory=set)
+    #: The keys of properties that are read.
+    read: Names = field(default_factory=set)
+    #: The labels of created nodes. A node without a label counts as "", which only a scan of all
+    #: nodes can meet.
+    created: Names = field(default_factory=set)
+    #: The labels that are added to or removed from nodes.
+    labelled: Names = field(default_factory=set)
+    #: The types of created relationships.
+    related: Names = field(default_factory=set)
+    #: The keys of properties that are set or removed.
+    written: Names = field(default_factory=set)
+    #: The operator is a deletion, a procedure or a schema command. It conflicts with everything
+    #: that reads or writes.
+    everything: bool = False
+
+    def add(self, other: Footprint) -> None:
+        """Adds everything that the other footprint contains."""
+        self.scanned = _add(self.scanned, other.scanned)
+        self.tested = _add(self.tested, other.tested)
+        self.walked = _add(self.walked, other.walked)
+        self.read = _add(self.read, other.read)
+        self.created = _add(self.created, other.created)
+        self.labelled = _add(self.labelled, other.labelled)
+        self.related = _add(self.related, other.related)
+        self.written = _add(self.written, other.written)
+        self.everything = self.everything or other.everything
+
+    @property
+    def writes(self) -> bool:
+        """Whether anything is written."""
+        writes = (self.created, self.labelled, self.related, self.written)
+        return self.everything or any(names is None or names for names in writes)
+
+
+def conflict(one: Footprint, other: Footprint) -> bool:
+    """Returns whether the result can depend on how the rows of the two sides are interleaved.
+
+    If so, all rows must pass one side before the other begins. Two clauses that create do not
+    conflict, nor does one that creates with one that sets properties. What is created is new for
+    every row, so no other row can meet it.
+    """
+    if (one.everything and _touches(other)) or (other.everything and _touches(one)):
+        return True
+    return (
+        _sees(one, other)
+        or _sees(other, one)
+        or _meet(one.written, other.written)
+        or _meet(one.labelled, other.labelled)
+    )
+
+
+def _touches(one: Footprint) -> bool:
+    """Returns whether the footprint reads or writes anything."""
+    reads = (one.scanned, one.tested, one.walked, one.read)
+    return one.writes or any(names is None or names for names in reads)
+
+
+def _sees(reader: Footprint, writer: Footprint) -> bool:
+    """Returns whether the reader can find something that the writer changes."""
+    return (
+        _meet(reader.scanned, writer.created)
+        or _meet(reader.scanned, writer.labelled)
+        or _meet(reader.tested, writer.labelled)
+        or _meet(reader.walked, writer.related)
+        or _meet(reader.read, writer.written)
+    )
+
+
+def own_footprint(operator: Any) -> Footprint:
+    """Returns the footprint of an operator without its input.
+
+    Its expressions, the plans inside them, and its right side or body are included.
+    """
+    found = Footprint()
+    _visit_own(operator, found)
+    return found
+
+
+def names_read(root: p.Operator) -> p.NamesRead:
+    """Returns the property keys and relationship types that a whole plan may read."""
+    _visit(root, found := Footprint())
+    return p.NamesRead(
+        *(None if names is None else sorted(names) for names in (found.read, found.walked))
+    )
+
+
+def _visit(value: Any, found: Footprint) -> None:
+    if isinstance(value, list):
+        for item in value:
+            _visit(item, found)
+    elif hasattr(value, "__struct_fields__"):
+        _visit_own(value, found)
+        source = getattr(value, "input", None)
+        if source is not None:
+            _visit(source, found)
+
+
+def _visit_own(node: Any, found: Footprint) -> None:
+    kind = type(node)
+    if kind in _LEAVES:
+        return
+    note = _NOTES.get(kind)
+    if note is not None:
+        note(node, found)
+    elif kind in _WALKS:
+        found.walked = _add(found.walked, set(node.types) or None)
+    elif kind in _DELETIONS_AND_COMMANDS:
+        found.everything = True
+    for name in node.__struct_fields__:
+        if name not in ("input", "info"):
+            _visit(getattr(node, name), found)
+
+
+_LEAVES = (p.Slot, p.Literal, p.Parameter, p.AutoParameter, p.Argument)
+
+
+def _labels_of(expression: Any) -> Names:
+    match expression:
+        case p.LabelName():
+            return {expression.name}
+        case p.LabelNot():
+            return _labels_of(expression.operand)
+        case p.LabelAnd() | p.LabelOr():
+            names: Names = set()
+            for operand in expression.operands:
+                names = _add(names, _labels_of(operand))
+            return names
+        case _:
+            return None
+
+
+def _function(node: p.Function, found: Footprint) -> None:
+    reads = _FUNCTIONS.get(node.name)
+    if reads is None:
+        return
+    if reads == {Reads.PROPERTIES} and isinstance(node.arguments[0], _NO_ENTITIES):
+        return
+    if Reads.PROPERTIES in reads:
+        found.read = None
+    if Reads.LABELS in reads:
+        found.tested = None
+    if Reads.RELATIONSHIPS in reads:
+        found.walked = None
+
+
+def _has_labels(node: p.HasLabels, found: Footprint) -> None:
+    found.tested = _add(found.tested, _labels_of(node.labels))
+
+
+def _property(node: p.Property, found: Footprint) -> None:
+    found.read = _add(found.read, {node.key})
+
+
+def _index(_: p.Index, found: Footprint) -> None:
+    found.read = None
+
+
+def _scan(_: p.AllNodesScan | p.NodeByIdSeek, found: Footprint) -> None:
+    found.scanned = None
+
+
+def _dynamic_lookup(node: p.DynamicLabelNodeLookup, found: Footprint) -> None:
+    found.scanned, found.read = None, _add(found.read, set(node.keys))
+
+
+def _label_scan(node: p.NodeByLabelScan, found: Footprint) -> None:
+    found.scanned = _add(found.scanned, {node.label})
+
+
+def _node_seek(node: p.NodeIndexSeek, found: Footprint) -> None:
+    found.scanned = _add(found.scanned, {node.label})
+    found.read = _add(found.read, set(node.keys))
+
+
+def _relationship_seek(node: p.RelationshipIndexSeek, found: Footprint) -> None:
+    found.walked = _add(found.walked, {node.type})
+    found.read = _add(found.read, set(node.keys))
+
+
+def _count_store(node: p.CountStore, found: Footprint) -> None:
+    if node.kind == "nodes":
+        found.scanned = _add(found.scanned, None if node.label is None else {node.label})
+        return
+    found.walked = _add(found.walked, set(node.types) or None)
+    ends = {label for label in (node.start_label, node.end_label) if label is not None}
+    found.tested = _add(found.tested, ends)
+
+
+def _create_node(node: p.CreateNode, found: Footprint) -> None:
+    found.created = _add(found.created, None if node.label_values else set(node.labels) or {""})
+
+
+def _create_relationship(node: p.CreateRelationship, found: Footprint) -> None:
+    found.related = _add(found.related, None if node.type is None else {node.type})
+
+
+def _set_property(node: p.SetProperty, found: Footprint) -> None:
+    for key in node.keys:
+        names = {key.value} if isinstance(key, p.Literal) else None
+        found.written = _add(found.written, names)  # type: ignore[arg-type]
+
+
+def _remove_property(node: p.RemoveProperty, found: Footprint) -> None:
+    found.written = _add(found.written, {node.key})
+
+
+def _set_properties(node: p.SetProperties, found: Footprint) -> None:
+    is_map = isinstance(node.value, p.MapLiteral)
+    if not is_map:
+        # The value can be a node or relationship, whose properties are then all read.
+        found.read = None
+    keys = set(node.value.keys) if isinstance(node.value, p.MapLiteral) else None
+    found.written = _add(found.written, None if node.replace else keys)
+
+
+def _set_labels(node: p.SetLabels | p.RemoveLabels, found: Footprint) -> None:
+    found.labelled = _add(found.labelled, None if node.values else set(node.labels))
+
+
+_NOTES: dict[type, Any] = {
+    p.Function: _function,
+    p.HasLabels: _has_labels,
+    p.Property: _property,
+    p.Index: _index,
+    p.AllNodesScan: _scan,
+    p.NodeByIdSeek: _scan,
+    p.DynamicLabelNodeLookup: _dynamic_lookup,
+    p.NodeByLabelScan: _label_scan,
+    p.NodeIndexSeek: _node_seek,
+    p.RelationshipIndexSeek: _relationship_seek,
+    p.CountStore: _count_store,
+    p.CreateNode: _create_node,
+    p.CreateRelationship: _create_relationship,
+    p.SetProperty: _set_property,
+    p.RemoveProperty: _remove_property,
+    p.SetProperties: _set_properties,
+    p.SetLabels: _set_labels,
+    p.RemoveLabels: _set_labels,
+}

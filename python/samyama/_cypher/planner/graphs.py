@@ -1,0 +1,131 @@
+"""Plans the queries behind USE on a composite database.
+
+Such a query is a statement of its own for another database, which plans it with its own catalogue. So its
+text is sent there, with the variables from outside as parameters. ``CALL (x) { USE shop.europe MATCH (n {id: x})
+RETURN n.name AS name }`` becomes::
+
+    WITH $`@@x` AS `x` CALL (`x`) { MATCH (n {id: x}) RETURN n.name AS name } RETURN `name`
+"""
+
+from __future__ import annotations
+
+from samyama._base.escaping import quoted_name
+from samyama._cypher import ast
+from samyama._cypher import plan as p
+from samyama._cypher.planner.context import Context, Names
+from samyama._cypher.planner.expressions import Lowering
+from samyama._cypher.planner.patterns import Patterns
+from samyama._cypher.planner.procedures import is_write as is_write_call
+from samyama._cypher.planner.projection import Column
+from samyama._cypher.planner.slots import is_drawing_call
+from samyama._cypher.semantic.queries import WRITES
+from samyama._cypher.semantic.scope import shown
+from samyama._cypher.tree import walk
+
+__all__ = ["plan_on_graph", "writes"]
+
+
+def writes(context: Context, part: ast.SingleQuery) -> bool:
+    """Returns whether a query changes its graph."""
+    return any(
+        isinstance(node, WRITES) or (isinstance(node, ast.Clause) and is_write_call(context, node))
+        for node in walk(part)
+    )
+
+
+def plan_on_graph(
+    context: Context,
+    source: p.Operator,
+    names: Names,
+    part: ast.SingleQuery,
+    *,
+    top: bool,
+    may_ask_early: bool = False,
+) -> tuple[p.Operator, list[Column]]:
+    """Plans a query behind USE, which runs once for each row of ``source``. Returns the operator and the columns.
+
+    ``top`` means that the query is the whole statement, or a part of its UNION. ``may_ask_early`` means that
+    no write of the statement can come before it. Only then may one answer, for which it asks before ``source``
+    runs, serve all rows.
+    """
+    assert part.use is not None, "the caller has looked"
+    graph = part.use.argument or ast.Literal(part.use.start, part.use.end, part.use.name)
+    lowering = Lowering(context, names, Patterns)
+    for node in walk(part):
+        if isinstance(node, ast.Parameter):
+            context.use_parameter(node.name)
+    parameters = {node.name for node in walk(part) if isinstance(node, ast.Parameter)}
+    is_write = writes(context, part)
+    context.writes = context.writes or is_write
+    columns = _columns(context, part, top=top)
+    operator = p.RunOnGraph(
+        input=source,
+        graph=lowering.lower(graph),
+        by_element_id=part.use.function == "graph.byelementid",
+        text=_text(context, part, [shown(name) for name, _, _ in columns]),
+        parameters=sorted(parameters),
+        imports=[f"@@{shown(name)}" for name in part.imports],
+        values=[p.Slot(names[name]) for name in part.imports],
+        slots=[slot for _, slot, _ in columns],
+        writes=is_write,
+        # One input row needs no answer that can be used again.
+        once=may_ask_early
+        and not isinstance(source, p.Argument)
+        and bool(columns)
+        and not is_write
+        and _is_same_for_all_rows(part),
+    )
+    return operator, columns
+
+
+def _is_same_for_all_rows(part: ast.SingleQuery) -> bool:
+    """Returns whether the answer of a query that only reads depends on no row."""
+    assert part.use is not None, "the caller has looked"
+    if part.imports or (part.use.argument and any(map(_is_variable, walk(part.use.argument)))):
+        return False
+    return not any(
+        isinstance(node, ast.ProcedureCall) or is_drawing_call(node) for node in walk(part)
+    )
+
+
+def _is_variable(node: ast.Node) -> bool:
+    return isinstance(node, ast.Variable)
+
+
+def _columns(context: Context, part: ast.SingleQuery, *, top: bool) -> list[Column]:
+    last = part.clauses[-1]
+    if isinstance(last, ast.Projection) and last.is_return:
+        return [(item.name, context.new_slot(), item) for item in last.items]
+    if isinstance(last, ast.ProcedureCall) and top and len(part.clauses) == 1:
+        # A CALL that is the whole statement returns its columns.
+        return [(variable, context.new_slot(), None) for _, variable in last.yields or []]
+    return []
+
+
+def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[str | int]:
+    """Returns the text of the statement, in pieces. A number stands for a literal that was stripped."""
+    body = _body(context, part)
+    if not part.imports:
+        return body
+    names = [shown(name) for name in part.imports]
+    bound = ", ".join(f"${quoted_name('@@' + name)} AS {quoted_name(name)}" for name in names)
+    if not part.keeps_imports:
+        return [f"WITH {bound} ", *body]
+    ended = f" }} RETURN {', '.join(map(quoted_name, columns))}" if columns else " }"
+    return [f"WITH {bound} CALL ({', '.join(map(quoted_name, names))}) {{ ", *body, ended]
+
+
+def _body(context: Context, part: ast.SingleQuery) -> list[str | int]:
+    """Returns the text behind USE. A USE further inside names the same graph, and is left out."""
+    assert part.use is not None, "the caller has looked"
+    uses = [node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node.use]
+    pieces: list[str | int] = []
+    at = part.use.end
+    for use in sorted(uses, key=lambda use: use.start):
+        if use is not part.use:
+            pieces += context.pieces(at, use.start)
+            at = use.end
+    pieces += context.pieces(at, part.end)
+    if pieces and isinstance(pieces[0], str):
+        pieces[0] = pieces[0].lstrip()
+    return pieces

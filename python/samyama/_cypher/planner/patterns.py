@@ -1,0 +1,433 @@
+"""Plans patterns: turns the patterns of one MATCH into operators.
+
+``PatternReader`` first makes a query graph of the patterns. Then the planner repeats these steps
+until everything is bound:
+
+1. It follows the cheapest relationship from a node that is bound.
+2. If there is none, it begins a new part, where the rest of the pattern costs least.
+3. It adds each predicate as soon as all slots that the predicate needs are bound.
+
+The rules in ``planner/rules`` decide what is cheap, and which of several ways is taken. This module
+carries out their decisions.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+from samyama._cypher import ast
+from samyama._cypher import plan as p
+from samyama._cypher.planner.access import Access
+from samyama._cypher.planner.context import Context, Names
+from samyama._cypher.planner.estimates import Estimates
+from samyama._cypher.planner.expressions import Lowering, filtered
+from samyama._cypher.planner.hints import usable_hints
+from samyama._cypher.planner.pattern_reader import PatternReader
+from samyama._cypher.planner.quantified import plan_repeat
+from samyama._cypher.planner.query_graph import (
+    AT_THE_END,
+    Predicate,
+    Predicates,
+    QueryGraph,
+    Relationship,
+    differs,
+    is_plain,
+    may_be_same,
+)
+from samyama._cypher.planner.rules import (
+    expand_direction,
+    hash_join,
+    keep_side,
+    once_per_row,
+    plain_repeat,
+    seek_neighbour,
+    start_point,
+)
+from samyama._cypher.planner.selectors import plan_selected
+from samyama._cypher.planner.slots import is_drawn
+from samyama._cypher.planner.starts import Starts
+from samyama._cypher.planner.steps import bound_step, shortest_step, step
+from samyama._cypher.tree import conjuncts
+
+__all__ = ["Patterns"]
+
+#: For fewer rows than this, it is not worth the effort to keep parts of predicates.
+SCAN_ROWS_MIN = 8.0
+
+
+class Patterns:
+    """Plans the patterns of one clause."""
+
+    def __init__(self, context: Context) -> None:
+        self.context = context
+        self.single = True  # each input row gives at most one row
+        self.starts = Starts(context)
+        self.outer: Names = {}  # the variables from before the clause
+        self.walked: list[Relationship] = []  # relationships that were used before this pattern
+        self.rows = 1.0  # the estimated rows so far
+        self.cuts: list[p.Expression] = []  # the equalities that join a cut pattern
+        self.mode: Any = "trail"  # what the paths may contain twice
+        self.is_first = False  # no operator but Argument is below this pattern
+
+    def plan(
+        self,
+        source: p.Operator,
+        outer: Names,
+        paths: list[ast.PathPattern],
+        where: ast.Expr | None,
+        hints: Sequence[ast.Hint] = (),
+    ) -> tuple[p.Operator, Names]:
+        """Extends each row of ``source`` by every match of the patterns.
+
+        Returns the operator, and the slots of all variables after the clause.
+        """
+        assert len(paths) == 1 or not any(path.selector for path in paths), "a selector is alone"
+        self.mode = paths[0].mode
+        if paths[0].selector and paths[0].relationships:
+            return plan_selected(self, source, outer, paths[0], where)
+        names, graph = dict(outer), QueryGraph()
+        self.outer = outer
+        paths, renamed = plain_repeat.apply(paths, self.context.without)
+        reader = PatternReader(self.context, graph)
+        parts = [reader.add_path(names, path) for path in paths]
+        names = {renamed.get(name, name): slot for name, slot in names.items()}
+        lowering = Lowering(self.context, names, Patterns)
+        for path, slots in zip(paths, parts, strict=True):
+            reader.add_path_conditions(lowering, path, *slots)
+        for condition in conjuncts(where):
+            reader.add_predicate(lowering.lower(condition))
+        self.starts.hints = usable_hints(self.context, names, hints)
+        bound = set(outer.values())
+        # A predicate has to wait only for slots that this clause binds.
+        own = {
+            *graph.nodes,
+            *(r.slot for r in graph.relationships),
+            *(slot for slot, _ in graph.paths),
+            *(slot for r in graph.relationships for slot in r.groups.values()),
+        } - bound
+        for relationship in graph.relationships:
+            reader.defer_hops(relationship, own)
+        # A variable from an earlier clause that stands alone, as in `MATCH (n)`, can hold null, which
+        # matches nothing, or another value, which is an error. A step along a relationship makes
+        # the same test itself.
+        walked = {end for r in graph.relationships for end in (r.left, r.right)}
+        for slot in sorted(set(graph.nodes) & bound - walked):
+            is_node = p.Function("is pattern node", [p.Slot(slot)])
+            graph.predicates.append(Predicate(is_node, set()))
+        for predicate in graph.predicates:
+            predicate.needs &= own
+            if self.context.draws and is_drawn(predicate.expression):
+                predicate.needs = {AT_THE_END}
+        self.estimates = Estimates(self.context.catalog, graph)
+        if not set(graph.nodes) & bound:
+            self._cut(graph)
+        return self._join(source, graph, bound), names
+
+    def rows_at(self, node: int, graph: QueryGraph, bound: set[int]) -> float:
+        """Returns the estimated number of nodes that fulfil the predicates on one node."""
+        access = self.starts.node_access(node, graph, bound)
+        return access.cost * Estimates(self.context.catalog, graph).share_of_rest(access)
+
+    def bind(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
+        """Plans a query graph that is a part of the clause, and adds its slots to ``bound``."""
+        self.estimates = Estimates(self.context.catalog, graph)
+        return self._join(source, graph, bound)
+
+    # ---------------------------------------------------------------------------------------------------- joining
+
+    def _join(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
+        """Adds operators until all nodes, relationships and predicates of the graph are in the plan."""
+        pending = list(graph.relationships)
+        used = list(self.walked)
+        self.is_first = isinstance(source, p.Argument)
+        source = self._filter(source, graph, bound)
+        while True:
+            relationship = self._next_step(pending, bound)
+            if relationship is not None:
+                source = self._seek_end(source, graph, relationship, bound)
+                source = self._step(source, graph, relationship, used, bound)
+                pending.remove(relationship)
+                used.append(relationship)
+            elif any(slot not in bound for slot in graph.nodes) or pending:
+                source = self._start(source, graph, pending, used, bound)
+            else:
+                break
+            source = self._filter(source, graph, bound)
+        source = self._filter(source, graph, bound | {AT_THE_END})
+        assert not graph.predicates, "every predicate has found its place"
+        return source
+
+    def _filter(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:
+        """Adds filters for the predicates whose slots are bound, and the lists and paths whose parts are.
+
+        Building these takes time in proportion to their lengths, so the other filters come first.
+        """
+        lists, graph.backwards = graph.backwards, []
+        source = self._apply_predicates(source, graph, bound - set(lists))
+        if not lists and not graph.paths:
+            return source
+        for slot in lists:
+            source = p.Projection(source, [slot], [p.Function("reverse", [p.Slot(slot)])])
+        for path in [path for path in graph.paths if path[0] not in bound]:
+            slot, slots = path
+            if all(part in bound for part in slots) and graph.walked.issuperset(slots[1::2]):
+                source = p.Projection(input=source, slots=[slot], expressions=[p.PathBuild(slots)])
+                bound.add(slot)
+        return self._apply_predicates(source, graph, bound)
+
+    def _apply_predicates(
+        self, source: p.Operator, graph: QueryGraph, bound: set[int]
+    ) -> p.Operator:
+        ready = [predicate for predicate in graph.predicates if predicate.needs <= bound]
+        for predicate in ready:
+            graph.predicates.remove(predicate)
+        expressions = [predicate.expression for predicate in ready]
+        if "once_per_row" not in self.context.without:
+            expressions = [once_per_row.constants(self.context, one) for one in expressions]
+        return filtered(source, expressions)
+
+    def _keep_parts(
+        self, source: p.Operator, graph: QueryGraph, access: Access, bound: set[int]
+    ) -> p.Operator:
+        """Gives slots to parts of the predicates that have the same value for all rows of a scan.
+
+        Only predicates that are tested directly behind the scan are considered.
+        """
+        if access.cost < SCAN_ROWS_MIN or "once_per_row" in self.context.without:
+            return source
+        slots: list[int] = []
+        for predicate in graph.predicates.about(access.binds):
+            if predicate.needs <= bound | access.binds:
+                predicate.expression, found = once_per_row.parts(
+                    self.context, predicate.expression, access.binds
+                )
+                slots += found
+        if not slots:
+            return source
+        nulls: list[p.Expression] = [p.Literal(None) for _ in slots]
+        return p.Projection(input=source, slots=slots, expressions=nulls)
+
+    def _next_step(self, pending: list[Relationship], bound: set[int]) -> Relationship | None:
+        """Returns the next relationship to follow, or None if no bound node leads further."""
+        if "expand_direction" not in self.context.without:
+            return expand_direction.cheapest(pending, bound, self.estimates)
+        ready = (r for r in pending if expand_direction.cost(r, bound, self.estimates) is not None)
+        return next(ready, None)
+
+    def _seek_end(
+        self, source: p.Operator, graph: QueryGraph, relationship: Relationship, bound: set[int]
+    ) -> p.Operator:
+        """Binds the far end of a relationship by a seek, if that is cheaper than testing all neighbours."""
+        start, end, _ = expand_direction.way(relationship, bound)
+        if end in bound or not is_plain(relationship) or "seek_neighbour" in self.context.without:
+            return source
+        access = self.starts.node_access(end, graph, bound)
+        if not seek_neighbour.wins(
+            access, self.rows, self.estimates.fan_out(relationship, start), self.estimates
+        ):
+            return source
+        for predicate in access.covers:
+            graph.predicates.remove(predicate)
+        bound.add(end)
+        return access.build(source)
+
+    def _step(
+        self,
+        source: p.Operator,
+        graph: QueryGraph,
+        relationship: Relationship,
+        used: list[Relationship],
+        bound: set[int],
+    ) -> p.Operator:
+        """Adds the operator that follows a relationship."""
+        self.single = False
+        graph.walked.add(relationship.slot)
+        if not {relationship.left, relationship.right} <= bound:
+            start, end, _ = expand_direction.way(relationship, bound)
+            self.rows *= self.estimates.fan_out(relationship, start)
+            self.rows *= self.estimates.share_at(relationship, end)
+        exclude = [other.slot for other in self._must_differ(relationship, used)]
+        if relationship.is_bound:
+            return bound_step(self.context, source, relationship, exclude, bound)
+        if relationship.quantified is not None:
+            return plan_repeat(self, source, graph, relationship, exclude, bound)
+        if relationship.shortest is not None:
+            return shortest_step(
+                self.context,
+                source,
+                graph,
+                relationship,
+                bound,
+                lambda right: self._filter(right, graph, bound),
+            )
+        return step(self.context, source, graph, relationship, exclude, bound, self.mode)
+
+    def _must_differ(
+        self, relationship: Relationship, used: list[Relationship]
+    ) -> list[Relationship]:
+        """Returns the earlier relationships that could match the same one, but may not."""
+        return [one for one in used if self.mode != "walk" and may_be_same(one, relationship)]
+
+    # --------------------------------------------------------------------------------------------------- starting
+
+    def _start(
+        self,
+        source: p.Operator,
+        graph: QueryGraph,
+        pending: list[Relationship],
+        used: list[Relationship],
+        bound: set[int],
+    ) -> p.Operator:
+        """Binds a node or relationship that cannot be reached from a bound one."""
+        access = self._choose(graph, pending, bound)
+        joined = self._joined(source, graph, access, pending, used, bound)
+        if joined is not None:
+            return joined
+        self.rows *= max(access.cost, 0.0)
+        self.rows *= self.estimates.share_of_rest(access)
+        for predicate in access.covers:
+            graph.predicates.remove(predicate)
+        if access.relationship is not None:
+            self._begin_with(graph, access.relationship, pending, used)
+        source = self._keep_parts(source, graph, access, bound)
+        self.single = self.single and access.single
+        bound |= access.binds
+        return access.build(source)
+
+    def _choose(self, graph: QueryGraph, pending: list[Relationship], bound: set[int]) -> Access:
+        """Returns the best way to begin a new part of the pattern."""
+        if "start_point" in self.context.without:
+            free = next(slot for slot in graph.nodes if slot not in bound)
+            return self.starts.node_access(free, graph, bound)
+        accesses: Sequence[Access] = self.starts.accesses(graph, pending, bound)
+        if bound and len(accesses) > 1 and self._may_hash():
+            accesses = hash_join.probing_first(accesses, graph, pending, bound)
+        return start_point.choose(accesses, pending, bound, self.estimates)
+
+    def _begin_with(
+        self,
+        graph: QueryGraph,
+        relationship: Relationship,
+        pending: list[Relationship],
+        used: list[Relationship],
+    ) -> None:
+        """Notes that a relationship and both its nodes are bound in one step."""
+        for other in self._must_differ(relationship, used):
+            graph.predicates.append(Predicate(differs(relationship, other), set()))
+        pending.remove(relationship)
+        used.append(relationship)
+        graph.walked.add(relationship.slot)
+
+    # ------------------------------------------------------------------------------------------------------ joins
+
+    def _may_hash(self) -> bool:
+        return "hash_join" not in self.context.without
+
+    def _cut(self, graph: QueryGraph) -> None:
+        """Cuts a pattern into two parts if following it as a whole would make too many rows in the middle.
+
+        The pattern is cut at a node. The node gets a second slot for the second part, and a
+        predicate requires that both slots hold the same node.
+        """
+        is_small = 2 <= len(graph.relationships) <= hash_join.CUT_RELATIONSHIPS_MAX
+        if not is_small or not self._may_hash():
+            return
+        accesses = self.starts.accesses(graph, graph.relationships, set())
+        found = hash_join.cut(graph, accesses, self.estimates)
+        if found is None:
+            return
+        relationship, node = found
+        half = self.context.new_slot()
+        if relationship.left == node:
+            relationship.left = half
+        else:
+            relationship.right = half
+        graph.nodes.append(half)
+        same = p.Comparison([p.Slot(node), p.Slot(half)], ["="])
+        graph.predicates.append(Predicate(same, {node, half}))
+        # These results are about the pattern before the cut.
+        graph.accesses.clear()
+        self.estimates.costs.clear()
+        self.cuts.append(same)
+
+    def _joined(
+        self,
+        source: p.Operator,
+        graph: QueryGraph,
+        access: Access,
+        pending: list[Relationship],
+        used: list[Relationship],
+        bound: set[int],
+    ) -> p.Operator | None:
+        """Plans the next part of the pattern on its own, and joins it with the rows so far.
+
+        If an equality connects the two, the join compares hashes. Returns None if it is cheaper to
+        match the part again for each row.
+        """
+        if self.rows < 2 and not self.cuts:
+            return None
+        part = hash_join.part_around(access.binds & set(graph.nodes), graph, pending, bound)
+        if part is None or not hash_join.can_compare(part.relationships, used):
+            return None
+        about = graph.predicates.about(part.slots)
+        found = hash_join.keys(about, part, bound) if self._may_hash() else []
+        taken = [key.predicate for key in found]
+        own = [q for q in about if hash_join.is_independent(q, part) and q not in taken]
+        alone = QueryGraph(part.nodes, part.relationships, Predicates(own))
+        estimates = Estimates(self.context.catalog, alone)
+        nested = start_point.followed(access, pending, bound, self.estimates)[0]
+        best = start_point.choose(
+            self.starts.accesses(alone, part.relationships, set()),
+            part.relationships,
+            set(),
+            estimates,
+        )
+        cost, rows = start_point.followed(best, part.relationships, set(), estimates)
+        # If both sides begin with the argument row, they can be exchanged. The right side is kept
+        # in memory and should be the smaller one.
+        is_exchanged = bool(found) and self.is_first and self.rows < rows
+        if found:
+            is_cut = any(predicate.expression in self.cuts for predicate in taken)
+            if not is_cut and not hash_join.wins(self.rows, nested, cost, rows):
+                return None
+        elif "keep_side" in self.context.without or not keep_side.wins(
+            self.rows, nested, cost, rows
+        ):
+            return None
+        inner = Patterns(self.context)
+        inner.starts, inner.estimates, inner.mode = self.starts, estimates, self.mode
+        right = inner._join(p.Argument(), alone, set())
+        for predicate in [*taken, *own]:
+            graph.predicates.remove(predicate)
+        for relationship in part.relationships:
+            self._begin_with(graph, relationship, pending, used)
+        self.single = False
+        sides, kept = (source, right), part.slots
+        if is_exchanged:
+            sides, kept = sides[::-1], bound & self._written(graph)
+        bound |= part.slots
+        if not found:
+            self.rows *= max(1.0, rows)
+            return p.CartesianProduct(input=source, right=right, right_slots=sorted(kept))
+        self.rows *= max(1.0, rows) * 0.1
+        keys = [key.left for key in found], [key.right for key in found]
+        if is_exchanged:
+            keys = keys[::-1]
+        return p.HashJoin(
+            input=sides[0],
+            right=sides[1],
+            left_keys=keys[0],
+            right_keys=keys[1],
+            right_slots=sorted(kept),
+        )
+
+    @staticmethod
+    def _written(graph: QueryGraph) -> set[int]:
+        """Returns every slot that this pattern binds."""
+        return {
+            *graph.nodes,
+            *(r.slot for r in graph.relationships),
+            *(slot for slot, _ in graph.paths),
+            *(slot for r in graph.relationships for slot in r.groups.values()),
+        }

@@ -1,0 +1,96 @@
+"""Call a function that a user has defined for many rows at a time, because each call costs a message to its process.
+
+The call moves out of its expression into an operator of its own, which reads rows ahead.
+
+The rule does not apply where that could call the function for a row that the query does not ask about:
+
+- in a part of an expression that is evaluated only for some rows, such as a branch of CASE,
+- below a LIMIT, and in subqueries, which may end before their input.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from msgspec.structs import replace
+
+from samyama._cypher import plan as p
+
+__all__ = ["apply"]
+
+#: The fields of each expression whose values are computed whenever the expression is.
+_EVALUATED: dict[type, tuple[str, ...]] = {
+    p.Function: ("arguments",),
+    p.Unary: ("operand",),
+    p.Binary: ("left", "right"),
+    p.Comparison: ("operands",),
+    p.Property: ("entity",),
+    p.Index: ("container", "index"),
+    p.ListLiteral: ("items",),
+    p.MapLiteral: ("values",),
+    p.Aggregate: ("arguments",),
+}
+#: The same for each operator.
+_OPERANDS: dict[type, tuple[str, ...]] = {
+    p.Filter: ("predicate",),
+    p.Projection: ("expressions",),
+    p.Aggregation: ("keys", "aggregates"),
+    p.Unwind: ("list",),
+}
+
+
+def apply(source: p.Operator) -> p.Operator:
+    result: p.Operator = _rewritten(source, is_cut=False)
+    return result
+
+
+def _rewritten(operator: Any, *, is_cut: bool) -> Any:
+    """``is_cut`` says that the operators above may not read all rows."""
+    if isinstance(operator, p.Union):
+        return replace(operator, inputs=[_rewritten(one, is_cut=is_cut) for one in operator.inputs])
+    if not hasattr(operator, "input"):
+        return operator
+    if isinstance(operator, p.Aggregation | p.Eager):
+        is_cut = False
+    elif isinstance(operator, p.Sort):
+        is_cut = bool(operator.presorted)
+    is_cut |= isinstance(operator, p.Limit)
+    operator = replace(operator, input=_rewritten(operator.input, is_cut=is_cut))
+    if is_cut:
+        return operator
+    match operator:
+        case p.Filter(predicate=p.And(operands=conditions)) if any(map(_has_call, conditions)):
+            # Each condition is tested only for the rows that pass those before it.
+            source = operator.input
+            for condition in conditions:
+                source = _with_calls_below(p.Filter(source, condition))
+            return source
+        case _:
+            return _with_calls_below(operator)
+
+
+def _has_call(condition: p.Expression) -> bool:
+    return isinstance(_with_calls_below(p.Filter(p.Argument(), condition)).input, p.ProcedureCall)
+
+
+def _with_calls_below(operator: Any) -> Any:
+    source = operator.input
+
+    def without_calls(value: Any, fields: dict[type, tuple[str, ...]] = _EVALUATED) -> Any:
+        nonlocal source
+        match value:
+            case list():
+                return [without_calls(item) for item in value]
+            case p.Index(container=p.Subplan(input=p.ProcedureCall(is_function=True) as call)):
+                arguments = without_calls(call.arguments)
+                source = replace(call, input=source, arguments=arguments)
+                return p.Slot(call.yield_slots[0])
+            case p.Function(name="coalesce") | p.Comparison(operands=[_, _, _, *_]):
+                return value
+            case _:
+                names = fields.get(type(value), ())
+                return replace(
+                    value, **{name: without_calls(getattr(value, name)) for name in names}
+                )
+
+    return replace(without_calls(operator, _OPERANDS), input=source)

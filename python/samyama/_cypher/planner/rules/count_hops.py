@@ -1,0 +1,101 @@
+"""Add up the degrees of nodes instead of following a last relationship that is only counted.
+
+In ``MATCH (a)-[:T]->(b) RETURN a.name, count(b)`` nothing but the number of relationships matters.
+So the rule takes the rows before the last step, reads the degree of each row's node, and adds these
+numbers up. Nodes without such relationships give no row, as before. Without grouping keys the rule
+is not needed, because the executor does the same by itself.
+
+The rule also replaces ``count(x)`` by ``count(*)`` if the pattern binds x, because x is never null
+then.
+
+It does not apply
+
+- if nodes have few such relationships, by the counts of the store,
+- if a key, a predicate or another aggregate uses the last relationship or its end node,
+- if a key or an argument is random,
+- if the end node is already bound,
+- to relationships without a direction, whose number has to be found by following them,
+- if there are other aggregates whose result depends on how often a row occurs.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from samyama._cypher import plan as p
+from samyama._cypher.catalog import Catalog
+from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.slots import is_drawn, slots_read
+
+__all__ = ["apply"]
+
+#: With fewer relationships for each node it is faster to follow them than to read the degree.
+FAN_OUT_MIN = 8.0
+_CHAIN = (p.Filter, p.Projection, p.Expand, p.VarLengthExpand)
+_SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.NodeByIdSeek, p.NodeIndexSeek)
+
+
+def apply(aggregation: p.Aggregation, context: Context) -> p.Operator | None:
+    """Returns the new aggregation, or None if the rule does not apply."""
+    counted = [_never_null(aggregate, aggregation.input) for aggregate in aggregation.aggregates]
+    changed = counted != aggregation.aggregates
+    hop = aggregation.input
+    if not isinstance(hop, p.Expand) or not _is_only_counted(hop, aggregation.keys, counted):
+        return msgspec.structs.replace(aggregation, aggregates=counted) if changed else None
+    if _fan_out(hop, context.catalog) < FAN_OUT_MIN:
+        return msgspec.structs.replace(aggregation, aggregates=counted) if changed else None
+    # Nothing uses the slot of the end node any more, so it holds the degree.
+    number = p.Slot(hop.to)
+    walk = p.Subplan("count", msgspec.structs.replace(hop, input=p.Argument()))
+    source: p.Operator = p.Projection(input=hop.input, slots=[hop.to], expressions=[walk])
+    source = p.Filter(input=source, predicate=p.Comparison([number, p.Literal(0)], [">"]))
+    sums = [
+        p.Aggregate(a.slot, "sum", [number]) if a.function == "count_star" else a for a in counted
+    ]
+    return msgspec.structs.replace(aggregation, input=source, aggregates=sums)
+
+
+def _fan_out(hop: p.Expand, catalog: Catalog) -> float:
+    """Returns the average number of such relationships of a node, by the counts of the store."""
+    total = sum(catalog.types.get(name, 0) for name in hop.types)
+    return (total if hop.types else catalog.relationships) / max(1, catalog.nodes)
+
+
+def _never_null(aggregate: p.Aggregate, source: p.Operator) -> p.Aggregate:
+    """Replaces ``count(x)`` by ``count(*)`` if x has a value in every row."""
+    if aggregate.function != "count" or aggregate.distinct:
+        return aggregate
+    (argument,) = aggregate.arguments
+    if not isinstance(argument, p.Slot) or not _binds(source, argument.slot):
+        return aggregate
+    return p.Aggregate(aggregate.slot, "count_star", [])
+
+
+def _binds(operator: Any, slot: int) -> bool:
+    """Returns whether the slot is a node or relationship that the pattern directly below binds."""
+    while isinstance(operator, _CHAIN):
+        if isinstance(operator, p.Expand) and slot in (operator.to, operator.relationship):
+            return True
+        if isinstance(operator, p.VarLengthExpand) and slot == operator.to:
+            return True
+        if isinstance(operator, p.Projection) and slot in operator.slots:
+            return False
+        operator = operator.input
+    return isinstance(operator, _SCANS) and operator.slot == slot
+
+
+def _is_only_counted(
+    hop: p.Expand, keys: list[p.Expression], aggregates: list[p.Aggregate]
+) -> bool:
+    """Returns whether the last relationship is counted for each key, and matters to nothing else."""
+    if not keys or hop.into or hop.direction == "both":
+        return False
+    others = [a for a in aggregates if a.function != "count_star"]
+    if len(others) == len(aggregates):
+        return False
+    if not all(a.function in ("min", "max") or a.distinct for a in others):
+        return False
+    expressions = [*keys, *(a.arguments for a in others)]
+    return not is_drawn(expressions) and not slots_read(expressions) & {hop.to, hop.relationship}

@@ -1,0 +1,236 @@
+"""Join two parts of a MATCH by hash, if an equality connects them.
+
+Without the rule, ``MATCH (a:A), (b:B) WHERE a.x = b.x`` looks at every pair of nodes. With it, each
+part is read once. The same holds for rows from earlier clauses, as in ``UNWIND $rows AS row MATCH
+(a:A {id: row.id})`` without an index on ``:A(id)``.
+
+The rule also helps with a pattern between two selective ends, such as
+``(:A {id: 1})-->(m)<--(:B {id: 2})``. Followed from one end, it may have very many rows in the
+middle. So it is cut at a node into two parts, which are joined by the identity of that node.
+
+This is correct because the parts have nothing in common but the equality. The right part uses no
+slot of the left one, so it can be read once and kept in memory. The executor reads it when the left
+side has returned its first row. An earlier clause that writes has finished by then, because an
+Eager stands between the two if they can meet. A null equals nothing, as with ``=``. A MATCH must
+not use a relationship twice, so the relationships of the two parts are compared after the join. If
+both parts qualify, the one with fewer rows is kept. A part whose key needs a variable of an earlier
+clause, as in ``a.x = b.x + offset``, cannot be kept, so the pattern begins with it.
+
+The rule does not apply
+
+- if a key is random or holds a subquery,
+- to parts with shortest paths, quantified path patterns, or relationships that an earlier clause
+  has bound,
+- if an index seek for each row is cheaper.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from samyama._cypher import plan as p
+from samyama._cypher.planner.access import Access
+from samyama._cypher.planner.estimates import Estimates
+from samyama._cypher.planner.expressions import holds_subplan, slots_of
+from samyama._cypher.planner.query_graph import (
+    AT_THE_END,
+    Predicate,
+    QueryGraph,
+    Relationship,
+    may_be_same,
+)
+from samyama._cypher.planner.rules.start_point import followed, parts
+
+__all__ = [
+    "CUT_RELATIONSHIPS_MAX",
+    "Key",
+    "Part",
+    "can_compare",
+    "cut",
+    "is_independent",
+    "keys",
+    "part_around",
+    "probing_first",
+    "wins",
+]
+
+#: The greatest estimated number of rows to keep where a plan without a join is possible. More would go to disk.
+ROWS_MAX = 500_000
+#: The cost of a row that is kept and found again, compared with a row that only passes.
+KEPT_COST = 2.0
+#: Larger patterns are not cut, because it takes too long to compare all cuts.
+CUT_RELATIONSHIPS_MAX = 12
+#: With fewer rows than this, a join is not worth its cost.
+ROWS_MIN = 200.0
+
+
+@dataclass(slots=True)
+class Part:
+    """A connected part of the pattern that touches nothing that is bound."""
+
+    nodes: list[int]
+    relationships: list[Relationship]
+
+    @property
+    def slots(self) -> set[int]:
+        return {*self.nodes, *(r.slot for r in self.relationships)}
+
+
+@dataclass(slots=True)
+class Key:
+    """An equality between the two parts: the predicate, and its expression on each side."""
+
+    predicate: Predicate
+    left: p.Expression
+    right: p.Expression
+
+
+def part_around(
+    start: set[int], graph: QueryGraph, pending: Sequence[Relationship], bound: set[int]
+) -> Part | None:
+    """Returns the part that contains these nodes, or None if it cannot be read on its own."""
+    slots, found = set(start), list[Relationship]()
+    grows = True
+    while grows:
+        grows = False
+        for relationship in pending:
+            if relationship in found or not {relationship.left, relationship.right} & slots:
+                continue
+            special = relationship.shortest or relationship.quantified or relationship.is_bound
+            if special or {relationship.left, relationship.right} & bound:
+                return None
+            if relationship.hop_predicate is not None:
+                return None
+            found.append(relationship)
+            slots |= {relationship.left, relationship.right}
+            grows = True
+    return Part([node for node in graph.nodes if node in slots], found)
+
+
+def keys(predicates: Iterable[Predicate], part: Part, left: set[int]) -> list[Key]:
+    """Returns the equalities between the part and the rest of the pattern."""
+    found = []
+    for predicate in predicates:
+        match predicate.expression:
+            case p.Comparison(operands=[one, other], operators=["="]):
+                if _is_of(one, left) and _is_of(other, part.slots):
+                    found.append(Key(predicate, one, other))
+                elif _is_of(other, left) and _is_of(one, part.slots):
+                    found.append(Key(predicate, other, one))
+    return found
+
+
+def probing_first(
+    accesses: Sequence[Access], graph: QueryGraph, pending: Sequence[Relationship], bound: set[int]
+) -> Sequence[Access]:
+    """Leaves out the beginnings in a part that can only be the kept side of its join."""
+    part_of = parts(pending, bound)
+    for relationship in pending:
+        part_of[relationship.slot] = part_of.get(relationship.left, relationship.left)
+
+    def parts_in(slots: set[int]) -> set[int]:
+        return {part_of.get(slot, slot) for slot in slots - bound}
+
+    joins = [
+        [slots_of(side) for side in predicate.expression.operands]
+        for predicate in graph.predicates
+        if isinstance(predicate.expression, p.Comparison)
+        and predicate.expression.operators == ["="]
+        and len(parts_in(predicate.needs)) == 2
+    ]
+    # With several equalities, the other order may have a seek or a join of its own.
+    if len(joins) != 1:
+        return accesses
+    kept, probing = sorted(joins[0], key=lambda slots: bool(slots & bound))
+    if kept & bound or not probing & bound or parts_in(kept) & parts_in(probing):
+        return accesses
+    return [
+        access
+        for access in accesses
+        if access.cost <= 1 or not parts_in(access.binds) & parts_in(kept)
+    ] or accesses
+
+
+def _is_of(expression: p.Expression, slots: set[int]) -> bool:
+    """Returns whether the expression can be computed from these slots, and needs at least one of them."""
+    needed = slots_of(expression)
+    return bool(needed) and needed <= slots and not holds_subplan(expression)
+
+
+def wins(rows: float, nested: float, right_cost: float, right_rows: float) -> bool:
+    """Returns whether a hash join is cheaper than matching the part again for each row.
+
+    ``rows`` is the number of rows on the left, and ``nested`` the number of rows that the part
+    makes for each of them. On its own the part costs ``right_cost`` and returns ``right_rows``.
+    """
+    if rows * nested < ROWS_MIN:
+        return False
+    return rows * nested > KEPT_COST * (right_cost + right_rows + rows)
+
+
+def cut(
+    graph: QueryGraph, accesses: Sequence[Access], estimates: Estimates
+) -> tuple[Relationship, int] | None:
+    """Returns the relationship at which to cut the pattern, and the node at one end of it where it is cut off.
+
+    Returns None if the pattern should stay whole. ``accesses`` holds the ways to begin the pattern,
+    of which nothing is bound yet.
+    """
+    relationships = graph.relationships
+    if len(relationships) < 2 or len(accesses) < 2:
+        return None
+    whole = min(followed(access, relationships, set(), estimates)[0] for access in accesses)
+    best, found = whole / KEPT_COST, None
+    if whole < ROWS_MIN or part_around({graph.nodes[0]}, graph, relationships, set()) is None:
+        return None
+    for relationship in relationships:
+        for node in (relationship.left, relationship.right):
+            cost = _cost_of_cut(relationship, node, graph, accesses, estimates)
+            if cost is not None and cost < best:
+                best, found = cost, (relationship, node)
+    return found
+
+
+def _cost_of_cut(
+    relationship: Relationship,
+    node: int,
+    graph: QueryGraph,
+    accesses: Sequence[Access],
+    estimates: Estimates,
+) -> float | None:
+    """Returns the cost of both parts and of their join, or None if the pattern cannot be cut here."""
+    other = relationship.left if node == relationship.right else relationship.right
+    rest = [r for r in graph.relationships if r is not relationship]
+    near, far = part_around({node}, graph, rest, set()), part_around({other}, graph, rest, set())
+    if near is None or far is None or node in far.nodes or not near.relationships:
+        return None
+    beyond = [*far.relationships, relationship]
+    if not (can_compare(near.relationships, beyond) and can_compare(beyond, near.relationships)):
+        return None
+    total, kept = 0.0, []
+    for part, walked in ((near, near.relationships), (far, beyond)):
+        ways = [
+            followed(access, walked, set(), estimates)
+            for access in accesses
+            if access.binds <= part.slots and access.cost >= 0
+        ]
+        if not ways:
+            return None
+        cost, rows = min(ways)
+        total += cost
+        kept.append(rows)
+    if min(kept) > ROWS_MAX:
+        return None
+    return total + KEPT_COST * sum(kept)
+
+
+def can_compare(ours: Sequence[Relationship], others: Sequence[Relationship]) -> bool:
+    """Returns whether a filter after the join can check that no relationship was used on both sides."""
+    return not any(one.length and may_be_same(one, other) for one in ours for other in others)
+
+
+def is_independent(predicate: Predicate, part: Part) -> bool:
+    """Returns whether the predicate needs only slots of the part."""
+    needed = slots_of(predicate.expression)
+    return bool(needed) and needed <= part.slots and AT_THE_END not in predicate.needs

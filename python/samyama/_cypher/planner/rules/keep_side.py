@@ -1,0 +1,30 @@
+"""Read a part of a MATCH once and keep its rows, if it does not depend on the rows that it is combined with.
+
+Without the rule, ``MATCH (a:A {x: 1}), (b:B {y: 2})`` searches for the nodes of ``b`` again for each
+``a``. With it, they are searched for once.
+
+This is correct because the part uses no slot of the rows before it, so it gives the same rows each
+time. The executor reads it when the first of those rows arrives. What earlier clauses write has been
+written by then (see ``hash_join``), and a later clause that could change the part waits for all rows.
+
+The rule does not apply
+
+- to a part that returns about as many rows as it looks at, because reading them from memory is not
+  faster,
+- to the parts that ``hash_join`` cannot read on their own either,
+- if an index seek for each row is cheaper,
+- if more than ``ROWS_MAX`` rows would be kept.
+"""
+
+from __future__ import annotations
+
+from samyama._cypher.planner.rules.hash_join import KEPT_COST, ROWS_MAX, ROWS_MIN
+
+__all__ = ["wins"]
+
+
+def wins(rows: float, nested: float, right_cost: float, right_rows: float) -> bool:
+    """Returns whether it is cheaper to keep the part. The arguments are those of ``hash_join.wins``."""
+    if rows < 2 or rows * nested < ROWS_MIN or right_rows > ROWS_MAX:
+        return False
+    return rows * nested > right_cost + KEPT_COST * right_rows + rows * right_rows

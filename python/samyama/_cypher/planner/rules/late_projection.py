@@ -1,0 +1,79 @@
+"""Compute columns only for the rows that ORDER BY ... LIMIT leaves, unless the order needs them.
+
+``MATCH (n:Article) RETURN n.title, n.text ORDER BY n.date LIMIT 20`` fetches twenty texts instead of
+all. The columns that the order does not use are computed above the sort, and above SKIP.
+
+This is correct because the sort keeps the whole row, so the columns have the same values afterwards.
+If a column cannot be computed for a row that is cut off, the query does not fail any more. Neo4j
+does the same.
+
+The rule does not apply
+
+- without a LIMIT, because then every row is left,
+- to columns that the order uses,
+- to random columns, and to those that depend on the position of LOAD CSV.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+
+from samyama._cypher import plan as p
+from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.slots import is_drawn, slots_read
+
+__all__ = ["apply"]
+
+#: Expressions that are as fast to compute as to copy.
+_CHEAP = (p.Slot, p.Literal, p.Parameter, p.AutoParameter)
+
+
+def apply(operator: p.Limit | p.Sort, _: Context) -> p.Operator | None:
+    """Returns the new operator for a sort, or for the limit above it, or None if the rule does not apply."""
+    above: list[Any] = []
+    at: Any = operator
+    while isinstance(at, p.Limit | p.Skip | p.Projection):
+        above.append(at)
+        at = at.input
+    divided = _divided(at) if isinstance(at, p.Sort) else None
+    if divided is None:
+        return None
+    below, late = divided
+    while above and isinstance(above[-1], p.Skip):
+        below = msgspec.structs.replace(above.pop(), input=below)
+    result: p.Operator = msgspec.structs.replace(late, input=below)
+    for one in reversed(above):
+        result = msgspec.structs.replace(one, input=result)
+    return result
+
+
+def _divided(sort: p.Sort) -> tuple[p.Operator, p.Projection] | None:
+    """Divides the projection below a sort into what stays below it, and what can be computed above it."""
+    made = sort.input
+    if sort.limit is None or not isinstance(made, p.Projection):
+        return None
+    needed = slots_read(sort.keys)
+    columns = list(zip(made.slots, made.expressions, strict=True))
+    late = [
+        (slot, expression)
+        for slot, expression in columns
+        if slot not in needed and not isinstance(expression, _CHEAP) and not is_drawn(expression)
+    ]
+    if not late:
+        return None
+    early = [column for column in columns if column not in late]
+    source = made.input
+    if early:
+        source = _projection(source, early)
+    return msgspec.structs.replace(sort, input=source), _projection(sort, late)
+
+
+def _projection(source: p.Operator, columns: Sequence[tuple[int, p.Expression]]) -> p.Projection:
+    return p.Projection(
+        input=source,
+        slots=[slot for slot, _ in columns],
+        expressions=[expression for _, expression in columns],
+    )

@@ -1,0 +1,121 @@
+"""Choose the first rows of ORDER BY ... LIMIT before an OPTIONAL MATCH instead of after it.
+
+This is correct because an optional match returns at least one row for each input row, in the same
+order. If the order depends only on what stood before the optional match, its first k rows come from
+its first k input rows. The sort above stays, but now has few rows, which are already sorted. Sort
+keys that a projection computes in between are computed below as well.
+
+The rule does not apply
+
+- if a sort key uses something that the optional match binds,
+- if a sort key is random,
+- if the optional match could fail for a row that is now cut off. Only simple tests of properties
+  are known to be safe.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+
+from samyama._cypher import plan as p
+from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.slots import is_drawn, slots_read, slots_written
+
+__all__ = ["apply"]
+
+#: Expressions that cannot fail if their operands cannot.
+_TOTAL = (
+    p.Slot,
+    p.Literal,
+    p.AutoParameter,
+    p.Parameter,
+    p.Property,
+    p.Comparison,
+    p.HasLabels,
+    p.And,
+    p.Or,
+)
+#: Operators that cannot fail if their predicate cannot.
+_PLAIN = (
+    p.Argument,
+    p.AllNodesScan,
+    p.NodeByLabelScan,
+    p.NodeIndexSeek,
+    p.Expand,
+    p.VarLengthExpand,
+    p.Filter,
+)
+
+
+def apply(
+    operator: p.Limit | p.Skip | p.Projection | p.Sort, context: Context
+) -> p.Operator | None:
+    """Returns the new operator for a sort, or for the limit above it, or None if the rule does not apply."""
+    if isinstance(operator, p.Sort):
+        return _below(operator)
+    if not isinstance(operator.input, p.Skip | p.Projection | p.Sort):
+        return None
+    inner = apply(operator.input, context)
+    return None if inner is None else msgspec.structs.replace(operator, input=inner)
+
+
+def _below(sort: p.Sort) -> p.Operator | None:
+    if sort.limit is None:
+        return None
+    keys = sort.keys
+    above: list[p.Projection] = []
+    at = sort.input
+    while isinstance(at, p.Projection):
+        made = dict(zip(at.slots, at.expressions, strict=True))
+        keys = [_put_in(key, made) for key in keys]
+        above.append(at)
+        at = at.input
+    if not isinstance(at, p.OptionalApply) or not _cannot_fail(at.right):
+        return None
+    if slots_read(keys) & (set(at.slots) | slots_written(at.right)) or is_drawn(keys):
+        return None
+    cut = p.Sort(input=at.input, keys=keys, descending=sort.descending, limit=sort.limit)
+    below: p.Operator = msgspec.structs.replace(at, input=cut)
+    for projection in reversed(above):
+        below = msgspec.structs.replace(projection, input=below)
+    return msgspec.structs.replace(sort, input=below)
+
+
+def _put_in(key: p.Expression, made: dict[int, p.Expression]) -> p.Expression:
+    """Returns a sort key as it was before a projection, by replacing slots with their expressions.
+
+    Only slots and properties are replaced. A larger expression that uses the projection's slots
+    stops the rule.
+    """
+    if isinstance(key, p.Slot):
+        return made.get(key.slot, key)
+    if isinstance(key, p.Property):
+        return p.Property(_put_in(key.entity, made), key.key)
+    if slots_read(key) & made.keys():
+        # A random key stops the rule, so the sort stays where it is.
+        return p.Function("rand", [])
+    return key
+
+
+def _cannot_fail(operator: Any) -> bool:
+    """Returns whether no operator of the optional match can fail."""
+    while True:
+        if not isinstance(operator, _PLAIN):
+            return False
+        predicate = getattr(operator, "predicate", None)
+        if predicate is not None and not _is_total(predicate):
+            return False
+        if isinstance(operator, p.Argument):
+            return True
+        operator = operator.input
+
+
+def _is_total(expression: Any) -> bool:
+    """Returns whether an expression can be evaluated for every row without an error."""
+    if not isinstance(expression, _TOTAL):
+        return False
+    if isinstance(expression, p.Property):
+        return isinstance(expression.entity, p.Slot)
+    return all(map(_is_total, getattr(expression, "operands", ())))

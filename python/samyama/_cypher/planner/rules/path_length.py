@@ -1,0 +1,99 @@
+"""Do not build a named path if nothing but its length is used.
+
+Building a path takes time in proportion to its length, so ``max(length(p))`` along a chain would be quadratic. The slot
+of the path gets its length instead. A list that nothing reads but ``size()`` is not reversed either.
+
+The rule does not apply if anything else uses the path, or if it has a fixed length.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import reduce
+from typing import Any
+
+from msgspec.structs import replace
+
+from samyama._cypher import plan as p
+from samyama._cypher.planner.slots import slot_uses
+from samyama._cypher.planner.trees import parts_of, transformed
+
+__all__ = ["apply"]
+
+
+def apply(root: p.ProduceResults) -> p.ProduceResults:
+    """Returns the plan of a whole statement with lengths in the place of such paths."""
+    parts = list(parts_of(root))
+    lists = {
+        one.relationships
+        for one in parts
+        if isinstance(one, p.VarLengthExpand | p.Repeat | p.ShortestPath)
+        or (isinstance(one, p.PathSegment) and one.is_list)
+    }
+    lists |= {
+        one.relationship for one in parts if isinstance(one, p.BoundRelationships) and one.is_list
+    }
+    uses = _other_uses(root)
+    paths = {
+        one.slots[0] for one in parts if lists & set(_path_parts(one)) and uses[one.slots[0]] == 1
+    }
+
+    def measured(part: Any) -> Any:
+        if (slot := _measured_slot(part)) is not None and slot in paths:
+            return p.Slot(slot)
+        if (slots := _path_parts(part)) and part.slots[0] in paths:
+            lengths: list[p.Expression] = [
+                p.Function("size", [p.Slot(slot)]) if slot in lists else p.Literal(1)
+                for slot in slots[1::2]
+            ]
+            return replace(part, expressions=[reduce(lambda a, b: p.Binary("add", a, b), lengths)])
+        return part
+
+    def unreversed(part: Any) -> Any:
+        match part:
+            # The search writes the slot, and the projection reads and writes it.
+            case p.Projection(
+                slots=[slot],
+                expressions=[p.Function(name="reverse", arguments=[p.Slot(slot=same)])],
+            ) if slot == same and uses[slot] == 3:
+                return part.input
+        return part
+
+    if paths:
+        root = transformed(root, measured)
+        uses = _other_uses(root)
+    return (
+        transformed(root, unreversed) if any(unreversed(one) is not one for one in parts) else root
+    )
+
+
+def _path_parts(part: Any) -> list[int]:
+    match part:
+        case p.Projection(expressions=[p.PathBuild(slots=slots)]):
+            return slots
+    return []
+
+
+def _measured_slot(part: Any) -> int | None:
+    match part:
+        case (
+            p.Function(name="length" | "size", arguments=[p.Slot(slot=slot)])
+            | p.Function(
+                name="size",
+                arguments=[p.Function(name="relationships", arguments=[p.Slot(slot=slot)])],
+            )
+        ):
+            return slot
+    return None
+
+
+def _other_uses(root: p.Operator) -> Counter[int]:
+    """Counts the occurrences of each slot, without those that only measure its value or pass it on."""
+    uses = slot_uses(root)
+    for part in parts_of(root):
+        if (slot := _measured_slot(part)) is not None:
+            uses[slot] -= 1
+        uses.subtract(
+            part.slots if isinstance(part, p.OptionalApply) else getattr(part, "right_slots", ())
+        )
+    return uses

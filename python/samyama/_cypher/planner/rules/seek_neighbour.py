@@ -1,0 +1,44 @@
+"""Find the node at the far end of a relationship by an index, instead of testing all neighbours.
+
+``MERGE (hub)<-[:LIKES]-(f:Fan {id: i})`` then takes the same time however many fans the hub has. The counts of the
+store only know the mean degree, so the rule prefers the seek whenever it cannot cost much.
+
+The rule does not apply
+
+- unless the index finds about one node. An index that is nearly empty cannot tell, unless it is unique.
+- if many rows with few neighbours would all seek the same value, because a filter is faster then.
+"""
+
+from __future__ import annotations
+
+from samyama._cypher import plan as p
+from samyama._cypher.planner.access import Access
+from samyama._cypher.planner.estimates import LIST_GUESS, Estimates
+from samyama._cypher.planner.slots import slots_read
+
+__all__ = ["wins"]
+
+#: A seek costs as much as testing this many neighbours.
+SEEK_COST = 20.0
+FOUND_MAX = 2.0
+NODES_MIN = 100
+
+
+def wins(access: Access, rows: float, fan_out: float, estimates: Estimates) -> bool:
+    """Returns whether to use the access for each of ``rows``, which have ``fan_out`` neighbours in the mean."""
+    if not 0 <= access.cost <= FOUND_MAX:
+        return False
+    match access.build(p.Argument()):
+        case p.NodeIndexSeek(equal=values, label=label, keys=keys) if len(values) == len(keys):
+            indexes = (
+                index
+                for index in estimates.catalog.indexes
+                if (index.label, index.keys) == (label, keys)
+            )
+            if not any(index.unique or index.entries >= NODES_MIN for index in indexes):
+                return False
+        case p.NodeByIdSeek(ids=ids) if access.single:
+            values = [ids]
+        case _:
+            return False
+    return rows <= LIST_GUESS or fan_out > SEEK_COST or bool(slots_read(values))

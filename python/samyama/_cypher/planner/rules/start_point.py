@@ -1,0 +1,104 @@
+"""Choose where a pattern begins, so that the pattern as a whole makes the fewest rows.
+
+Every beginning gives the same result. For each possible beginning (a seek, or a scan of a label, a
+type or everything) the following steps are estimated, cheapest first, and the rows of all steps are
+added up. So a rare label whose nodes have many relationships can lose to a more common label whose
+nodes have few.
+
+If the pattern has several parts that no relationship connects, each part gets its own best
+beginning. The first part is then the one that leaves the fewest rows after its predicates, because
+the others are combined with each of these rows.
+
+There is no choice if a hint names the beginning, or if only one is possible.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from samyama._cypher.planner.access import Access
+from samyama._cypher.planner.estimates import Estimates
+from samyama._cypher.planner.query_graph import Relationship
+from samyama._cypher.planner.rules import expand_direction
+
+__all__ = ["choose", "followed", "parts"]
+
+#: Limits the work of this rule: how many relationships it looks at while it estimates the steps. A
+#: pattern of twenty relationships is estimated from every beginning, one of a hundred only from the
+#: five cheapest.
+LOOKS_MAX = 50_000
+
+
+def choose(
+    accesses: Sequence[Access],
+    pending: Sequence[Relationship],
+    bound: set[int],
+    estimates: Estimates,
+) -> Access:
+    """Returns the best way to begin."""
+    hinted = min(accesses, key=lambda access: access.cost)
+    if hinted.cost < 0 or len(accesses) == 1:
+        return hinted
+    # If exactly one beginning gives at most one row, it is the best one.
+    single = [access for access in accesses if access.cost <= 1.0]
+    if len(single) == 1:
+        return single[0]
+    places = single or accesses
+    # Each step looks at all relationships that are left, so the work grows with the square of their
+    # number.
+    places_max = max(1, LOOKS_MAX // max(1, len(pending)) ** 2)
+    if len(places) > places_max:
+        places = sorted(places, key=lambda access: access.cost)[:places_max]
+    part_of = parts(pending, bound)
+    best: dict[int, tuple[float, float, Access]] = {}
+    for access in places:
+        cost, rows = followed(access, pending, bound, estimates)
+        node = access.relationship.left if access.relationship else min(access.binds)
+        part = part_of.get(node, node)
+        if part not in best or cost < best[part][0]:
+            best[part] = cost, rows, access
+    return min(best.values(), key=lambda found: (found[1], found[0]))[2]
+
+
+def parts(pending: Sequence[Relationship], bound: set[int]) -> dict[int, int]:
+    """Returns the part of the pattern to which each node belongs. A part is named by one of its nodes.
+
+    Nodes that are bound already connect nothing, because the steps from them come first anyway.
+    """
+    part_of: dict[int, int] = {}
+
+    def first(node: int) -> int:
+        while (above := part_of.setdefault(node, node)) != node:
+            part_of[node] = part_of[above]
+            node = above
+        return node
+
+    for relationship in pending:
+        if not {relationship.left, relationship.right} & bound:
+            part_of[first(relationship.left)] = first(relationship.right)
+    return {node: first(node) for node in list(part_of)}
+
+
+def followed(
+    access: Access, pending: Sequence[Relationship], bound: set[int], estimates: Estimates
+) -> tuple[float, float]:
+    """Returns the estimated rows of all steps after this beginning together, and the rows that remain at the end."""
+    bound = bound | access.binds
+    left = [relationship for relationship in pending if relationship is not access.relationship]
+    total = rows = max(access.cost, 0.0)
+    if access.relationship is not None:
+        # Fetching a relationship with its two nodes costs more than fetching a node.
+        total *= 2
+    rows *= estimates.share_of_rest(access)
+    while (step := expand_direction.cheapest(left, bound, estimates)) is not None:
+        left.remove(step)
+        if not {step.left, step.right} <= bound:
+            start, end, _ = expand_direction.way(step, bound)
+            rows *= estimates.fan_out(step, start)
+            total += rows
+            rows *= estimates.share_at(step, end)
+        else:
+            total += rows
+            rows *= estimates.share_between(step)
+        bound |= {step.left, step.right, step.slot}
+    return total, rows

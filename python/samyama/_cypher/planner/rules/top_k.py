@@ -1,0 +1,41 @@
+"""Keep only the required rows while sorting, if a LIMIT follows an ORDER BY.
+
+This is correct because the sort is stable: its first k rows are the same whether it sorts
+everything or keeps only k rows. SKIP adds to k.
+
+Projections between the sort and the limit return one row for each input row, so the rule also
+applies across them, as in ``WITH n ORDER BY n.x RETURN n.name LIMIT 3``. Nothing moves in the plan;
+the sort only learns how many rows are needed. A limit directly above its sort is removed.
+
+The rule does not apply if rows can be dropped or repeated in between, as by a WHERE or MATCH after
+the ORDER BY. It also does not apply to a sort that has a limit already.
+"""
+
+from __future__ import annotations
+
+import msgspec
+
+from samyama._cypher import plan as p
+from samyama._cypher.planner.context import Context
+
+__all__ = ["apply"]
+
+
+def apply(limit: p.Limit, _: Context) -> p.Operator | None:
+    """Returns the new operator for a limit, or None if the rule does not apply."""
+    count = limit.count
+    above: list[p.Skip | p.Projection] = []
+    at = limit.input
+    while isinstance(at, p.Skip | p.Projection):
+        if isinstance(at, p.Skip):
+            count = p.Binary("add", count, at.count)
+        above.append(at)
+        at = at.input
+    if not isinstance(at, p.Sort) or at.limit is not None:
+        return None
+    below: p.Operator = msgspec.structs.replace(at, limit=count)
+    if not above:
+        return below
+    for operator in reversed(above):
+        below = msgspec.structs.replace(operator, input=below)
+    return msgspec.structs.replace(limit, input=below)

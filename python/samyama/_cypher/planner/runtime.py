@@ -1,0 +1,101 @@
+"""Chooses the runtime of a plan: row by row, or in chunks of columns.
+
+The column runtime is several times as fast for each row, and can use several cores. It takes a few
+microseconds longer to start, so statements that read little run row by row. Both return the same
+rows in the same order.
+
+A query can choose with Neo4j's prefix: ``CYPHER runtime=slotted`` runs row by row, ``pipelined`` in
+chunks on one thread, and ``parallel`` in chunks on all spare cores.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from samyama._cypher import plan as p
+from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.expressions import holds_subplan
+from samyama._cypher.planner.slots import slot_uses
+
+__all__ = ["choose"]
+
+#: The columns of a chunk of this size fit into the processor's nearest cache.
+CHUNK_ROWS = 1_024
+#: A graph with fewer nodes and relationships than this is always read row by row.
+ENTITIES_MIN = 500
+
+_ROW_RUNTIMES = ("slotted", "interpreted", "legacy")
+_SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.RelationshipScan, p.VarLengthExpand, p.Repeat)
+_SEARCHES = (p.VarLengthExpand, p.Repeat, p.ShortestPath, p.StatefulShortestPath, p.Apply)
+_SEEKS = (p.NodeIndexSeek, p.RelationshipIndexSeek)
+
+
+def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
+    """Returns how a reading plan runs in chunks, or None if it runs row by row.
+
+    ``asked`` is the runtime that the query names, in lower case. It is empty if there is none.
+    """
+    if asked in _ROW_RUNTIMES or context.draws or context.calls_out:
+        return None
+    operators = list(_operators(source))
+    # Only the row runtime lets a sort stop early.
+    if any(isinstance(operator, p.Sort) and operator.presorted for operator in operators):
+        return None
+    if asked in ("pipelined", "parallel"):
+        return p.Chunks(CHUNK_ROWS, "one" if asked == "pipelined" else "at_once")
+    is_small = context.catalog.nodes + context.catalog.relationships < ENTITIES_MIN
+    if (
+        is_small
+        or _has_long_lists(operators)
+        or not _may_read_much(operators)
+        or any(map(_cuts_off_a_search, operators))
+    ):
+        return None
+    return p.Chunks(CHUNK_ROWS, "if_large")
+
+
+def _operators(operator: Any, ends: tuple[type, ...] = ()) -> Iterator[p.Operator]:
+    """Yields an operator and those below it, down to those of the classes in ``ends``."""
+    waiting = [operator]
+    while waiting:
+        if isinstance(one := waiting.pop(), ends):
+            continue
+        yield one
+        waiting += [getattr(one, name) for name in ("input", "right") if hasattr(one, name)]
+        waiting += getattr(one, "inputs", ())
+
+
+def _has_long_lists(operators: list[p.Operator]) -> bool:
+    """Returns whether paths without a bound are needed as lists.
+
+    A chunk has a list for each, while a row reuses one.
+    """
+    lists = [
+        one.relationships
+        for one in operators
+        if isinstance(one, p.VarLengthExpand | p.Repeat) and one.max is None
+    ]
+    return bool(lists) and any(
+        count > 1 for slot, count in slot_uses(operators[0]).items() if slot in lists
+    )
+
+
+def _cuts_off_a_search(limit: p.Operator) -> bool:
+    """Returns whether a LIMIT ends work that can take very long for one row, so that nothing may be read ahead."""
+    return isinstance(limit, p.Limit) and any(
+        isinstance(one, _SEARCHES)
+        or (isinstance(one, p.Filter) and holds_subplan(one.predicate))
+        or (isinstance(one, p.Projection) and any(map(holds_subplan, one.expressions)))
+        for one in _operators(limit, ends=(p.Sort, p.Aggregation))
+    )
+
+
+def _may_read_much(operators: list[p.Operator]) -> bool:
+    """Returns False for a plan that finds nodes by key and follows at most one relationship."""
+    steps = 0
+    for operator in operators:
+        if isinstance(operator, _SCANS) or (isinstance(operator, _SEEKS) and not operator.equal):
+            return True
+        steps += isinstance(operator, p.Expand) + 2 * isinstance(operator, p.Aggregation | p.Sort)
+    return steps >= 2

@@ -1,0 +1,89 @@
+"""Plans SHOW and TERMINATE: a procedure or a table supplies the rows, and YIELD, WHERE and RETURN work on them."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from samyama._cypher import ast
+from samyama._cypher import plan as p
+from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.expressions import Lowering
+from samyama._cypher.planner.patterns import Patterns
+from samyama._cypher.planner.projection import Column
+from samyama._cypher.planner.query import Part
+from samyama._cypher.procedures.shown import OF_SYSTEM, SHOWN
+from samyama._cypher.procedures.tables import rows
+
+__all__ = ["plan_show"]
+
+
+def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Column]]:
+    assert command.yields is not None, "the static pass has looked"
+    shown = SHOWN[command.thing]
+    context.require(*shown.requires)
+    context.reads_system = command.thing in OF_SYSTEM
+    context.shows_transactions = shown.source in ("transactions", "terminate")
+    found = {column: context.new_slot() for column in dict(command.yields)}
+    if shown.source in ("functions", "procedures"):
+        source = _table(context, command, found)
+    else:
+        source = p.ProcedureCall(
+            input=p.Argument(),
+            name=f"show.{shown.source}",
+            arguments=[_names(context, command), _constant([*command.kinds, *shown.kinds])],
+            yield_columns=list(found),
+            yield_slots=list(found.values()),
+        )
+    bound: list[Column] = [(variable, found[column], None) for column, variable in command.yields]
+    part = Part(context, source, {name: slot for name, slot, _ in bound}, top=True)
+    if command.where is not None:
+        # Without YIELD, WHERE can use the columns that are shown.
+        predicate = Lowering(context, part.names, Patterns).lower(command.where)
+        part.source = p.Filter(input=part.source, predicate=predicate)
+    for clause in command.tail:
+        part.clause(clause)
+    if part.columns:
+        return part.source, part.columns
+    return part.source, [(name, part.names[name], None) for name, _, _ in bound]
+
+
+def _names(context: Context, command: ast.Show) -> p.Expression:
+    """Returns the list of the names after the command."""
+    lowering = Lowering(context, {}, Patterns)
+    if len(command.names) == 1 and not isinstance(command.names[0], ast.Literal):
+        # The expression gives a text or a list of texts. Adding it to an empty list gives a list in
+        # both cases. Null becomes a name that nothing has.
+        one = lowering.lower(command.names[0])
+        return p.Binary("add", p.ListLiteral([]), p.Function("coalesce", [one, p.Literal("")]))
+    return p.ListLiteral(lowering.all(command.names))
+
+
+def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Operator:
+    """Returns the operator that writes the constant rows of functions or procedures into the slots of their columns."""
+    wanted, row = list(dict.fromkeys([*found, "name"])), context.new_slot()
+    table = rows(SHOWN[command.thing].source, context.registry)
+    if "BUILT" in command.kinds or "DEFINED" in command.kinds:
+        table = [one for one in table if one["isBuiltIn"] == ("BUILT" in command.kinds)]
+    items = [p.MapLiteral(wanted, [_constant(one[column]) for column in wanted]) for one in table]
+    source: p.Operator = p.Unwind(input=p.Argument(), slot=row, list=p.ListLiteral(list(items)))
+    if "EXECUTABLE" in command.kinds:
+        source = p.ProcedureCall(
+            input=source,
+            name="engine.ifExecutable",
+            arguments=[p.Literal(command.thing), p.Property(p.Slot(row), "name")],
+            yield_columns=["name"],
+            yield_slots=[context.new_slot()],
+        )
+    return p.Projection(
+        input=source,
+        slots=[found[column] for column in found],
+        expressions=[p.Property(p.Slot(row), column) for column in found],
+    )
+
+
+def _constant(value: Any) -> p.Expression:
+    if isinstance(value, dict):
+        return p.MapLiteral(list(value), [_constant(item) for item in value.values()])
+    if isinstance(value, list):
+        return p.ListLiteral([_constant(item) for item in value])
+    return p.Literal(value)

@@ -1,0 +1,159 @@
+"""Lists the scans and seeks with which a pattern can begin."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+from samyama._cypher import ast
+from samyama._cypher import plan as p
+from samyama._cypher.planner.access import (
+    HINTED,
+    Access,
+    all_nodes,
+    label_scan,
+    relationship_scan,
+    scan_cost,
+)
+from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.estimates import label_of
+from samyama._cypher.planner.query_graph import (
+    Predicate,
+    QueryGraph,
+    Relationship,
+    is_plain,
+)
+from samyama._cypher.planner.rules import (
+    dynamic_label,
+    id_range,
+    id_seek,
+    index_seek,
+    union_seek,
+)
+
+__all__ = ["Starts"]
+
+
+class Starts:
+    """The ways to begin the patterns of one clause."""
+
+    def __init__(self, context: Context) -> None:
+        self.context = context
+        self.hints: dict[int, ast.Hint] = {}  # the hints that can be followed, by slot
+
+    def accesses(
+        self, graph: QueryGraph, pending: list[Relationship], bound: set[int]
+    ) -> list[Access]:
+        found: list[Access] = []
+        for slot in graph.nodes:
+            if slot not in bound:
+                found += self._remembered(
+                    graph,
+                    slot,
+                    bound,
+                    lambda at=slot: [self.node_access(at, graph, bound)],  # type: ignore[misc]
+                )
+        return found + self._relationship_accesses(graph, pending, bound)
+
+    @staticmethod
+    def _remembered(
+        graph: QueryGraph, slot: int, bound: set[int], find: Callable[[], list[Access]]
+    ) -> list[Access]:
+        """Returns the ways to begin at a slot, and remembers them in the graph.
+
+        They change only when another predicate on the slot has all other slots that it needs.
+        """
+        known = graph.accesses.get(slot)
+        if known is not None and not known[0]:
+            return known[1]
+        waiting = sum(not q.needs - {slot} <= bound for q in graph.predicates.about((slot,)))
+        if known is None or known[0] != waiting:
+            known = graph.accesses[slot] = waiting, find()
+        return known[1]
+
+    def _relationship_accesses(
+        self, graph: QueryGraph, pending: list[Relationship], bound: set[int]
+    ) -> list[Access]:
+        """Returns the seeks and scans for every relationship whose two nodes are not bound."""
+        found: list[Access] = []
+        for relationship in pending:
+            ends = {relationship.left, relationship.right}
+            if not is_plain(relationship) or ends & bound or len(ends) < 2:
+                continue
+            found += self._remembered(
+                graph,
+                relationship.slot,
+                bound,
+                lambda at=relationship: self._ways_to(at, graph, bound),  # type: ignore[misc]
+            )
+        return found
+
+    def _ways_to(
+        self, relationship: Relationship, graph: QueryGraph, bound: set[int]
+    ) -> list[Access]:
+        """Returns the seeks and scans for one relationship."""
+        found: list[Access] = []
+        hint = self.hints.get(relationship.slot)
+        about = graph.predicates.about((relationship.slot,))
+        if "id_seek" not in self.context.without:
+            found += id_seek.relationship_accesses(relationship, about, bound)
+        if len(relationship.types) == 1 and "index_seek" not in self.context.without:
+            found += index_seek.relationship_seeks(self.context, relationship, about, bound, hint)
+        bounds = self._id_bounds(relationship.slot, about)
+        if (
+            (relationship.types or bounds)
+            and hint is None
+            and not {relationship.left, relationship.right} & set(self.hints)
+        ):
+            catalog = self.context.catalog
+            counts = [catalog.types.get(name, 0) for name in relationship.types]
+            cost = scan_cost(sum(counts) if counts else catalog.relationships)
+            found.append(id_range.narrowed(relationship_scan(relationship, cost), bounds))
+        return found
+
+    def _id_bounds(self, slot: int, predicates: Sequence[Predicate]) -> p.IdBounds | None:
+        return None if "id_range" in self.context.without else id_range.bounds_of(slot, predicates)
+
+    def node_access(self, slot: int, graph: QueryGraph, bound: set[int]) -> Access:
+        """Returns the cheapest way to find one node."""
+        predicates = graph.predicates.about((slot,))
+        best = self._single_access(slot, predicates, bound)
+        if best.cost > 1 and "union_seek" not in self.context.without:
+            unions = union_seek.accesses(
+                slot, predicates, bound, lambda known: self._single_access(slot, known, bound)
+            )
+            best = min([best, *unions], key=lambda access: access.cost)
+        return best
+
+    def _single_access(self, slot: int, predicates: Sequence[Predicate], bound: set[int]) -> Access:
+        """Returns the cheapest way to find one node with a single scan or seek."""
+        catalog = self.context.catalog
+        bounds = self._id_bounds(slot, predicates)
+        best = id_range.narrowed(all_nodes(slot, catalog.nodes), bounds)
+        if "id_seek" not in self.context.without:
+            ids = id_seek.access(slot, predicates, bound)
+            if ids is not None:
+                return ids
+        hint = self.hints.get(slot)
+        for predicate in predicates:
+            name = label_of(predicate.expression, slot)
+            if name is None:
+                continue
+            scan = label_scan(slot, name, predicate, scan_cost(catalog.labels.get(name, 0)))
+            scan = id_range.narrowed(scan, bounds)
+            if hint is not None and hint.kind == "scan" and hint.name == name:
+                scan.cost = HINTED
+                return scan
+            if scan.cost < best.cost or (scan.cost == best.cost and not best.covers):
+                best = scan
+            if "index_seek" in self.context.without:
+                continue
+            for seek in index_seek.node_seeks(
+                self.context, slot, predicate, name, predicates, bound, hint
+            ):
+                if seek.cost <= best.cost:
+                    best = seek
+        is_seek = len(best.covers) > 1
+        if not is_seek and "dynamic_label" not in self.context.without:
+            lookup = dynamic_label.access(catalog, slot, predicates, bound)
+            return lookup if lookup and lookup.cost < best.cost else best
+        return best

@@ -1,0 +1,186 @@
+"""Plans whole statements. This is the entry point of the planner."""
+
+from __future__ import annotations
+
+from collections.abc import Set
+from typing import Any
+
+import msgspec
+
+from samyama._base.escaping import quoted_name
+from samyama._cypher import ast
+from samyama._cypher import plan as p
+from samyama._cypher.catalog import Catalog
+from samyama._cypher.explain import Names
+from samyama._cypher.planner import runtime
+from samyama._cypher.planner.administration import plan_administration
+from samyama._cypher.planner.annotations import annotate
+from samyama._cypher.planner.batches import is_batched, plan_batches
+from samyama._cypher.planner.context import Context
+from samyama._cypher.planner.expressions import Lowering
+from samyama._cypher.planner.footprint import names_read
+from samyama._cypher.planner.patterns import Patterns
+from samyama._cypher.planner.projection import Column
+from samyama._cypher.planner.query import plan_query
+from samyama._cypher.planner.rules import improved
+from samyama._cypher.planner.show import plan_show
+from samyama._cypher.privileges import COMMANDS
+from samyama._cypher.procedures import Registry
+from samyama._cypher.semantic import Analysis
+from samyama._cypher.semantic.scope import shown
+from samyama._cypher.warnings import warn
+
+__all__ = ["plan_statement"]
+
+
+def plan_statement(
+    text: str,
+    statement: ast.Statement,
+    catalog: Catalog,
+    spans: list[tuple[int, int]],
+    registry: Registry,
+    analysis: Analysis,
+    without: Set[str] = frozenset(),
+) -> p.Plan:
+    """Returns the plan of a statement that the semantic analysis has checked.
+
+    ``spans`` holds the positions of the stripped literals, and ``without`` the names of rules to
+    leave out.
+    """
+    context = Context(text, catalog, spans, registry, analysis, without)
+    kind, stages = "r", list[p.Batched]()
+    if isinstance(statement.body, ast.Query):
+        if is_batched(context, statement.body):
+            source, columns, stages = plan_batches(context, statement.body)
+        else:
+            source, columns = plan_query(context, statement.body)
+        if not catalog.composite:
+            # The graph of a composite database has no names, and would make each one suspicious.
+            warn(context, statement.body)
+        if context.writes or stages:
+            kind = "rw" if columns else "w"
+    elif isinstance(statement.body, ast.Show):
+        source, columns = plan_show(context, statement.body)
+    else:
+        source, columns, kind = _schema(context, statement.body), [], "s"
+    root = improved(context, source, [slot for _, slot, _ in columns])
+    is_read = kind == "r" and isinstance(statement.body, ast.Query) and not catalog.composite
+    chunks = runtime.choose(context, root, statement.runtime) if is_read else None
+    return p.Plan(
+        version=p.IR_VERSION,
+        kind=kind,  # type: ignore[arg-type]
+        mode=statement.mode,  # type: ignore[arg-type]
+        slots=max(1, context.slots),
+        columns=[p.Column(_name(context, column)) for column in columns],
+        parameters=context.parameters,
+        root=root if statement.mode == "run" else _explained(context, root, columns),
+        notifications=context.notifications,
+        stages=stages,
+        cacheable=kind != "s" and statement.mode == "run",
+        requires=context.requires,
+        administration=context.administration,
+        uses_graph=analysis.has_pattern or ("load", "") in context.requires,
+        reads_system=context.reads_system,
+        is_node_local=context.shows_transactions and not (analysis.has_pattern or context.requires),
+        fits_other_literals=not statement.stripped.is_value_used,
+        database=statement.database,
+        graphs=[p.UsedGraph(*graph) for graph in analysis.graphs],
+        chunks=chunks,
+        names_read=names_read(root) if chunks else None,
+    )
+
+
+def _explained(context: Context, root: p.Operator, columns: list[Column]) -> Any:
+    """Returns the root with what EXPLAIN shows."""
+
+    def written(name: str) -> str:
+        return name if (name := shown(name)).isidentifier() else quoted_name(name)
+
+    annotated = annotate(root, context.catalog, names=_Written(context))
+    details = ", ".join(written(name) for name, _, _ in columns)
+    identifiers = sorted({written(name) for name in context.variables if shown(name)})
+    return msgspec.structs.replace(
+        annotated, info=p.Info(details, annotated.info.rows, identifiers)
+    )
+
+
+class _Written(Names):
+    """Names variables and literals as the query writes them."""
+
+    def __init__(self, context: Context) -> None:
+        self.context = context
+
+    def slot(self, number: int) -> str:
+        return self.context.slot_names.get(number, f"anon_{number}")
+
+    def literal(self, number: int) -> str:
+        start, end = self.context.spans[number]
+        return self.context.text[start:end]
+
+
+def _name(context: Context, column: Column) -> list[str | int]:
+    """Returns the name of a column, in pieces."""
+    name, _, item = column
+    if item is None or item.aliased:
+        return [shown(name)]
+    return context.pieces(item.start, item.end)
+
+
+def _described(what: ast.CreateIndex | ast.CreateConstraint | None) -> p.Described | None:
+    if what is None:
+        return None
+    kind = what.kind if isinstance(what, ast.CreateConstraint) else None
+    return p.Described(what.entity, what.label, what.keys, kind)  # type: ignore[arg-type]
+
+
+def _schema(context: Context, command: ast.Command) -> p.Operator:
+    """Returns the operator of a command that changes the schema, or something that all databases share."""
+    lowering = Lowering(context, {}, Patterns)
+    match command:
+        case ast.CreateIndex():
+            context.require(*COMMANDS["CREATE INDEX"])
+            slot = context.new_slot()
+            create = p.CreateIndex(
+                name=command.name,
+                kind=command.kind,  # type: ignore[arg-type]
+                entity=command.entity,  # type: ignore[arg-type]
+                label=command.label,
+                keys=command.keys,
+                if_not_exists=command.if_not_exists,
+                others=command.others,
+                options=None if command.options is None else p.Slot(slot),
+                name_from=lowering.optional(command.name_from),
+            )
+            if command.options is None:
+                return create
+            check = p.ProcedureCall(
+                input=p.Argument(),
+                name="admin.indexOptions",
+                arguments=[p.Literal(command.kind), lowering.lower(command.options)],
+                yield_columns=["settings"],
+                yield_slots=[slot],
+            )
+            return p.Apply(input=check, right=create)
+        case ast.CreateConstraint():
+            context.require(*COMMANDS["CREATE CONSTRAINT"])
+            return p.CreateConstraint(
+                name=command.name,
+                kind=command.kind,  # type: ignore[arg-type]
+                entity=command.entity,  # type: ignore[arg-type]
+                label=command.label,
+                keys=command.keys,
+                if_not_exists=command.if_not_exists,
+                value_type=command.value_type,
+                name_from=lowering.optional(command.name_from),
+            )
+        case ast.Drop():
+            context.require(*COMMANDS[f"DROP {command.what.upper()}"])
+            kind = p.DropIndex if command.what == "index" else p.DropConstraint
+            return kind(
+                name=command.name,
+                if_exists=command.if_exists,
+                name_from=lowering.optional(command.name_from),
+                described=_described(command.described),
+            )
+        case _:
+            return plan_administration(context, command)

@@ -1,0 +1,45 @@
+"""Walks and rewrites the operators and expressions of a plan."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from msgspec import Struct
+from msgspec.structs import astuple, replace
+
+from samyama._cypher import plan as p
+
+__all__ = ["conjunction", "let", "parts_of", "transformed"]
+
+
+def parts_of(root: Any) -> Iterator[Any]:
+    """Yields an operator or expression and everything in it, also the plans inside expressions."""
+    waiting = [root]
+    while waiting:
+        if isinstance(value := waiting.pop(), list):
+            waiting += value
+        elif isinstance(value, Struct):
+            yield value
+            waiting += astuple(value)
+
+
+def transformed(value: Any, change: Callable[[Any], Any]) -> Any:
+    """Returns a copy in which ``change`` has been applied to every part, from the bottom up."""
+    if isinstance(value, list):
+        return [transformed(item, change) for item in value]
+    if not isinstance(value, Struct):
+        return value
+    fields = zip(value.__struct_fields__, astuple(value), strict=True)
+    return change(replace(value, **{name: transformed(old, change) for name, old in fields}))
+
+
+def conjunction(conditions: Sequence[p.Expression | None]) -> p.Expression | None:
+    """Joins the conditions that are not None by AND. Returns None if there are none."""
+    given = [condition for condition in conditions if condition is not None]
+    return p.And(given) if len(given) > 1 else next(iter(given), None)
+
+
+def let(slot: int, value: p.Expression, condition: p.Expression) -> p.Expression:
+    """Returns a condition that is evaluated with ``value`` in ``slot``."""
+    return p.Quantifier("all", slot, p.ListLiteral([value]), condition)

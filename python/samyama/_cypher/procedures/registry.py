@@ -1,0 +1,41 @@
+"""The declarations of all procedures of a node, which the engine sends with each compilation."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import lru_cache
+
+import msgspec
+
+from samyama._cypher.procedures.signature import Procedure
+
+__all__ = ["Registry", "decode"]
+
+
+class Registry:
+    """Procedures by name. Names are not case-sensitive."""
+
+    def __init__(self, procedures: Iterable[Procedure] = ()) -> None:
+        known = list(procedures)
+        public = [one for one in known if not one.is_internal]
+        self._by_name = {one.name.lower(): one for one in public if not one.is_function}
+        #: The functions that users have defined, by their lower-case names.
+        self.functions = {one.name.lower(): one for one in public if one.is_function}
+        #: The procedures behind commands, which CALL does not find.
+        self.internal = {one.name: one for one in known if one.is_internal}
+
+    def find(self, name: str) -> Procedure | None:
+        return self._by_name.get(name.lower())
+
+    def all(self) -> list[Procedure]:
+        """Returns all procedures, sorted by name."""
+        return [self._by_name[name] for name in sorted(self._by_name)]
+
+    def names(self) -> list[str]:
+        return [procedure.name for procedure in self.all()]
+
+
+@lru_cache(maxsize=4)
+def decode(document: bytes) -> Registry:
+    """Decodes the MessagePack of the engine. Empty bytes mean that there are no procedures."""
+    return Registry(msgspec.msgpack.decode(document, type=list[Procedure]) if document else ())

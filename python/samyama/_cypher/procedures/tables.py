@@ -1,0 +1,84 @@
+"""The rows of SHOW FUNCTIONS and SHOW PROCEDURES, which are known before the statement runs."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from samyama._cypher.privileges import OWN_FUNCTIONS
+from samyama._cypher.procedures.registry import Registry
+from samyama._cypher.procedures.shown import Shown
+from samyama._cypher.procedures.signature import Procedure
+from samyama._cypher.semantic.signatures import FUNCTIONS, Function, function_of
+
+__all__ = ["columns", "rows"]
+
+Row = dict[str, Any]
+
+
+def _function(one: Function) -> Row:
+    return {
+        "name": one.name,
+        "category": one.category,
+        "description": one.about,
+        "signature": one.signature,
+        "isBuiltIn": not one.name.startswith(OWN_FUNCTIONS),
+        "argumentDescription": [
+            {"name": a.name, "type": a.type, "description": "", "default": a.default}
+            for a in one.arguments
+        ],
+        "returnDescription": one.result_text,
+        "aggregating": one.is_aggregating,
+        "rolesExecution": None,
+        "rolesBoostedExecution": None,
+        "isDeprecated": False,
+        "deprecatedBy": None,
+    }
+
+
+def _procedure(one: Procedure) -> Row:
+    return {
+        "name": one.name,
+        "description": one.description,
+        "mode": one.mode,
+        "worksOnSystem": one.mode == "DBMS",
+        "signature": one.signature,
+        "argumentDescription": [
+            {
+                "name": a.name,
+                "type": a.type,
+                "description": "",
+                "isDeprecated": False,
+                "default": a.default,
+            }
+            for a in one.arguments
+        ],
+        "returnDescription": [
+            {"name": c.name, "type": c.type, "description": "", "isDeprecated": False}
+            for c in one.columns
+        ],
+        "admin": False,
+        "rolesExecution": None,
+        "rolesBoostedExecution": None,
+        "isDeprecated": False,
+        "deprecatedBy": None,
+        "option": {"deprecated": False},
+    }
+
+
+def columns(shown: Shown, registry: Registry) -> list[str]:
+    """Returns all columns of a SHOW command."""
+    if shown.source in ("functions", "procedures"):
+        return list(rows(shown.source, registry)[0])
+    declared = registry.internal[f"show.{shown.source}"].column_names
+    return [column for column in declared if column not in shown.without]
+
+
+def rows(what: str, registry: Registry) -> list[Row]:
+    """Returns the rows of the table ``functions`` or ``procedures``."""
+    if what == "functions":
+        own = [
+            _function(function_of(one)) | {"isBuiltIn": False}
+            for one in registry.functions.values()
+        ]
+        return sorted([*map(_function, FUNCTIONS), *own], key=lambda row: row["name"].lower())
+    return [_procedure(one) for one in registry.all()]

@@ -1,0 +1,111 @@
+"""Checks aggregates: where they can stand, what can stand inside them, and what beside them.
+
+The rules are those of openCypher 9 on implicit grouping keys, as the TCK tests them in
+ReturnOrderBy6, Return6, With6 and WithOrderBy4.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.semantic.scope import shown
+from samyama._cypher.semantic.signatures import AGGREGATES
+from samyama._cypher.tree import children, signature
+
+if TYPE_CHECKING:
+    from samyama._cypher.semantic.analyser import Analyser
+
+__all__ = ["argument", "check_beside", "find_aggregate", "is_aggregate", "is_simple_key"]
+
+_INSIDE_ANOTHER = "inside of another"
+#: An aggregate inside one of these works on the rows of the subquery, not on those of the clause.
+_OWN_ROWS = (ast.Subquery, ast.PatternComprehension, ast.PatternPredicate)
+
+#: Neo4j refuses only these in aggregates. It allows all others that vary, such as ``uuid`` and ``apoc.text.random``.
+_RANDOM = frozenset({"rand", "randomuuid"})
+
+
+def is_aggregate(node: object) -> bool:
+    return isinstance(node, ast.Call) and node.name.lower() in AGGREGATES
+
+
+def find_aggregate(node: ast.Node) -> ast.Call | None:
+    """Returns the first aggregate over the rows of the clause, or None."""
+    if isinstance(node, ast.Call) and node.name.lower() in AGGREGATES:
+        return node
+    if isinstance(node, _OWN_ROWS):
+        return None
+    for child in children(node):
+        found = find_aggregate(child)
+        if found is not None:
+            return found
+    return None
+
+
+@contextmanager
+def argument(analyser: Analyser, call: ast.Call) -> Iterator[None]:
+    """Checks that the aggregate can stand here and, while the context is open, refuses aggregates inside it."""
+    if analyser.no_aggregates == _INSIDE_ANOTHER:
+        message = f"Aggregating functions cannot be nested: {call.name}() stands {_INSIDE_ANOTHER}"
+        analyser.fail(call, e.AGGREGATE_NESTED, message)
+    if analyser.no_aggregates:
+        message = f"Invalid use of the aggregating function {call.name}() {analyser.no_aggregates}"
+        analyser.fail(call, e.AGGREGATE_HERE, message)
+    waiting = list[ast.Node](call.arguments)
+    while waiting:
+        node = waiting.pop()
+        if isinstance(node, ast.Call) and node.name.lower() in _RANDOM:
+            message = (
+                f"{node.name}() gives a new value for every row and cannot stand inside of"
+                f" {call.name}(): use WITH {node.name}() AS x first"
+            )
+            analyser.fail(node, e.AGGREGATE_OF_RANDOM, message)
+        # CASE may contain random values, as in Neo4j: `count(CASE WHEN rand() < 0.5 THEN 1 END)`
+        # counts about half of the rows.
+        if not isinstance(node, ast.Case):
+            waiting += children(node)
+    with analyser.aggregates(_INSIDE_ANOTHER):
+        yield
+
+
+def is_simple_key(node: ast.Expr) -> bool:
+    """Returns whether a projected expression can also stand beside an aggregate: a variable, or a property of one."""
+    is_property = isinstance(node, ast.Property) and isinstance(node.entity, ast.Variable)
+    return is_property or isinstance(node, ast.Variable)
+
+
+def check_beside(analyser: Analyser, node: ast.Node, keys: set[Any], outside: set[str]) -> None:
+    """Checks that everything beside an aggregate is constant or consists of grouping keys.
+
+    Args:
+        node: An item that contains an aggregate. Its variables are resolved.
+        keys: The signatures of the simple grouping keys.
+        outside: The names of the variables before the projection. Other variables belong to the item
+            itself, for example to a list comprehension.
+    """
+    if is_aggregate(node) or signature(node) in keys:
+        return
+    name = None
+    if isinstance(node, ast.Variable):
+        name = node.name
+    elif isinstance(node, ast.Property) and isinstance(node.entity, ast.Variable):
+        name = node.entity.name
+        if signature(node.entity) in keys:
+            return
+    elif isinstance(node, ast.NodePattern | ast.RelationshipPattern) and node.variable is not None:
+        name = node.variable
+        if signature(ast.Variable(0, 0, name)) in keys:
+            name = None
+    if name in outside:
+        what = f"{shown(name)}.{node.key}" if isinstance(node, ast.Property) else shown(name)
+        message = (
+            f"`{what}` stands beside an aggregate and is no grouping key;"
+            f" project it as an item of its own, or use WITH {what} AS x first"
+        )
+        analyser.fail(node, e.AMBIGUOUS_GROUPING, message)
+    for child in children(node):
+        check_beside(analyser, child, keys, outside)

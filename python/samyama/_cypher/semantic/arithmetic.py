@@ -1,0 +1,75 @@
+"""The types of the operators ``+ - * / % ^``.
+
+For each operator this module says which operands it accepts and which type the result has. The
+executor computes the values.
+"""
+
+from __future__ import annotations
+
+from samyama._cypher.semantic.types import (
+    ANY,
+    FLOAT,
+    LIST,
+    NUMBER,
+    STRING,
+    Type,
+    fits,
+    of,
+)
+
+__all__ = ["operands", "result"]
+
+_TEMPORAL = of("DATE", "LOCAL_TIME", "ZONED_TIME", "LOCAL_DATETIME", "ZONED_DATETIME")
+_DURATION = of("DURATION")
+_VECTOR = of("VECTOR")
+_SCALED = of("INTEGER", "FLOAT", "DURATION")
+_ADDED = of("INTEGER", "FLOAT", "STRING", "BOOLEAN", "LIST", "DURATION", *sorted(_TEMPORAL.names))
+_WITH_TEXT = of("INTEGER", "FLOAT", "STRING", "LIST")
+
+#: The accepted types of the left and the right operand.
+_OPERANDS: dict[str, tuple[Type, Type]] = {
+    "-": (of("INTEGER", "FLOAT", "DURATION", *sorted(_TEMPORAL.names)), _SCALED),
+    "*": (_SCALED, _SCALED),
+    "/": (_SCALED, NUMBER),
+    "%": (NUMBER, NUMBER),
+    "^": (NUMBER, NUMBER),
+}
+
+
+def operands(operator: str, left: Type, right: Type) -> tuple[Type, Type]:
+    """Returns the types that the operator accepts on both sides. For ``+`` they depend on the other operand."""
+    if operator != "+":
+        return _OPERANDS[operator]
+    if fits(left, LIST) or fits(right, LIST):
+        return ANY, ANY
+    if left.names <= NUMBER.names or right.names <= NUMBER.names:
+        with_number = of("INTEGER", "FLOAT", "STRING")
+        return with_number, with_number
+    # A string can be joined with every value that has a text. If both types are known already,
+    # fewer types are accepted, as in Neo4j.
+    if {left.names, right.names} == {STRING.names, _VECTOR.names}:
+        return left, right
+    return (
+        _WITH_TEXT if right.names == STRING.names else _ADDED,
+        _WITH_TEXT if left.names == STRING.names else _ADDED,
+    )
+
+
+def result(operator: str, left: Type, right: Type) -> Type:
+    """Returns the type of the result."""
+    if operator == "^":
+        return FLOAT
+    numbers = left.names <= NUMBER.names and right.names <= NUMBER.names
+    if numbers and left.names == right.names:
+        return left
+    if numbers:
+        return FLOAT if FLOAT.names in (left.names, right.names) else NUMBER
+    if operator != "+":
+        return ANY
+    if left.names == LIST.names or right.names == LIST.names:
+        return LIST
+    if left.names == STRING.names or right.names == STRING.names:
+        return STRING if not (fits(left, LIST) or fits(right, LIST)) else ANY
+    if left.names <= _TEMPORAL.names and right.names == _DURATION.names:
+        return left
+    return ANY

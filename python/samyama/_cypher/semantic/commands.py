@@ -1,0 +1,96 @@
+"""Checks commands: SHOW with its YIELD, WHERE and RETURN, and the expressions in schema commands."""
+
+from __future__ import annotations
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.errors import did_you_mean
+from samyama._cypher.procedures import tables
+from samyama._cypher.procedures.shown import SHOWN, Shown
+from samyama._cypher.semantic.queries import Queries
+from samyama._cypher.semantic.scope import Scope
+from samyama._cypher.semantic.types import ANY
+from samyama._cypher.tree import walk
+
+__all__ = ["analyse_command"]
+
+#: An administration command runs without restrictions on the graph of ``system``, so it must have no other expressions.
+CONSTANTS = (ast.Literal, ast.Parameter, ast.MapLiteral, ast.ListLiteral)
+
+
+def analyse_command(queries: Queries, command: ast.Command) -> None:
+    if isinstance(command, ast.Show):
+        _show(queries, command)
+        return
+    if isinstance(command, ast.Administration):
+        for node in walk(command):
+            if isinstance(node, ast.Expr) and not isinstance(node, CONSTANTS):
+                message = "Only literals and parameters can stand in this command"
+                queries.analyser.fail(node, e.UNEXPECTED_SYNTAX, message)
+            if isinstance(node, ast.Parameter):
+                queries.expressions.value(node, Scope())
+        return
+    for name in ("options", "name_from"):
+        value = getattr(command, name, None)
+        if value is not None:
+            queries.expressions.value(value, Scope())
+
+
+def _show(queries: Queries, command: ast.Show) -> None:
+    shown = SHOWN[command.thing]
+    scope = Scope()
+    pairs = _yields(queries, command, shown)
+    for _, variable in pairs:
+        queries.analyser.declare(scope, variable, ANY, command)
+    command.yields = [(column, scope.names[variable].name) for column, variable in pairs]
+    command.star = False
+    for name in command.names:
+        queries.expressions.value(name, Scope())
+    # The WHERE and the ORDER BY of YIELD also know a column by the name that it had before AS.
+    renamed = {column: scope.names[name] for column, name in pairs if column not in scope.names}
+    if command.where is not None:
+        with queries.analyser.aggregates("in WHERE"):
+            queries.expressions.predicate(command.where, Scope(scope.names, renamed))
+    ended = False
+    for clause in command.tail:
+        if ended:
+            message = "Nothing can stand behind RETURN"
+            queries.analyser.fail(clause, e.BEHIND_RETURN, message)
+        if clause is command.tail[0] and isinstance(clause, ast.Projection) and not clause.items:
+            scope.fixed = renamed
+        if isinstance(clause, ast.Projection) and clause.is_return and clause.star:
+            _keep_order_of_yield(clause, [variable for _, variable in pairs], scope)
+        scope, _ = queries.clause(clause, scope)
+        scope.fixed = {}
+        ended = isinstance(clause, ast.Projection) and clause.is_return
+
+
+def _keep_order_of_yield(clause: ast.Projection, yielded: list[str], scope: Scope) -> None:
+    """Replaces the star of RETURN. Behind SHOW its columns have the order of YIELD, not that of their names."""
+    if scope.names.keys() != set(yielded):
+        return
+    start, own = clause.start, {item.name for item in clause.items}
+    every = [
+        ast.Item(start, start, ast.Variable(start, start, name), name, True)
+        for name in yielded
+        if name not in own
+    ]
+    clause.items, clause.star = every + clause.items, False
+
+
+def _yields(queries: Queries, command: ast.Show, shown: Shown) -> list[tuple[str, str]]:
+    """Returns the columns to show and their variables. Without YIELD only the first columns are shown."""
+    known = tables.columns(shown, queries.analyser.registry)
+    if command.yields:
+        pairs = command.yields
+    else:
+        columns = known if command.star else known[: shown.default]
+        pairs = [(column, column) for column in columns]
+    for column, _ in pairs:
+        if column not in known:
+            hint = did_you_mean(column, known)
+            message = (
+                f"SHOW {command.what} has no column `{column}`; it has {', '.join(known)}{hint}"
+            )
+            queries.analyser.fail(command, e.UNKNOWN_COLUMN, message)
+    return pairs

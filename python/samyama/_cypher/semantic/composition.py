@@ -1,0 +1,102 @@
+"""Replaces NEXT and the operands of a composed query by ordinary clauses, and checks these.
+
+The planner and the executor therefore have no code for NEXT, WHEN and braces. The parser cannot do this work,
+because it depends on which variables there are.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.semantic.projection import Column
+from samyama._cypher.semantic.scope import Scope
+
+if TYPE_CHECKING:
+    from samyama._cypher.semantic.queries import Queries
+
+__all__ = ["Composition"]
+
+_NOT_RETURNED = "is not visible after NEXT; return it from the query before"
+
+
+class Composition:
+    """The part of the analysis for NEXT, WHEN and braces. ``done`` holds the checked clauses of a query."""
+
+    def __init__(self, queries: Queries) -> None:
+        self.queries, self.analyser = queries, queries.analyser
+        self._made_names = 0
+
+    def next(
+        self, clause: ast.Next, before: ast.Clause, scope: Scope, done: list[ast.Clause]
+    ) -> Scope:
+        """Returns the scope behind NEXT. ``before`` is the clause before it, as the parser has made it.
+
+        RETURN becomes WITH. A query without columns passes on one row. As in Neo4j, it passes on all its rows if it
+        ends with CALL or is a WHEN.
+        """
+        last = done[-1]
+        if isinstance(last, ast.Projection) and last.is_return:
+            for item in last.items:
+                if not item.aliased:
+                    self.analyser.fail(
+                        item, e.NO_ALIAS, "An expression before NEXT must be aliased (use AS)"
+                    )
+            last.is_return = False
+            return scope
+        is_call = isinstance(before, ast.CallSubquery | ast.ProcedureCall)
+        if not (is_call or (isinstance(before, ast.Operand) and before.per_row)):
+            count = ast.Call(clause.start, clause.start, "count", [], star=True)
+            self._add(_with(clause.start, {self._new_name(): count}), scope, done)
+        return scope.behind({}, e.UNDEFINED_VARIABLE, _NOT_RETURNED)
+
+    def operand(
+        self, clause: ast.Operand, scope: Scope, done: list[ast.Clause]
+    ) -> tuple[Scope, list[Column]]:
+        """Adds ``CALL (*) { query }``, and a RETURN of its columns if it has some."""
+        if scope.names and not clause.per_row:
+            scope = self._pass_all_rows(clause, scope, done)
+        self.analyser.replaceable |= {symbol.name for symbol in scope.names.values()}
+        call = ast.CallSubquery(clause.start, clause.end, clause.query, None, True, False)
+        columns = self.queries.subqueries.columns(call, scope)
+        done.append(call)
+        scope = scope.behind(dict(columns), e.UNDEFINED_VARIABLE, _NOT_RETURNED)
+        if not columns:
+            return scope, []
+        at = clause.start
+        returned = _with(at, {name: ast.Variable(at, at, name) for name, _ in columns})
+        returned.is_return = True
+        return self._add(returned, scope, done)
+
+    def _pass_all_rows(self, clause: ast.Operand, scope: Scope, done: list[ast.Clause]) -> Scope:
+        """Collects the rows into one list, which each part of the UNION unwinds, so that aggregates see them all."""
+        at, rows, names = clause.start, self._new_name(), list(scope.names)
+        for part in clause.query.parts:
+            row = self._new_name()
+            cells: dict[str, ast.Expr] = {
+                name: ast.Index(at, at, ast.Variable(at, at, row), ast.Literal(at, at, place))
+                for place, name in enumerate(names)
+            }
+            part.clauses[:0] = [
+                ast.Unwind(at, at, ast.Variable(at, at, rows), row),
+                _with(at, cells),
+            ]
+        values = ast.ListLiteral(at, at, [ast.Variable(at, at, name) for name in names])
+        return self._add(_with(at, {rows: ast.Call(at, at, "collect", [values])}), scope, done)[0]
+
+    def _add(
+        self, clause: ast.Clause, scope: Scope, done: list[ast.Clause]
+    ) -> tuple[Scope, list[Column]]:
+        done.append(clause)
+        return self.queries.clause(clause, scope)
+
+    def _new_name(self) -> str:
+        """Returns a name that no query can contain."""
+        self._made_names += 1
+        return f"\0rows{self._made_names}"
+
+
+def _with(at: int, values: dict[str, ast.Expr]) -> ast.Projection:
+    items = [ast.Item(at, at, value, name, True) for name, value in values.items()]
+    return ast.Projection(at, at, False, False, False, items, [], None, None, None)

@@ -1,0 +1,305 @@
+"""Checks WITH and RETURN: which variables they pass on, what ORDER BY and WHERE can use, and how rows are grouped.
+
+``*`` is replaced by the variables it stands for. If an expression in ORDER BY is also projected, it
+is replaced by the projected variable. The same happens in WHERE if the old variables are not
+visible there. So the planner has to handle only one form.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.errors import CypherError
+from samyama._cypher.semantic import aggregation
+from samyama._cypher.semantic.scope import Scope, Symbol
+from samyama._cypher.semantic.types import INTEGER, Type
+from samyama._cypher.tree import pin_literals, signature, transform, walk
+
+if TYPE_CHECKING:
+    from samyama._cypher.semantic.queries import Queries
+
+__all__ = ["Column", "Projections"]
+
+#: A column: its name as shown, and the variable.
+Column = tuple[str, Symbol]
+
+
+#: Inside these expressions a variable may have the name of a column without being it, so they stay
+#: unchanged.
+_OWN_VARIABLES = (
+    ast.ListComprehension,
+    ast.Quantifier,
+    ast.Reduce,
+    ast.PatternComprehension,
+    ast.Subquery,
+)
+
+
+@dataclass(slots=True)
+class _Shape:
+    """What the checks of one projection share."""
+
+    clause: ast.Projection
+    #: The projection contains an aggregate.
+    is_grouped: bool
+    #: The items by their signatures, as the user wrote them.
+    written: dict[Any, ast.Item]
+    #: The names that the clause gives a new meaning.
+    rebound: set[str]
+
+    @property
+    def hides(self) -> bool:
+        """Whether ORDER BY and WHERE cannot use the old variables, because rows were merged."""
+        return self.is_grouped or self.clause.distinct
+
+    @property
+    def word(self) -> str:
+        return "RETURN" if self.clause.is_return else "WITH"
+
+
+def _note_deciding_literals(clause: ast.Projection) -> None:
+    """Keeps a plan from being shared if the values of literals decide which variable a name means.
+
+    After ``RETURN 2 - x AS x``, ``ORDER BY 2 - x`` repeats the item and means the old ``x``, unlike ``ORDER BY 5 - x``.
+    """
+    redefined = {
+        item.name
+        for item in clause.items
+        if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
+    }
+    if any(
+        any(isinstance(node, ast.Variable) and node.name in redefined for node in walk(item))
+        and any(isinstance(node, ast.Literal) for node in walk(item))
+        for item in clause.items
+    ):
+        pin_literals(clause)
+
+
+class Projections:
+    """The part of the analysis for WITH and RETURN."""
+
+    def __init__(self, queries: Queries) -> None:
+        self.queries, self.analyser = queries, queries.analyser
+        self.expressions = queries.expressions
+
+    def project(self, clause: ast.Projection, scope: Scope) -> tuple[Scope, list[Column]]:
+        """Checks a projection. Returns the scope after the clause and the columns, in order."""
+        self._spell_out(clause, scope)
+        self._check_names(clause)
+        grouped = any(aggregation.find_aggregate(item.expression) for item in clause.items)
+        is_looked_up = clause.order or clause.where is not None
+        written = {signature(i.expression): i for i in clause.items} if is_looked_up else {}
+        rebound = {
+            item.name
+            for item in clause.items
+            if not (isinstance(item.expression, ast.Variable) and item.expression.name == item.name)
+        }
+        shape = _Shape(clause, grouped, written, rebound)
+        if clause.order or (is_looked_up and shape.hides):
+            _note_deciding_literals(clause)
+        columns = self._items(shape, scope)
+        names = {item.name: symbol for item, (_, symbol) in zip(clause.items, columns, strict=True)}
+        sorted_in = self._behind(shape, scope, names)
+        self._order(shape, sorted_in)
+        self._count(clause.skip, "SKIP")
+        self._count(clause.limit, "LIMIT")
+        if clause.where is not None:
+            self._where(shape, sorted_in)
+        for item in clause.items:
+            if not clause.is_return and not item.aliased:
+                message = "An expression in WITH must be aliased (use AS)"
+                self.analyser.fail(item, e.NO_ALIAS, message)
+        for item, (_, symbol) in zip(clause.items, columns, strict=True):
+            item.name = symbol.name
+        why = f"is not visible after the WITH{self.analyser.place(clause)}; add it to that WITH"
+        return scope.behind(names, e.UNDEFINED_VARIABLE, why), columns
+
+    # ---------------------------------------------------------------------------------------------------- items
+
+    def _spell_out(self, clause: ast.Projection, scope: Scope) -> None:
+        """Replaces ``*`` by all variables of the scope, except those whose names the other items take."""
+        if not clause.star:
+            return
+        # In a branch of WHEN, `*` does not stand for the incoming variables, although it would seem so.
+        is_branch = any(one.name in self.analyser.replaceable for one in scope.fixed.values())
+        if not scope.names and (is_branch or not clause.items) and clause.is_return:
+            message = "RETURN * is not allowed when there are no variables in scope"
+            self.analyser.fail(clause, e.NOTHING_TO_RETURN, message)
+        for item in clause.items if clause.is_let else ():
+            if item.name in scope.names:
+                self.analyser.fail(
+                    item, e.ALREADY_BOUND, f"Variable `{item.name}` already declared"
+                )
+        # An item takes four times the memory of a place in a list.
+        self.analyser.pass_variables(clause, 4 * len(scope.names))
+        start = clause.start
+        every = [
+            ast.Item(start, start, ast.Variable(start, start, name), name, True)
+            for name in sorted(scope.names.keys() - {item.name for item in clause.items})
+        ]
+        clause.items, clause.star = every + clause.items, False
+
+    def _check_names(self, clause: ast.Projection) -> None:
+        seen: set[str] = set()
+        for item in clause.items:
+            if item.name in seen:
+                message = (
+                    f"Multiple result columns with the same name `{item.name}` are not supported"
+                )
+                self.analyser.fail(item, e.SAME_COLUMN_TWICE, message)
+            seen.add(item.name)
+
+    def _items(self, shape: _Shape, scope: Scope) -> list[Column]:
+        types: list[Type] = []
+        with self.analyser.aggregates(
+            "in LET or WHEN; use WITH first" if shape.clause.is_let else ""
+        ):
+            types = [self.expressions.value(item.expression, scope) for item in shape.clause.items]
+        if shape.is_grouped:
+            self._check_grouping(shape.clause.items, scope)
+        return [
+            (item.name, self._symbol(item, kind, scope, shape.clause.is_return))
+            for item, kind in zip(shape.clause.items, types, strict=True)
+        ]
+
+    def _symbol(self, item: ast.Item, kind: Type, scope: Scope, is_returned: bool) -> Symbol:
+        """Returns the variable of an item. A variable that is only passed on stays the same."""
+        known = scope.find(item.name)
+        outer = scope.fixed.get(item.name)
+        if is_returned and outer is not None and outer.name in self.analyser.replaceable:
+            return self.analyser.symbol(item.name, kind)
+        expression = item.expression
+        name = expression.name if isinstance(expression, ast.Variable) else None
+        if known is not None and name == known.name:
+            return known
+        if item.name in scope.fixed and item.aliased:
+            self.analyser.fail_shadowed(item, item.name)
+        return self.analyser.symbol(item.name, kind)
+
+    def _check_grouping(self, items: list[ast.Item], scope: Scope) -> None:
+        mixed = [item for item in items if not aggregation.is_aggregate(item.expression)]
+        mixed = [item for item in mixed if aggregation.find_aggregate(item.expression)]
+        if not mixed:
+            return
+        keys = {
+            signature(item.expression)
+            for item in items
+            if aggregation.is_simple_key(item.expression)
+        }
+        # Variables from outside a subquery have the same value for all its rows, so they can stand
+        # beside an aggregate.
+        outside = {symbol.name for symbol in scope.names.values()}
+        for item in mixed:
+            aggregation.check_beside(self.analyser, item.expression, keys, outside)
+
+    # ------------------------------------------------------------------------------------ ORDER BY, WHERE, LIMIT
+
+    def _behind(self, shape: _Shape, scope: Scope, names: dict[str, Symbol]) -> Scope:
+        """Returns the scope of ORDER BY and WHERE.
+
+        It has the new variables, and also the old ones unless rows were merged.
+        """
+        if not shape.hides:
+            return Scope({**scope.names, **names}, scope.fixed, scope.hidden)
+        what = "DISTINCT" if shape.clause.distinct else "an aggregate"
+        why = f"is not visible behind a {shape.word} with {what}, which projects something else"
+        return scope.behind(names, e.INACCESSIBLE_VARIABLE, why)
+
+    def _order(self, shape: _Shape, sorted_in: Scope) -> None:
+        for item in shape.clause.order:
+            aggregate = aggregation.find_aggregate(item.expression)
+            if aggregate is not None and not shape.is_grouped:
+                message = f"{aggregate.name}() cannot stand in ORDER BY: the {shape.word} has no aggregate"
+                self.analyser.fail(aggregate, e.AGGREGATE_HERE, message)
+            strict = aggregate is not None
+            item.expression = self._projected(shape, item.expression, strict=strict)
+            self._check_left_over(shape, item.expression, sorted_in)
+            self.expressions.value(item.expression, sorted_in)
+
+    def _check_left_over(self, shape: _Shape, node: ast.Expr, sorted_in: Scope) -> None:
+        """Refuses an aggregate in ORDER BY that is not projected.
+
+        An unknown variable inside it is reported first, because that is the more useful error.
+        """
+        aggregate = aggregation.find_aggregate(node)
+        if aggregate is None:
+            return
+        for given in aggregate.arguments:
+            self.expressions.value(given, sorted_in)
+        message = f"{aggregate.name}() in ORDER BY must also stand in the {shape.word}"
+        self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
+
+    def _projected(
+        self, shape: _Shape, node: ast.Expr, *, strict: bool, prefers_new: bool = False
+    ) -> ast.Expr:
+        """Replaces every part of an expression that is also projected by the projected variable.
+
+        ``strict`` is set for an expression with an aggregate. Only variables, properties and
+        aggregates can stand there. With ``prefers_new``, a part that uses a name which the clause rebinds is not
+        replaced, because the name means the new variable.
+        """
+        new = {item.name for item in shape.clause.items}
+        rebound = shape.rebound if prefers_new else set()
+
+        def replace(part: ast.Node) -> ast.Node | None:
+            if isinstance(part, ast.Variable) and part.name in new:
+                return part
+            item = shape.written.get(signature(part)) if isinstance(part, ast.Expr) else None
+            if item is None or any(
+                isinstance(inner, ast.Variable) and inner.name in rebound for inner in walk(part)
+            ):
+                return part if isinstance(part, _OWN_VARIABLES) else None
+            # The variables in the item have their unique names already, but ``part`` is still as
+            # the user wrote it.
+            if strict and not (
+                aggregation.is_simple_key(part) or aggregation.find_aggregate(part)  # type: ignore[arg-type]
+            ):
+                message = (
+                    "Beside an aggregate in ORDER BY only projected variables and properties can stand;"
+                    " project this expression with an alias and use that"
+                )
+                self.analyser.fail(part, e.AMBIGUOUS_GROUPING, message)
+            return ast.Variable(part.start, part.end, item.name)
+
+        found = transform(node, replace)
+        assert isinstance(found, ast.Expr), "an expression stays one"
+        return found
+
+    def _where(self, shape: _Shape, sorted_in: Scope) -> None:
+        where = shape.clause.where
+        assert where is not None, "the caller has looked"
+        with self.analyser.aggregates("in WHERE: project it with an alias first, and use that"):
+            aggregate = aggregation.find_aggregate(where)
+            if aggregate is not None:
+                with aggregation.argument(self.analyser, aggregate):
+                    pass
+            if shape.hides:
+                where = self._projected(shape, where, strict=False, prefers_new=True)
+                shape.clause.where = where
+            self.expressions.predicate(where, sorted_in)
+
+    def _count(self, node: ast.Expr | None, word: str) -> None:
+        """Checks SKIP or LIMIT. It must be an integer that does not depend on a row, and not a negative literal."""
+        if node is None:
+            return
+        if (
+            isinstance(node, ast.Unary)
+            and node.operator == "-"
+            and isinstance(node.operand, ast.Literal)
+            and isinstance(node.operand.value, int)
+        ):
+            message = f"Invalid input for {word}: expected an integer that is not negative"
+            self.analyser.fail(node, e.NEGATIVE_COUNT, message)
+        try:
+            with self.analyser.aggregates(f"in {word}"):
+                self.expressions.expect(node, Scope(), INTEGER)
+        except CypherError as error:
+            if error.problem is not e.UNDEFINED_VARIABLE:
+                raise
+            message = (
+                f"{word} cannot depend on variables of the query; it takes a number or a parameter"
+            )
+            self.analyser.fail(error.offset, e.NOT_CONSTANT, message)

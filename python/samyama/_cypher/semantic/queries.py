@@ -1,0 +1,205 @@
+"""Checks queries: the order of clauses, UNION, and which variables each clause passes on."""
+
+from __future__ import annotations
+
+from functools import reduce
+from typing import TYPE_CHECKING
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.semantic.composition import Composition
+from samyama._cypher.semantic.expressions import Expressions
+from samyama._cypher.semantic.patterns import Patterns
+from samyama._cypher.semantic.procedures import Calls
+from samyama._cypher.semantic.projection import Column, Projections
+from samyama._cypher.semantic.scope import Scope, Symbol
+from samyama._cypher.semantic.subqueries import Subqueries
+from samyama._cypher.semantic.types import MAP, STRING, join, list_of
+from samyama._cypher.semantic.updates import Updates
+
+if TYPE_CHECKING:
+    from samyama._cypher.semantic.analyser import Analyser
+
+__all__ = ["WRITES", "Queries"]
+
+WRITES = (ast.Create, ast.Merge, ast.Set, ast.Delete, ast.Foreach)
+
+
+class Queries:
+    """The entry point of the analysis of queries. Its modules reach each other through it."""
+
+    def __init__(self, analyser: Analyser) -> None:
+        self.analyser = analyser
+        self.expressions = Expressions(self)
+        self.patterns = Patterns(self)
+        self.projections = Projections(self)
+        self.updates = Updates(self)
+        self.calls = Calls(self)
+        self.subqueries = Subqueries(self)
+        self.composition = Composition(self)
+
+    def query(
+        self, query: ast.Query, scope: Scope, *, top: bool = False, needs_end: bool = False
+    ) -> list[Column]:
+        """Checks all parts of a query, which begins with the variables of ``scope``, and returns its columns.
+
+        ``top`` means that the query is the statement itself. ``needs_end`` means that it must end
+        with RETURN, FINISH or a clause that writes, as a statement must.
+        """
+        parts = [
+            self.single(part, scope.copy(), top=top and len(query.parts) == 1, needs_end=needs_end)
+            for part in query.parts
+        ]
+        return self._union(query, parts) if len(parts) > 1 else parts[0]
+
+    def single(
+        self, part: ast.SingleQuery, scope: Scope, *, top: bool, needs_end: bool
+    ) -> list[Column]:
+        """Checks one part of a query and returns its columns."""
+        columns: list[Column] = []
+        ended_by, done, last = "", list[ast.Clause](), len(part.clauses) - 1
+        # USE stands before the first clause, or behind a WITH that imports variables.
+        use_at = int(part.use is not None and part.use.start > part.clauses[0].start)
+        for at, clause in enumerate(part.clauses):
+            if at == use_at:
+                self._graph(part, scope)
+            if isinstance(clause, ast.Next):
+                scope, ended_by = (
+                    self.composition.next(clause, part.clauses[at - 1], scope, done),
+                    "",
+                )
+                continue
+            if ended_by:
+                message = f"Nothing can stand behind {ended_by}; use WITH to go on"
+                self.analyser.fail(clause, e.BEHIND_RETURN, message)
+            is_alone = top and last == 0
+            # Scripts have thousands of CREATE clauses, which keep no such list.
+            if not isinstance(clause, ast.Create):
+                hidden = 0 if top else len(scope.hidden)
+                self.analyser.pass_variables(clause, scope.size + hidden)
+            before = scope.names
+            if isinstance(clause, ast.Operand):
+                scope, columns = self.composition.operand(clause, scope, done)
+                ended_by = "RETURN" if columns else "FINISH"
+                if at == last and not (columns or needs_end):
+                    # It passes on every row, whatever its parts have found.
+                    message = "In EXISTS, COUNT or COLLECT, the parts of a composed query must end with RETURN"
+                    self.analyser.fail(clause, e.NO_END, message)
+                continue
+            scope, columns = self.clause(clause, scope, is_alone=is_alone, top=top)
+            done.append(clause)
+            ended_by = _ends_by(clause)
+            must_end = needs_end if at == last else isinstance(part.clauses[at + 1], ast.Next)
+            if must_end and not ended_by:
+                brings = len(scope.names) > len(before)
+                self._check_end(clause, brings=brings, is_alone=is_alone)
+        part.clauses = done
+        return columns if ended_by == "RETURN" or (top and last == 0) else []
+
+    def _graph(self, part: ast.SingleQuery, scope: Scope) -> None:
+        """Checks the argument of a function that names the graph."""
+        if part.use is not None and part.use.argument is not None:
+            with self.analyser.aggregates("in USE"):
+                self.expressions.expect(part.use.argument, scope, STRING)
+
+    def _check_end(self, clause: ast.Clause, *, brings: bool, is_alone: bool) -> None:
+        """Refuses a last clause that neither returns nor changes anything.
+
+        A CALL without columns is accepted as the last clause, and a call of a procedure that is the
+        whole statement.
+        """
+        is_call = isinstance(clause, ast.ProcedureCall | ast.CallSubquery)
+        if isinstance(clause, WRITES) or (is_call and not brings):
+            return
+        if is_alone and isinstance(clause, ast.ProcedureCall):
+            return
+        what = "a CALL that gives columns" if is_call else "this clause"
+        message = f"A query cannot end with {what}; it needs RETURN, FINISH or a clause that writes"
+        self.analyser.fail(clause, e.NO_END, message)
+
+    def clause(
+        self, clause: ast.Clause, scope: Scope, *, is_alone: bool = False, top: bool = False
+    ) -> tuple[Scope, list[Column]]:
+        """Checks a clause. Returns the scope after it, and the columns that it returns if it is the last one."""
+        match clause:
+            case ast.Match():
+                return self._match(clause, scope), []
+            case ast.Projection():
+                return self.projections.project(clause, scope)
+            case ast.Unwind():
+                with self.analyser.aggregates("in UNWIND; use WITH first"):
+                    kind = self.expressions.value(clause.list, scope)
+                scope = scope.copy()
+                symbol = self.analyser.declare(scope, clause.variable, kind.item, clause)
+                clause.variable = symbol.name
+                return scope, []
+            case ast.ProcedureCall():
+                return self.calls.call(clause, scope, is_alone=is_alone)
+            case ast.CallSubquery():
+                return self.subqueries.call(clause, scope, top=top), []
+            case ast.LoadCsv():
+                return self._load_csv(clause, scope), []
+            case ast.Finish():
+                return scope, []
+            case _:
+                with self.analyser.aggregates("in a clause that writes; use WITH first"):
+                    return self.updates.run(clause, scope), []
+
+    def _match(self, clause: ast.Match, scope: Scope) -> Scope:
+        before, scope = scope, scope.copy()
+        self.patterns.match(clause.paths, scope)
+        if clause.search is not None:
+            self.patterns.search(clause.search, before, scope)
+        if clause.where is not None:
+            with self.analyser.aggregates("in WHERE; use WITH first"):
+                self.expressions.predicate(clause.where, scope)
+        for hint in clause.hints:
+            hint.variables = [
+                self.analyser.resolve(scope, name, hint).name for name in hint.variables
+            ]
+        return scope
+
+    def _load_csv(self, clause: ast.LoadCsv, scope: Scope) -> Scope:
+        self.expressions.expect(clause.url, scope, STRING)
+        if clause.delimiter is not None:
+            self.expressions.expect(clause.delimiter, scope, STRING)
+        scope = scope.copy()
+        kind = MAP if clause.with_headers else list_of(STRING)
+        symbol = self.analyser.declare(scope, clause.variable, kind, clause)
+        clause.variable = symbol.name
+        return scope
+
+    def _union(self, query: ast.Query, parts: list[list[Column]]) -> list[Column]:
+        """Returns the columns of a UNION, and puts those of each part into the order of the first."""
+        names = [name for name, _ in parts[0]]
+        for part, columns in zip(query.parts, parts, strict=True):
+            own, last = [name for name, _ in columns], part.clauses[-1]
+            if own != names and sorted(own) == sorted(names) and part.use is None:
+                assert isinstance(last, ast.Projection), "only RETURN gives columns to a UNION"
+                items = dict(zip(own, last.items, strict=True))
+                last.items = [items[name] for name in names]
+            elif own != names:
+                found = ", ".join(f"`{name}`" for name, _ in columns) or "none"
+                wanted = ", ".join(f"`{name}`" for name in names) or "none"
+                message = (
+                    "All parts of a UNION must have the same columns, behind USE in the same order:"
+                    f" the first has {wanted}, this one has {found}"
+                )
+                self.analyser.fail(part, e.OTHER_COLUMNS, message)
+        if len(set(query.all)) > 1:
+            message = (
+                "UNION and UNION ALL cannot be mixed in one query; put one of them into braces"
+            )
+            self.analyser.fail(query, e.MIXED_UNION, message)
+        by_name = [dict(columns) for columns in parts]
+        return [
+            (name, Symbol(symbol.name, reduce(join, (one[name].type for one in by_name))))
+            for name, symbol in parts[0]
+        ]
+
+
+def _ends_by(clause: ast.Clause) -> str:
+    """Returns RETURN or FINISH if nothing can follow the clause, else an empty text."""
+    if isinstance(clause, ast.Projection) and clause.is_return:
+        return "RETURN"
+    return "FINISH" if isinstance(clause, ast.Finish) else ""

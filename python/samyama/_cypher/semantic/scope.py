@@ -1,0 +1,93 @@
+"""Scopes: the variables that a clause can use, and the unique name of each variable.
+
+The first variable with a name keeps it. Each further variable with the same name gets a number
+after a character that no query can contain. So after the analysis, equal names mean the same
+variable, and no later module needs the rules of visibility any more. :func:`shown` returns the name
+that the user wrote.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from samyama._cypher.errors import Problem
+from samyama._cypher.semantic.types import Type
+
+__all__ = ["INSIDE", "Scope", "Symbol", "inside", "shown"]
+
+# Separates a name from what the analysis added to it.
+_MARK = "\0"
+#: Marks the variable of a quantified path pattern inside the pattern, where it is a single value
+#: and not a list.
+INSIDE = _MARK + "inside"
+
+
+def numbered(name: str, number: int) -> str:
+    """Returns the unique name of a further variable with this name."""
+    return f"{name}{_MARK}{number}"
+
+
+def shown(name: str) -> str:
+    """Returns the name as the user wrote it."""
+    return name.split(_MARK, 1)[0]
+
+
+def inside(name: str) -> str:
+    """Returns the name that the variable of a quantified path pattern has inside the pattern."""
+    return name + INSIDE
+
+
+class Symbol(NamedTuple):
+    """A variable: its unique name and its type."""
+
+    name: str
+    type: Type
+
+
+@dataclass(slots=True)
+class Scope:
+    """The variables at one place of a statement, by the name that the user wrote.
+
+    ``names`` holds the variables that the next WITH can hide. ``fixed`` holds the variables from
+    outside a subquery. They stay visible after every WITH in the subquery, and no other variable
+    can have their name.
+
+    ``hidden`` holds names that exist but are not visible. For each there is an error to report, and
+    the rest of a sentence that begins with the name.
+    """
+
+    names: dict[str, Symbol] = field(default_factory=dict)
+    fixed: dict[str, Symbol] = field(default_factory=dict)
+    hidden: dict[str, tuple[Problem, str]] = field(default_factory=dict)
+
+    @property
+    def size(self) -> int:
+        """The number of variables that can be used here."""
+        return len(self.names) + len(self.fixed)
+
+    def find(self, name: str) -> Symbol | None:
+        return self.names.get(name) or self.fixed.get(name)
+
+    def visible(self) -> dict[str, Symbol]:
+        """Returns all variables that can be used here."""
+        return self.fixed | self.names
+
+    def copy(self) -> Scope:
+        return Scope(dict(self.names), self.fixed, self.hidden)
+
+    def behind(self, names: dict[str, Symbol], problem: Problem, why: str) -> Scope:
+        """Returns the scope after a clause that passes on only ``names``."""
+        gone = {name: (problem, why) for name in self.names if name not in names}
+        hidden = {n: c for n, c in self.hidden.items() if n not in names}
+        return Scope(names, self.fixed, hidden | gone)
+
+    def without(self, names: Iterable[str | None], problem: Problem, why: str) -> Scope:
+        """Returns this scope with a better explanation for names that are not visible in it."""
+        hidden = {name: (problem, why) for name in names if name is not None}
+        return Scope(self.names, self.fixed, self.hidden | hidden)
+
+    def enclosing(self) -> Scope:
+        """Returns the scope at the beginning of a subquery that can use all variables of this scope."""
+        return Scope({}, self.visible(), self.hidden)

@@ -1,0 +1,461 @@
+"""The table of all functions: their arguments with types, their results, and a description of each.
+
+The semantic analysis checks calls against this table. SHOW FUNCTIONS and the reference page print
+it, and a test compares it with the functions that the executor implements.
+
+Each function is one line: ``name | category | arguments | result | description``. An argument that
+can be left out has its default value. A sixth cell says when a call with the same arguments can
+give another value (:class:`Varies`), and what the function reads of the graph when its argument is
+an entity (:class:`Reads`). The planner moves a call, shares its result or looks it up in an index
+only if the value is the same for every row, and separates a call that reads from a clause that
+writes.
+
+The functions in the folder ``functions`` have a body in Cypher, which the planner puts in the place of each call.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from enum import Enum
+from pathlib import Path
+
+from samyama._cypher.definitions import definitions_in
+from samyama._cypher.procedures.signature import Procedure
+from samyama._cypher.semantic.types import ANY, LIST, NUMBER, Type, accepting, list_of, parse
+
+__all__ = [
+    "AGGREGATES",
+    "BY_NAME",
+    "CSV_POSITION",
+    "DEFINED",
+    "FUNCTIONS",
+    "NEW_FOR_EACH_ROW",
+    "READS",
+    "Argument",
+    "Function",
+    "Reads",
+    "Varies",
+    "find",
+    "function_of",
+]
+
+_TABLE = r"""
+avg | Aggregating | input :: INTEGER, FLOAT or DURATION | INTEGER, FLOAT or DURATION | Average of values.
+collect | Aggregating | input :: ANY | LIST<ANY> | List of all values that are not null.
+count | Aggregating | input :: ANY | INTEGER | Number of values that are not null; count(*) of rows.
+max | Aggregating | input :: ANY | ANY | Greatest value, by the order of ORDER BY.
+min | Aggregating | input :: ANY | ANY | Least value, by the order of ORDER BY.
+percentileCont | Aggregating | input :: FLOAT, percentile :: FLOAT | FLOAT | Percentile, with linear interpolation.
+percentileDisc | Aggregating | input :: FLOAT, percentile :: FLOAT | FLOAT | Percentile, the nearest value.
+stDev | Aggregating | input :: FLOAT | FLOAT | Standard deviation of a sample.
+stDevP | Aggregating | input :: FLOAT | FLOAT | Standard deviation of a whole population.
+sum | Aggregating | input :: INTEGER, FLOAT or DURATION | INTEGER, FLOAT or DURATION | Sum of values.
+apoc.coll.avg | List | coll :: LIST<ANY> | FLOAT | Average of numbers; null of an empty list.
+apoc.coll.contains | List | coll :: LIST<ANY>, value :: ANY | BOOLEAN | Whether the value is there; never for null.
+apoc.coll.indexOf | List | coll :: LIST<ANY>, value :: ANY | INTEGER | Where the value stands first, from 0; -1 if it does not.
+apoc.coll.intersection | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | What stands in both lists, each once.
+apoc.coll.max | List | values :: LIST<ANY> | ANY | Greatest value that is not null.
+apoc.coll.min | List | values :: LIST<ANY> | ANY | Least value that is not null.
+apoc.coll.pairs | List | list :: LIST<ANY> | LIST<ANY> | Each element with the next one; the last with null.
+apoc.coll.pairsMin | List | list :: LIST<ANY> | LIST<ANY> | Each element with the next one.
+apoc.coll.removeAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | The first list without what stands in the second.
+apoc.coll.sort | List | coll :: LIST<ANY> | LIST<ANY> | Sorted by the order of ORDER BY.
+apoc.coll.subtract | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | The same, each element once.
+apoc.coll.sum | List | coll :: LIST<ANY> | FLOAT | Sum of numbers; null of an empty list.
+apoc.coll.union | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | What stands in either list, each once.
+apoc.coll.unionAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | One list behind the other.
+apoc.coll.flatten | List | coll :: LIST<ANY>, recursive = false :: BOOLEAN | LIST<ANY> | Lists among the elements give way to their elements.
+apoc.coll.toSet | List | coll :: LIST<ANY> | LIST<ANY> | Each element once, where it stood first.
+keys | List | input :: NODE, RELATIONSHIP or MAP | LIST<STRING> | Names of all properties. | PROPERTIES
+labels | List | input :: NODE | LIST<STRING> | Labels of a node. | LABELS
+nodes | List | input :: PATH | LIST<NODE> | Nodes of a path.
+relationships | List | input :: PATH | LIST<RELATIONSHIP> | Relationships of a path.
+range | List | start :: INTEGER, end :: INTEGER, step = 1 :: INTEGER | LIST<INTEGER> | Integers, both ends included.
+reverse | List | input :: LIST<ANY> or STRING | LIST<ANY> or STRING | The same in reverse order.
+tail | List | input :: LIST<ANY> | LIST<ANY> | All but the first element.
+toBooleanList | List | input :: LIST<ANY> | LIST<BOOLEAN> | Each as Boolean; null where that is not possible.
+toFloatList | List | input :: LIST<ANY> or VECTOR | LIST<FLOAT> | Each as Float; null where that is not possible.
+toIntegerList | List | input :: LIST<ANY> or VECTOR | LIST<INTEGER> | Each as Integer; null where that is not possible.
+toStringList | List | input :: LIST<ANY> | LIST<STRING> | Each as String; null where that is not possible.
+e | Logarithmic | | FLOAT | Base of the natural logarithm.
+exp | Logarithmic | input :: FLOAT | FLOAT | e to the power of a number.
+log | Logarithmic | input :: FLOAT | FLOAT | Natural logarithm.
+log10 | Logarithmic | input :: FLOAT | FLOAT | Common logarithm.
+sqrt | Logarithmic | input :: FLOAT | FLOAT | Square root.
+abs | Numeric | input :: INTEGER or FLOAT | INTEGER or FLOAT | Absolute value.
+ceil | Numeric | input :: FLOAT | FLOAT | Smallest whole number that is not less.
+floor | Numeric | input :: FLOAT | FLOAT | Largest whole number that is not greater.
+isNaN | Numeric | input :: INTEGER or FLOAT | BOOLEAN | Whether it is not a number.
+rand | Numeric | | FLOAT | Random number from 0 up to 1. | ROW
+round | Numeric | value :: FLOAT, precision = 0 :: INTEGER or FLOAT, mode = 'HALF_UP' :: STRING | FLOAT | Rounded.
+sign | Numeric | input :: INTEGER or FLOAT | INTEGER | -1, 0 or 1.
+all | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether it holds for all elements.
+any | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether it holds for any element.
+none | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether it holds for no element.
+single | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether it holds for exactly one element.
+exists | Predicate | input :: ANY | BOOLEAN | Whether a pattern has a match, or a property is not null.
+apoc.util.validatePredicate | Predicate | predicate :: BOOLEAN, message :: STRING, params :: LIST<ANY> | BOOLEAN | An error with that message if the predicate holds (or is null), else true.
+isEmpty | Predicate | input :: LIST<ANY>, MAP or STRING | BOOLEAN | Whether it has no elements.
+coalesce | Scalar | input :: ANY | ANY | The first value that is not null.
+apoc.any.property | Scalar | entity :: ANY, key :: STRING | ANY | A property of a node, relationship or map, those of the schema among them. | LABELS, PROPERTIES, RELATIONSHIPS
+apoc.create.vRelationship | Scalar | from :: NODE, relType :: STRING, props :: MAP, to :: NODE | RELATIONSHIP | A relationship that is only in the result, not in the graph. | ROW
+apoc.convert.fromJsonList | Scalar | list :: STRING | LIST<ANY> | The list that a JSON text holds.
+apoc.convert.fromJsonMap | Scalar | map :: STRING | MAP | The map that a JSON text holds.
+apoc.convert.toJson | Scalar | value :: ANY | STRING | A value as JSON; nodes and relationships with labels, type and properties. | LABELS, PROPERTIES
+apoc.map.fromLists | Scalar | keys :: LIST<ANY>, values :: LIST<ANY> | MAP | A map of keys and values.
+apoc.map.fromPairs | Scalar | pairs :: LIST<ANY> | MAP | A map of lists of a key and a value.
+apoc.map.merge | Scalar | map1 :: MAP, map2 :: MAP | MAP | Both; where they have a key in common, the second's value.
+apoc.map.mergeList | Scalar | maps :: LIST<ANY> | MAP | All of them; of a common key, the last's value.
+apoc.map.flatten | Scalar | map :: MAP, delimiter = '.' :: STRING | MAP | Maps among the values give way to their entries, with joined keys.
+apoc.map.setKey | Scalar | map :: MAP, key :: STRING, value :: ANY | MAP | The map with that value.
+apoc.node.degree | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships, of those types and directions: 'KNOWS>\|<LIKES'. | RELATIONSHIPS
+apoc.node.degree.in | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships that end there. | RELATIONSHIPS
+apoc.node.degree.out | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships that begin there. | RELATIONSHIPS
+apoc.map.clean | Scalar | map :: MAP, keys :: LIST<STRING>, values :: LIST<ANY> | MAP | Without nulls and without those keys and values.
+elementId | Scalar | input :: NODE or RELATIONSHIP | STRING | The element id.
+endNode | Scalar | input :: RELATIONSHIP | NODE | Where a relationship ends.
+head | Scalar | list :: LIST<ANY> | ANY | The first element.
+id | Scalar | input :: NODE or RELATIONSHIP | INTEGER | The id as a number; prefer elementId.
+last | Scalar | list :: LIST<ANY> | ANY | The last element.
+length | Scalar | input :: PATH | INTEGER | Number of relationships of a path.
+nullIf | Scalar | v1 :: ANY, v2 :: ANY | ANY | Null if the two are equal, else the first.
+properties | Scalar | input :: NODE, RELATIONSHIP or MAP | MAP | All properties as a map. | PROPERTIES
+db.nameFromElementId | Database | elementId :: STRING | STRING | The name of the database to which an element id belongs. | STATEMENT
+graph.names | Graph | | LIST<STRING> | The graphs of a composite database that the user may use. | STATEMENT
+graph.propertiesByName | Graph | graphName :: STRING | MAP | The properties of the alias that stands for a graph of a composite database. | STATEMENT
+randomUUID | Scalar | | STRING | A random version 4 UUID. | ROW
+reduce | Scalar | accumulator = initial, variable IN list \| expression | ANY | Folds a list into one value.
+size | Scalar | input :: LIST<ANY>, STRING or VECTOR | INTEGER | Number of elements, characters or coordinates.
+startNode | Scalar | input :: RELATIONSHIP | NODE | Where a relationship begins.
+timestamp | Scalar | | INTEGER | Milliseconds since 1970-01-01, the same within a statement. | STATEMENT
+toBoolean | Scalar | input :: ANY | BOOLEAN | As Boolean.
+toBooleanOrNull | Scalar | input :: ANY | BOOLEAN | As Boolean, or null.
+toFloat | Scalar | input :: ANY | FLOAT | As Float.
+toFloatOrNull | Scalar | input :: ANY | FLOAT | As Float, or null.
+toInteger | Scalar | input :: ANY | INTEGER | As Integer.
+toIntegerOrNull | Scalar | input :: ANY | INTEGER | As Integer, or null.
+type | Scalar | input :: RELATIONSHIP | STRING | Type of a relationship.
+valueType | Scalar | input :: ANY | STRING | The most precise type of a value.
+char_length | Scalar | input :: STRING | INTEGER | Number of characters.
+character_length | Scalar | input :: STRING | INTEGER | Number of characters.
+point | Spatial | input :: MAP, NODE or RELATIONSHIP | POINT | A point, from x, y and z or longitude, latitude and height. | PROPERTIES
+point.distance | Spatial | from :: POINT, to :: POINT | FLOAT | Distance; in metres for WGS-84.
+point.withinBBox | Spatial | point :: POINT, lowerLeft :: POINT, upperRight :: POINT | BOOLEAN | Is it in the box?
+apoc.text.join | String | texts :: LIST<ANY>, delimiter :: STRING | STRING | Texts with a delimiter between them.
+gds.util.asNode | Scalar | nodeId :: INTEGER \| FLOAT | NODE | The node with an id, or null. | LABELS
+apoc.number.format | String | number :: ANY, pattern = '' :: STRING, language = '' :: STRING | STRING | A number by a pattern such as `#,##0.00`, with the separators of a language such as `de`.
+apoc.number.parseFloat | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | FLOAT | The number at the start of a string in that form, or null.
+apoc.number.parseInt | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | INTEGER | The same, without the fraction.
+apoc.text.base64Decode | String | text :: STRING | STRING | The string that Base64 stands for.
+apoc.text.base64Encode | String | text :: STRING | STRING | The bytes of UTF-8 in Base64.
+apoc.text.base64UrlDecode | String | url :: STRING | STRING | The string that Base64 in the alphabet for URLs stands for.
+apoc.text.base64UrlEncode | String | url :: STRING | STRING | The bytes of UTF-8 in Base64, in the alphabet for URLs.
+apoc.text.charAt | String | text :: STRING, index :: INTEGER | INTEGER | The code point at a position, counted from 0.
+apoc.text.code | String | codepoint :: INTEGER | STRING | The character with a code point up to 65535.
+apoc.text.distance | String | text1 :: STRING, text2 :: STRING | INTEGER | The Levenshtein distance.
+apoc.text.format | String | text :: STRING, params :: LIST<ANY> | STRING | Fills in %s, %d, %f, %x and %b as Java does.
+apoc.text.jaroWinklerDistance | String | text1 :: STRING, text2 :: STRING | FLOAT | From 0 for equal strings to 1.
+apoc.text.regexGroups | String | text :: STRING, regex :: STRING | LIST<ANY> | For each match, the list of itself and its groups.
+apoc.text.replace | String | text :: STRING, regex :: STRING, replacement :: STRING | STRING | Each match replaced; $1 stands for a group.
+apoc.text.split | String | text :: STRING, regex :: STRING, limit = 0 :: INTEGER | LIST<STRING> | The parts between the matches.
+apoc.text.urldecode | String | text :: STRING | STRING | The string that a value of an HTML form stands for.
+apoc.text.urlencode | String | text :: STRING | STRING | Escaped as a value of an HTML form.
+apoc.util.md5 | String | values :: LIST<ANY> | STRING | MD5 of the joined values, in hexadecimal.
+apoc.util.sha1 | String | values :: LIST<ANY> | STRING | SHA-1 of the joined values, in hexadecimal.
+apoc.util.sha256 | String | values :: LIST<ANY> | STRING | SHA-256 of the joined values, in hexadecimal.
+apoc.util.sha384 | String | values :: LIST<ANY> | STRING | SHA-384 of the joined values, in hexadecimal.
+apoc.util.sha512 | String | values :: LIST<ANY> | STRING | SHA-512 of the joined values, in hexadecimal.
+btrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at both ends.
+left | String | original :: STRING, length :: INTEGER | STRING | The first characters.
+lower | String | original :: STRING | STRING | In lower case.
+ltrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at the beginning.
+normalize | String | input :: STRING, normalForm = NFC :: STRING | STRING | In a normal form of Unicode: NFC, NFD, NFKC or NFKD.
+replace | String | original :: STRING, search :: STRING, replacement :: STRING, limit = -1 :: INTEGER | STRING | Each occurrence replaced.
+right | String | original :: STRING, length :: INTEGER | STRING | The last characters.
+rtrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at the end.
+split | String | original :: STRING, delimiter :: STRING or LIST<STRING> | LIST<STRING> | Parts between delimiters.
+substring | String | original :: STRING, start :: INTEGER, length = null :: INTEGER | STRING | A part, counted from 0.
+toLower | String | input :: STRING | STRING | In lower case.
+toString | String | input :: ANY | STRING | As String.
+toStringOrNull | String | input :: ANY | STRING | As String, or null.
+toUpper | String | input :: STRING | STRING | In upper case.
+trim | String | original :: STRING | STRING | Without white space at both ends.
+upper | String | original :: STRING | STRING | In upper case.
+apoc.date.convertFormat | Temporal | temporal :: STRING, currentFormat :: STRING, convertTo = 'yyyy-MM-dd' :: STRING | STRING | Temporal text from one ISO format into another, such as iso_zoned_date_time and iso_offset_date_time.
+apoc.date.format | Temporal | time :: INTEGER, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | STRING | Time since 1970, by a pattern of Java's letters.
+apoc.date.parse | Temporal | time :: STRING, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | INTEGER | The time since 1970 that a text says.
+date | Temporal | input = now :: ANY, pattern = null :: STRING | DATE | A date, from a text, a map or another temporal value.
+datetime | Temporal | input = now :: ANY, pattern = null :: STRING | ZONED DATETIME | A date and time with a zone.
+datetime.fromEpoch | Temporal | seconds :: INTEGER, nanoseconds :: INTEGER | ZONED DATETIME | So long after 1970.
+datetime.fromEpochMillis | Temporal | milliseconds :: INTEGER | ZONED DATETIME | So long after 1970.
+format | Temporal | value :: DATE, LOCAL TIME, ZONED TIME, LOCAL DATETIME, ZONED DATETIME or DURATION, pattern = null :: STRING | STRING | As text, by a pattern such as dd.MM.yyyy.
+duration | Temporal | input :: ANY, pattern = null :: STRING | DURATION | A duration, from a text or a map.
+duration.between | Temporal | from :: ANY, to :: ANY | DURATION | From one instant to the other.
+duration.inDays | Temporal | from :: ANY, to :: ANY | DURATION | The same in whole days.
+duration.inMonths | Temporal | from :: ANY, to :: ANY | DURATION | The same in whole months.
+duration.inSeconds | Temporal | from :: ANY, to :: ANY | DURATION | The same in seconds.
+localdatetime | Temporal | input = now :: ANY, pattern = null :: STRING | LOCAL DATETIME | A date and time without a zone.
+localtime | Temporal | input = now :: ANY, pattern = null :: STRING | LOCAL TIME | A time of day without a zone.
+time | Temporal | input = now :: ANY, pattern = null :: STRING | ZONED TIME | A time of day with an offset.
+acos | Trigonometric | input :: FLOAT | FLOAT | Arc cosine, in radians.
+asin | Trigonometric | input :: FLOAT | FLOAT | Arc sine, in radians.
+atan | Trigonometric | input :: FLOAT | FLOAT | Arc tangent, in radians.
+atan2 | Trigonometric | y :: FLOAT, x :: FLOAT | FLOAT | Arc tangent of y / x, in the right quadrant.
+cos | Trigonometric | input :: FLOAT | FLOAT | Cosine.
+cosh | Trigonometric | input :: FLOAT | FLOAT | Hyperbolic cosine.
+cot | Trigonometric | input :: FLOAT | FLOAT | Cotangent.
+coth | Trigonometric | input :: FLOAT | FLOAT | Hyperbolic cotangent.
+degrees | Trigonometric | input :: FLOAT | FLOAT | Radians as degrees.
+haversin | Trigonometric | input :: FLOAT | FLOAT | Half the versine.
+pi | Trigonometric | | FLOAT | The ratio of a circle's circumference to its diameter.
+radians | Trigonometric | input :: FLOAT | FLOAT | Degrees as radians.
+sin | Trigonometric | input :: FLOAT | FLOAT | Sine.
+sinh | Trigonometric | input :: FLOAT | FLOAT | Hyperbolic sine.
+tan | Trigonometric | input :: FLOAT | FLOAT | Tangent.
+tanh | Trigonometric | input :: FLOAT | FLOAT | Hyperbolic tangent.
+vector.similarity.cosine | Vector | a :: LIST<FLOAT> or VECTOR, b :: LIST<FLOAT> or VECTOR | FLOAT | Cosine similarity, 0 to 1.
+vector.similarity.euclidean | Vector | a :: LIST<FLOAT> or VECTOR, b :: LIST<FLOAT> or VECTOR | FLOAT | From the distance, from 0 to 1.
+vector | Vector | vectorValue :: LIST<FLOAT> or STRING, dimension :: INTEGER, coordinateType :: ANY | VECTOR | A vector; the type is a word such as FLOAT32 or INTEGER8.
+vector_dimension_count | Vector | input :: VECTOR | INTEGER | Number of coordinates.
+vector_distance | Vector | a :: VECTOR, b :: VECTOR, metric :: ANY | FLOAT | Distance by EUCLIDEAN, EUCLIDEAN_SQUARED, MANHATTAN, COSINE, DOT or HAMMING.
+vector_norm | Vector | input :: VECTOR, metric :: ANY | FLOAT | Length by EUCLIDEAN or MANHATTAN.
+uuid | Scalar | input = null :: STRING or INTEGER, leastSignificantBits = null :: INTEGER | UUID | A new UUID of version 7, or one from its text or its two halves. | ROW
+uuid.leastSignificantBits | Scalar | uuid :: UUID | INTEGER | The last 64 bits.
+uuid.mostSignificantBits | Scalar | uuid :: UUID | INTEGER | The first 64 bits.
+file | Load CSV | | STRING | The file that LOAD CSV reads. | INPUT
+linenumber | Load CSV | | INTEGER | The line from which LOAD CSV has read this row. | INPUT
+"""
+
+#: Functions with a syntax of their own, which the parser knows.
+SYNTAX = {"all", "any", "none", "single", "reduce"}
+#: Functions that take any number of arguments.
+VARIADIC = {"coalesce"}
+#: Functions whose arguments are checked at run time, even if they are literals, as the TCK expects.
+CHECKED_LATE = {"range", "percentilecont", "percentiledisc"}
+
+
+class Varies(Enum):
+    """When a call with the same arguments can give another value."""
+
+    NEVER = "never"
+    #: The function depends on the time, which does not change while a statement runs.
+    STATEMENT = "from statement to statement"
+    #: The function depends on the position of LOAD CSV, which is the same for all rows that a
+    #: clause makes of one input row.
+    INPUT = "with the row that comes in"
+    ROW = "with every call"
+
+
+class Reads(Enum):
+    """A part of the graph that a function looks at. What never changes, such as the type of a relationship, is not here."""
+
+    LABELS = "labels of nodes"
+    PROPERTIES = "properties of entities"
+    RELATIONSHIPS = "relationships of nodes"
+
+
+@dataclass(frozen=True, slots=True)
+class Argument:
+    """An argument of a function.
+
+    ``type`` is shown to users, and ``wanted`` is what is accepted. ``default`` is None if the
+    argument must be given.
+    """
+
+    name: str
+    type: str
+    wanted: Type
+    default: str | None
+
+
+@dataclass(frozen=True, slots=True)
+class Function:
+    """A function. ``about`` describes it for users."""
+
+    name: str
+    category: str
+    #: The arguments as users see them. For functions with a syntax of their own this is not a list
+    #: of arguments.
+    written: str
+    arguments: tuple[Argument, ...]
+    result_text: str
+    about: str
+    result: Type
+    varies: Varies = Varies.NEVER
+    reads: frozenset[Reads] = frozenset()
+    #: The expression that it stands for. Empty if the executor has the function. That of an aggregating function
+    #: has the variable ``rows``: for each row of the group, the list of the arguments.
+    body: str = ""
+
+    @property
+    def signature(self) -> str:
+        return f"{self.name}({self.written}) :: {self.result_text}"
+
+    @property
+    def is_aggregating(self) -> bool:
+        return self.category == "Aggregating"
+
+    @property
+    def least(self) -> int:
+        """The least number of arguments."""
+        return sum(argument.default is None for argument in self.arguments)
+
+    @property
+    def most(self) -> int | None:
+        """The greatest number of arguments, or None if there is no limit."""
+        return None if self.name in VARIADIC else len(self.arguments)
+
+    def wanted(self, place: int) -> Type:
+        """Returns what the argument at this place can be."""
+        if self.name.lower() in CHECKED_LATE:
+            return ANY
+        return self.arguments[min(place, len(self.arguments) - 1)].wanted
+
+    def result_of(self, types: list[Type]) -> Type:
+        """Returns the type of the result for arguments of these types."""
+        exact = _EXACT.get(self.name)
+        return exact(types) if exact is not None and types else self.result
+
+
+def _numeric(types: list[Type]) -> Type:
+    return types[0] if types[0].names <= NUMBER.names else ANY
+
+
+def _same(types: list[Type]) -> Type:
+    return types[0]
+
+
+#: Functions whose result type depends on the types of their arguments.
+_EXACT: dict[str, Callable[[list[Type]], Type]] = {
+    "abs": _numeric,
+    "collect": lambda types: list_of(types[0]),
+    "head": lambda types: types[0].item,
+    "last": lambda types: types[0].item,
+    "max": _same,
+    "min": _same,
+    "nullIf": _same,
+    "percentileDisc": _numeric,
+    "reverse": _same,
+    "sum": _numeric,
+    "tail": lambda types: types[0] if types[0].names == LIST.names else LIST,
+}
+
+
+def _argument(text: str) -> Argument:
+    name, _, kind = text.partition(" :: ")
+    name, _, default = name.partition(" = ")
+    return Argument(name.strip(), kind.strip(), accepting(kind), default.strip() or None)
+
+
+def _split(text: str) -> list[str]:
+    """Splits a list of arguments at its commas.
+
+    A comma within a type does not count. No ``::`` follows it, as in ``x :: INTEGER, FLOAT``.
+    """
+    pieces: list[str] = []
+    for piece in filter(None, text.split(", ")):
+        if "::" in piece or not pieces:
+            pieces.append(piece)
+        else:
+            pieces[-1] += ", " + piece
+    return pieces
+
+
+def _function(
+    name: str, category: str, written: str, result: str, about: str, notes: str = ""
+) -> Function:
+    words = set(filter(None, notes.split(", ")))
+    reads = frozenset(part for part in Reads if part.name in words)
+    varies = [one for one in Varies if one.name in words]
+    assert len(reads) + len(varies) == len(words), f"{name}: unknown words in {notes}"
+    arguments = () if name in SYNTAX else tuple(map(_argument, _split(written)))
+    if any(argument.default == "now" for argument in arguments):
+        varies = [Varies.STATEMENT]
+    kind = varies[0] if varies else Varies.NEVER
+    return Function(name, category, written, arguments, result, about, parse(result), kind, reads)
+
+
+def _clocks() -> list[Function]:
+    """Returns the functions that exist for each temporal type, such as ``date.realtime`` and ``date.truncate``."""
+    found = []
+    kinds = {
+        "date": "DATE",
+        "datetime": "ZONED DATETIME",
+        "localdatetime": "LOCAL DATETIME",
+        "localtime": "LOCAL TIME",
+        "time": "ZONED TIME",
+    }
+    clocks = {
+        "realtime": "Now, read from the system clock at each call.",
+        "statement": "Now, the same for the whole statement.",
+        "transaction": "Now, the same for the whole transaction.",
+    }
+    for name, result in kinds.items():
+        for clock, about in clocks.items():
+            arguments = "timezone = null :: ANY"
+            call = f"{name}.{clock}"
+            varies = "ROW" if clock == "realtime" else "STATEMENT"
+            found.append(_function(call, "Temporal", arguments, result, about, varies))
+        arguments = "unit :: STRING, input = now :: ANY, fields = null :: MAP"
+        about = "Cut to a unit; the fields set what is below it."
+        found.append(_function(f"{name}.truncate", "Temporal", arguments, result, about))
+    return found
+
+
+#: The categories of the functions with a body, by their names or namespaces.
+_CATEGORIES = {
+    "gds.graph.project": "Aggregating",
+    "apoc.agg": "Aggregating",
+    "coll": "List",
+    "string": "String",
+}
+
+
+def _read() -> tuple[Function, ...]:
+    found = _clocks()
+    for line in _TABLE.strip().splitlines():
+        cells = [cell.strip().replace("\0", "|") for cell in line.replace(r"\|", "\0").split("|")]
+        found.append(_function(*cells))
+    for about, signature, notes, body in definitions_in(Path(__file__).parents[1] / "functions"):
+        head, _, result = signature.rpartition(") :: ")
+        name, _, written = head.partition("(")
+        category = _CATEGORIES.get(name) or _CATEGORIES.get(name.rpartition(".")[0], "Scalar")
+        function = _function(name.strip("`"), category, written, result, about, notes)
+        found.append(replace(function, body=body))
+    return tuple(sorted(found, key=lambda one: one.name.lower()))
+
+
+_ALL = _read()
+#: The functions that have a body, by their lower-case names. Only bodies can call those with a space in their name.
+DEFINED: dict[str, Function] = {one.name.lower(): one for one in _ALL if one.body}
+FUNCTIONS: tuple[Function, ...] = tuple(one for one in _ALL if " " not in one.name)
+#: All functions that can be called, by their lower-case names.
+BY_NAME: dict[str, Function] = {
+    one.name.lower(): one for one in FUNCTIONS if one.name not in SYNTAX
+}
+AGGREGATES: frozenset[str] = frozenset(name for name, one in BY_NAME.items() if one.is_aggregating)
+#: The lower-case names of the functions that give a new value for every row.
+NEW_FOR_EACH_ROW: frozenset[str] = frozenset(
+    name for name, one in BY_NAME.items() if one.varies is Varies.ROW
+)
+#: The hidden variable that LOAD CSV binds for each function that returns its position.
+CSV_POSITION = {name: f"{name}()\0" for name, one in BY_NAME.items() if one.varies is Varies.INPUT}
+#: What the functions that read the graph look at, by their lower-case names.
+READS: dict[str, frozenset[Reads]] = {name: one.reads for name, one in BY_NAME.items() if one.reads}
+
+
+def find(name: str) -> Function | None:
+    """Finds a function by its name in any case."""
+    return BY_NAME.get(name.lower())
+
+
+def function_of(declared: Procedure) -> Function:
+    """Returns a function that a user has defined."""
+    arguments = tuple(
+        Argument(one.name, one.type, accepting(one.type), one.default) for one in declared.arguments
+    )
+    result, written = declared.columns[0].type, ", ".join(one.written for one in declared.arguments)
+    return Function(
+        declared.name, "", written, arguments, result, declared.description, parse(result)
+    )

@@ -1,0 +1,166 @@
+"""Checks CALL { }: which variables it imports and returns, and the options of IN TRANSACTIONS."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from samyama._cypher import ast
+from samyama._cypher import errors as e
+from samyama._cypher.lexer import tokenize
+from samyama._cypher.semantic.projection import Column
+from samyama._cypher.semantic.scope import Scope, Symbol, shown
+from samyama._cypher.semantic.types import MAP
+
+if TYPE_CHECKING:
+    from samyama._cypher.semantic.queries import Queries
+
+__all__ = ["Subqueries"]
+
+
+class Subqueries:
+    """The part of the analysis for CALL { }."""
+
+    def __init__(self, queries: Queries) -> None:
+        self.queries, self.analyser = queries, queries.analyser
+
+    def call(self, clause: ast.CallSubquery, scope: Scope, *, top: bool) -> Scope:
+        """Checks a subquery and returns the scope after it."""
+        if clause.batches is not None:
+            self._check_batches(clause, top=top)
+        columns, behind = self.columns(clause, scope), scope.copy()
+        for name, symbol in columns:
+            if scope.find(name) is not None:
+                message = f"Variable `{name}` already declared outside of the subquery; return it under another name"
+                last = clause.query.parts[0].clauses[-1]
+                self.analyser.fail(self.analyser.spot(last, name), e.ALREADY_BOUND, message)
+            behind.names[name] = symbol
+        status = clause.batches.report if clause.batches is not None else None
+        if clause.batches is not None and status is not None:
+            clause.batches.report = self.analyser.declare(behind, status, MAP, clause).name
+        return behind
+
+    def columns(self, clause: ast.CallSubquery, scope: Scope) -> list[Column]:
+        """Checks the query inside, and returns its columns."""
+        with self.analyser.aggregates("here"):
+            imported = self._imported(clause, scope)
+            clause.is_correlated = clause.import_all or imported.size > 0
+            columns = self.queries.query(clause.query, imported, needs_end=True)
+        for part in clause.query.parts:
+            self._check_aliases(part)
+            if part.use is not None:
+                part.keeps_imports = clause.import_all or clause.imports is not None
+                part.imports = self._brought(clause, part, scope)
+        return columns
+
+    def _brought(self, clause: ast.CallSubquery, part: ast.SingleQuery, scope: Scope) -> list[str]:
+        """Returns the variables from outside that a query on another graph uses."""
+        if clause.import_all:
+            names = [symbol.name for symbol in scope.visible().values()]
+        elif clause.imports is not None:
+            names = clause.imports
+        else:
+            outside = {symbol.name for symbol in scope.visible().values()}
+            first = part.clauses[0]
+            items = first.items if isinstance(first, ast.Projection) else []
+            found = [i.expression.name for i in items if isinstance(i.expression, ast.Variable)]
+            names = [name for name in found if name in outside]
+        return self._mentioned(part, names)
+
+    def import_visible(self, part: ast.SingleQuery, scope: Scope) -> None:
+        """Imports the variables from outside into a query on another graph that stands in EXISTS, COUNT or COLLECT."""
+        part.imports = self._mentioned(part, [symbol.name for symbol in scope.visible().values()])
+        # Only CALL (name) { } keeps a variable behind a WITH, and that can only return what has a name.
+        last = part.clauses[-1]
+        part.keeps_imports = isinstance(last, ast.Projection) and all(i.aliased for i in last.items)
+
+    def _mentioned(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
+        """Returns those of the names that occur behind the USE of a query."""
+        assert part.use is not None, "the caller has looked"
+        # A name that only stands in a text or a label is taken for a use, which does no harm.
+        text = self.analyser.text[part.use.end : part.end]
+        words = {*re.findall(r"\w+", text), *tokenize(text).values}
+        return [name for name in names if shown(name) in words]
+
+    def _check_aliases(self, part: ast.SingleQuery) -> None:
+        last = part.clauses[-1]
+        for item in last.items if isinstance(last, ast.Projection) else []:
+            if not item.aliased:
+                message = "An expression that a subquery returns must be aliased (use AS)"
+                self.analyser.fail(item, e.NO_ALIAS, message)
+
+    def _imported(self, clause: ast.CallSubquery, scope: Scope) -> Scope:
+        """Returns the scope at the beginning of the subquery."""
+        if clause.import_all:
+            return scope.enclosing()
+        why = "is not visible inside of CALL { }; import it with CALL (name) { }"
+        hidden = {**scope.hidden, **dict.fromkeys(scope.visible(), (e.UNDEFINED_VARIABLE, why))}
+        if clause.imports is not None:
+            fixed: dict[str, Symbol] = {}
+            for name in clause.imports:
+                fixed[name] = self.analyser.resolve(scope, name, clause)
+            clause.imports = [symbol.name for symbol in fixed.values()]
+            return Scope({}, fixed, hidden)
+        return Scope(self._importing_with(clause, scope), {}, hidden)
+
+    def _importing_with(self, clause: ast.CallSubquery, scope: Scope) -> dict[str, Symbol]:
+        """Returns the variables that the older form imports: those that its first WITH names."""
+        found: dict[str, Symbol] = {}
+        for part in clause.query.parts:
+            for inner in part.clauses:
+                if isinstance(inner, ast.Next | ast.Operand):
+                    # An imported variable would end at NEXT, and a pattern with its name would match everything.
+                    message = "A composed query needs CALL (names) { }, which imports variables for all of its parts"
+                    self.analyser.fail(inner, e.BAD_IMPORT, message)
+            first = part.clauses[0]
+            word = self.analyser.text[first.start : first.start + 4]
+            if word.upper() != "WITH" or not isinstance(first, ast.Projection):
+                # The parser turns LET, FILTER, ORDER BY and LIMIT into a WITH too, but these import
+                # nothing.
+                continue
+            if first.star:
+                found |= scope.visible()
+            names = [
+                i.expression.name for i in first.items if isinstance(i.expression, ast.Variable)
+            ]
+            imported = {name: scope.find(name) for name in names}
+            found |= {name: symbol for name, symbol in imported.items() if symbol is not None}
+            if any(imported.values()):
+                self._check_import(first)
+        return found
+
+    def _check_import(self, clause: ast.Projection) -> None:
+        """Refuses a WITH that imports variables and also does something else."""
+        for item in clause.items:
+            if not isinstance(item.expression, ast.Variable) or item.expression.name != item.name:
+                message = (
+                    "The WITH that imports variables can only name them;"
+                    " use CALL (name) { } or a second WITH for expressions"
+                )
+                self.analyser.fail(item, e.BAD_IMPORT, message)
+        more = clause.where or clause.skip or clause.limit or clause.order or clause.distinct
+        if more:
+            message = (
+                "The WITH that imports variables cannot have DISTINCT, WHERE, ORDER BY, SKIP or LIMIT;"
+                " use CALL (name) { }"
+            )
+            self.analyser.fail(clause, e.BAD_IMPORT, message)
+
+    def _check_batches(self, clause: ast.CallSubquery, *, top: bool) -> None:
+        batches = clause.batches
+        assert batches is not None, "the caller has looked"
+        if not top:
+            message = "CALL { } IN TRANSACTIONS can only stand at the top of a query, not in a subquery or a UNION"
+            self.analyser.fail(clause, e.BATCHES_NOT_ON_TOP, message)
+        if not isinstance(batches.retry_seconds, ast.Literal | ast.Parameter | None):
+            message = "The time of RETRY is a number or a parameter"
+            self.analyser.fail(batches.retry_seconds, e.UNEXPECTED_SYNTAX, message)
+        rows = batches.rows
+        if rows is None or isinstance(rows, ast.Parameter):
+            return
+        if not isinstance(rows, ast.Literal):
+            message = "The number of rows of a transaction is an integer or a parameter"
+            self.analyser.fail(rows, e.UNEXPECTED_SYNTAX, message)
+        if not isinstance(rows.value, int) or rows.value < 1:
+            message = "The number of rows of a transaction is a positive integer"
+            self.analyser.fail(rows, e.WRONG_TYPE, message)

@@ -1,0 +1,112 @@
+"""Warns about a MATCH whose parts are not joined.
+
+Every row of one part is then combined with every row of the others. Two parts are joined if they
+have a common variable, if WHERE has an equality between them, or if a property or an inline WHERE
+of one uses the other. They also count as joined if both use variables from before the clause.
+"""
+
+from __future__ import annotations
+
+from samyama._cypher import ast
+from samyama._cypher.planner.context import Context
+from samyama._cypher.semantic.scope import shown
+from samyama._cypher.tree import conjuncts, walk
+from samyama._cypher.warnings.nodes import Nodes
+
+__all__ = ["warn_of_products"]
+
+CODE = "Neo.ClientNotification.Statement.CartesianProduct"
+TITLE = "This query builds a cartesian product between disconnected patterns."
+GQL_STATUS = "03N90"
+
+
+def warn_of_products(context: Context, nodes: Nodes) -> None:
+    if all(len(clause.paths) < 2 for clause in nodes.of(ast.Match)):
+        return
+    seen: set[str] = set()
+    for node in walk(nodes.query):
+        if not isinstance(node, ast.Match):
+            seen |= _bound(node)
+            continue
+        if len(node.paths) > 1:
+            _look(context, node, seen)
+        seen |= {name for path in node.paths for name in _variables(path)}
+
+
+def _look(context: Context, clause: ast.Match, seen: set[str]) -> None:
+    """Warns if the paths of a MATCH fall into several parts. ``seen`` holds the variables from before the clause."""
+    parts: list[set[str]] = []
+    for number, path in enumerate(clause.paths):
+        names = _variables(path) or {f"\0{number}"}
+        # All variables from before the clause join the paths that use them.
+        parts = _joined(parts, names | {"\0before"} if names & seen else names)
+    for condition in conjuncts(clause.where):
+        if isinstance(condition, ast.Comparison) and set(condition.operators) == {"="}:
+            parts = _joined(parts, _variables(condition), only_known=True)
+    if len(parts) < 2:
+        return
+    firsts = _firsts(clause, parts)
+    told = ", ".join(f"`{shown(name)}`" for name in firsts if name)
+    where = f", of {told}," if told else ""
+    context.notify(
+        clause,
+        CODE,
+        TITLE,
+        f"The patterns of this MATCH fall into {len(parts)} parts{where} that nothing joins: each row of one is "
+        "combined with each row of the others. If that is not meant, join them by a relationship, a shared variable "
+        "or an equality in WHERE.",
+        "PERFORMANCE",
+        GQL_STATUS,
+        severity="INFORMATION",
+    )
+
+
+def _joined(parts: list[set[str]], names: set[str], *, only_known: bool = False) -> list[set[str]]:
+    """Merges the parts that share one of the names into one part.
+
+    ``only_known`` means that the names do not form a part of their own.
+    """
+    touched = [part for part in parts if part & names]
+    if only_known and len(touched) < 2:
+        return parts
+    rest = [part for part in parts if not part & names]
+    return [*rest, set(names).union(*touched)]
+
+
+def _variables(node: ast.Node) -> set[str]:
+    """Returns every variable in a node, also those in conditions."""
+    found = set()
+    for inner in walk(node):
+        if isinstance(inner, ast.Variable):
+            found.add(inner.name)
+        else:
+            found |= _bound(inner)
+    return found
+
+
+def _bound(node: ast.Node) -> set[str]:
+    """Returns the variables that the node itself introduces."""
+    match node:
+        case ast.NodePattern() | ast.RelationshipPattern() | ast.PathPattern() if (
+            node.variable is not None
+        ):
+            return {node.variable}
+        case ast.Unwind() | ast.LoadCsv():
+            return {node.variable}
+        case ast.Projection():
+            return {item.name for item in node.items}
+        case ast.ProcedureCall():
+            return {variable for _, variable in node.yields or []}
+        case _:
+            return set()
+
+
+def _firsts(clause: ast.Match, parts: list[set[str]]) -> list[str]:
+    """Returns for each part a variable by which the user can find it, or an empty text."""
+    part_of = {name: number for number, part in enumerate(parts) for name in part}
+    firsts: dict[int, str] = {}
+    for path in clause.paths:
+        for node in walk(path):
+            if isinstance(node, ast.NodePattern) and node.variable in part_of:
+                firsts.setdefault(part_of[node.variable], node.variable)
+    return sorted(firsts.get(number, "") for number in range(len(parts)))

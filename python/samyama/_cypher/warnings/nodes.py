@@ -1,0 +1,34 @@
+"""The nodes of a query by their class. The tree is walked once for all kinds of warnings."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TypeVar
+
+from samyama._cypher import ast
+from samyama._cypher.tree import children
+
+__all__ = ["Nodes"]
+
+N = TypeVar("N", bound=ast.Node)
+
+
+class Nodes:
+    """``of(kind)`` returns all nodes of exactly this class, in no particular order."""
+
+    def __init__(self, query: ast.Query) -> None:
+        self.query = query
+        by_kind: dict[type[ast.Node], list[ast.Node]] = {}
+        self._by_kind = by_kind
+        waiting: list[ast.Node] = [query]
+        while waiting:
+            node = waiting.pop()
+            same = by_kind.get(node.__class__)
+            if same is None:
+                by_kind[node.__class__] = [node]
+            else:
+                same.append(node)
+            waiting += children(node)
+
+    def of(self, kind: type[N]) -> Sequence[N]:
+        return self._by_kind.get(kind, ())  # type: ignore[return-value]

@@ -1,0 +1,43 @@
+"""Warns about paths without a limit of their length, where the number of possible paths can be very large."""
+
+from __future__ import annotations
+
+from samyama._cypher import ast
+from samyama._cypher.planner.context import Context
+from samyama._cypher.warnings.nodes import Nodes
+
+__all__ = ["warn_of_lengths"]
+
+CODE = "Neo.ClientNotification.Statement.UnboundedVariableLengthPattern"
+TITLE = (
+    "The provided pattern is unbounded, consider adding an upper limit to the number of node hops."
+)
+GQL_STATUS = "03N91"
+
+
+def warn_of_lengths(context: Context, nodes: Nodes) -> None:
+    unbounded: list[ast.Node] = [
+        *(one for one in nodes.of(ast.RelationshipPattern) if one.length and one.length[1] is None),
+        *(one for one in nodes.of(ast.Quantified) if one.high is None),
+    ]
+    if not unbounded:
+        return
+    # A search for shortest paths stops when it has found them, so it needs no limit.
+    searched = {
+        id(part)
+        for path in nodes.of(ast.PathPattern)
+        if path.shortest or path.selector
+        for part in path.relationships
+    }
+    for node in unbounded:
+        if id(node) not in searched:
+            context.notify(
+                node,
+                CODE,
+                TITLE,
+                "This pattern has no upper bound: every trail of any length is followed. Write one, such as *..5 or "
+                "{1,5}, if you know it.",
+                "PERFORMANCE",
+                GQL_STATUS,
+                severity="INFORMATION",
+            )

@@ -1,0 +1,1 @@
+"""The Python side of a node: procedures, administration commands, GDS, settings and metrics."""

@@ -1,0 +1,127 @@
+"""The databases of the cluster as one command reads, changes and writes them."""
+
+import time
+from uuid import uuid4
+
+import msgspec
+
+from samyama._engine.admin.command import nodes
+from samyama._engine.admin.placement import Demand, Placement, place
+from samyama._engine.procedures import Context
+
+SYSTEM = "system"
+#: The database of a client that names none. The engine knows this name too.
+DEFAULT_DATABASE = "neo4j"
+
+_SAVE = """
+    MERGE (cluster:Cluster) SET cluster = $cluster
+    FOREACH (one IN $changed | MERGE (database:Database {name: one.name}) SET database = one)"""
+
+
+def now_ms() -> int:
+    return time.time_ns() // 1_000_000
+
+
+class DatabaseNode(msgspec.Struct, rename="camel"):
+    """The properties of a node with the label ``Database``."""
+
+    name: str
+    #: Its Raft group, which no other database ever gets. A composite database has none.
+    group: int | None = None
+    uuid: str = msgspec.field(default_factory=lambda: str(uuid4()))
+    #: The id of the seed with which it began, and whether its access has not been set since.
+    seed: str | None = None
+    seeding: bool | None = None
+    stopped: bool = False
+    read_only: bool = False
+    #: ``DIFF`` or ``FULL`` if its change feed is on.
+    tx_log_enrichment: str | None = None
+    default_isolation: str | None = None
+    #: It is only shown, because one grammar serves both versions of Cypher. None means ``CYPHER 5``.
+    default_language: str | None = None
+    created_millis: int = msgspec.field(default_factory=now_ms)
+    #: When it was last started or stopped.
+    changed_millis: int = msgspec.field(default_factory=now_ms)
+    #: Its TOPOLOGY. Without one, all members keep it, and vote if they do so in the cluster.
+    primaries_count: int | None = None
+    secondaries_count: int | None = None
+    #: Its :class:`Placement`.
+    primaries: list[int] = []
+    secondaries: list[int] = []
+    leader: int | None = None
+    #: The members in the first entry of its log, with their addresses. There are none if it begins with a seed.
+    initial_members: list[int] | None = None
+    initial_peer: list[str] = []
+    initial_bolt: list[str] = []
+    initial_http: list[str] = []
+
+    def demand(self) -> Demand:
+        placement = Placement(self.primaries, self.secondaries, self.leader)
+        return Demand(self.primaries_count, self.secondaries_count, placement)
+
+
+class Cluster:
+    """The members, databases and aliases. Changes of ``databases`` take effect with :meth:`save`."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        (stored,) = nodes(context, "Cluster") or [{"lastGroup": 0, "voters": []}]
+        self._placed_voters = set(stored["voters"])
+        self.last_group: int = stored["lastGroup"]
+        self.members = {member["id"]: member for member in context.call("engine.members")}
+        self.voters = sorted(id for id, member in self.members.items() if member["voter"])
+        self.databases = {
+            one.name: one for one in msgspec.convert(nodes(context, "Database"), list[DatabaseNode])
+        }
+        self._before = msgspec.to_builtins(self.databases)
+        self.aliases = {alias["name"]: alias for alias in nodes(context, "Alias")}
+
+    def create(self, name: str, *, is_composite: bool = False, seed: str | None = None) -> None:
+        """Adds a database."""
+        database = self.databases[name] = DatabaseNode(name)
+        if not is_composite:
+            database.group = self.last_group = self.last_group + 1
+        if seed is not None:
+            # No member may begin with an empty graph.
+            database.seed, database.initial_members = seed, []
+
+    def is_composite(self, name: str) -> bool:
+        return name in self.databases and self.databases[name].group is None
+
+    def resolve(self, name: str) -> str:
+        """Returns the target of an alias, and any other name as it is."""
+        return self.aliases[name]["database"] if name in self.aliases else name
+
+    def aliases_for(self, name: str) -> list[str]:
+        return sorted(alias for alias, one in self.aliases.items() if one["database"] == name)
+
+    def constituents(self, name: str) -> list[str]:
+        """Returns the aliases in a composite database, such as ``shop.europe`` for ``shop``."""
+        return sorted(
+            one for one in self.aliases if self.is_composite(name) and one.startswith(f"{name}.")
+        )
+
+    def save(self) -> None:
+        """Places all databases on the present members, and writes what has changed."""
+        self._place()
+        after = msgspec.to_builtins(self.databases)
+        for name in self._before.keys() - after.keys():
+            self._context.run("MATCH (database:Database {name: $name}) DELETE database", name=name)
+        learners = sorted(self.members.keys() - self.voters)
+        cluster = {"lastGroup": self.last_group, "voters": self.voters, "learners": learners}
+        changed = [one for name, one in after.items() if one != self._before.get(name)]
+        self._context.run(_SAVE, cluster=cluster, changed=changed)
+
+    def _place(self) -> None:
+        by_age = sorted((one.group, one) for one in self.databases.values() if one.group)
+        demands = [one.demand() for _, one in by_age]
+        votes = {id: member["voter"] for id, member in self.members.items()}
+        placed = place(demands, votes, set(self.voters) - self._placed_voters)
+        for (_, one), new in zip(by_age, placed, strict=True):
+            one.primaries, one.secondaries, one.leader = new.primaries, new.secondaries, new.leader
+            if one.initial_members is None:
+                one.initial_members = new.primaries
+                one.initial_peer, one.initial_bolt, one.initial_http = (
+                    [self.members[id][port] for id in new.primaries]
+                    for port in ("peer", "bolt", "http")
+                )

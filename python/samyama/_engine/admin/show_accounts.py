@@ -1,0 +1,159 @@
+"""The rows of SHOW for users, roles and privileges. :mod:`samyama._cypher.procedures.shown` explains the arguments."""
+
+import re
+from collections import Counter
+from collections.abc import Iterator
+
+from samyama._base.escaping import quoted_name
+from samyama._cypher.privileges import PRIVILEGES
+from samyama._engine.admin.command import nodes
+from samyama._engine.admin.roles import PUBLIC
+from samyama._engine.procedures import Context, Map, Row, procedure
+
+#: EXECUTE has the same action for procedures and for functions.
+_BY_ACTION = {(one.action, "FUNCTION" in one.takes): one for one in PRIVILEGES}
+_ALL_PARTS = {"property": "all_properties", "label": "all_labels"}
+#: The memory of a row of SHOW PRIVILEGES while the rows are sorted, without its names.
+_ROW_BYTES = 256
+
+
+def _users(context: Context, kinds: list[str]) -> list[Map]:
+    """Returns all users by name, or only the caller. PUBLIC is the last of their roles."""
+    found = context.call("engine.currentUser") if "CURRENT" in kinds else nodes(context, "User")
+    found.sort(key=lambda user: user["name"])
+    return [one | {"roles": [*sorted({*one["roles"]} - {PUBLIC}), PUBLIC]} for one in found]
+
+
+class UserRow(Row):
+    user: str
+    roles: list[str]
+    password_change_required: bool | None
+    suspended: bool
+    home: str | None
+    provider: str
+    auth: Map
+
+
+@procedure("show.users", is_internal=True)
+def users(context: Context, names: list[str], kinds: list[str]) -> Iterator[UserRow]:
+    for user in _users(context, kinds):
+        must_change, is_suspended = user["passwordChangeRequired"], user.get("suspended", False)
+        auth = {"password": "***", "changeRequired": must_change}
+        yield UserRow(
+            user["name"], user["roles"], must_change, is_suspended, user.get("home"), "native", auth
+        )
+
+
+class RoleRow(Row):
+    role: str
+    member: str | None
+    immutable: bool = False
+
+
+@procedure("show.roles", is_internal=True)
+def roles(context: Context, names: list[str], kinds: list[str]) -> Iterator[RoleRow]:
+    members: dict[str, list[str]] = {role["name"]: [] for role in nodes(context, "Role")}
+    for user in _users(context, []):
+        for role in user["roles"]:
+            members.setdefault(role, []).append(user["name"])
+    for role, own in sorted(members.items()):
+        if own and "USER" in kinds:
+            yield from (RoleRow(role, member) for member in own)
+        elif own or "POPULATED" not in kinds:
+            yield RoleRow(role, None)
+
+
+def _held(
+    context: Context, names: list[str], kinds: list[str]
+) -> Iterator[tuple[Map, str, str | None]]:
+    """Yields each privilege that the command asks for with its role, and with its user if it asks about users."""
+    holders = _users(context, kinds) if "USER" in kinds else []
+    holders = [user for user in holders if not names or user["name"] in names]
+    for caller in _users(context, ["CURRENT"]) if "USER" in kinds else []:
+        if caller["name"] in names and caller["hasToken"]:
+            # The graph lacks the roles that come from a token, and perhaps the user.
+            holders = [caller, *(user for user in holders if user["name"] != caller["name"])]
+    stored = nodes(context, "Privilege")
+    members = Counter(role for user in holders for role in user["roles"])
+    context.allocate(
+        sum(
+            members[privilege["roles"][0]]
+            * (_ROW_BYTES + 4 * len(privilege["part"] + privilege["pattern"]))
+            for privilege in stored
+        )
+    )
+    for privilege in stored:
+        (role,) = privilege["roles"]
+        yield from ((privilege, role, user["name"]) for user in holders if role in user["roles"])
+        if "USER" not in kinds and (not names or role in names):
+            yield privilege, role, None
+
+
+class HeldPrivilege(Row):
+    access: str
+    action: str
+    resource: str
+    graph: str
+    segment: str
+    role: str
+    immutable: bool
+    user: str | None
+
+
+@procedure("show.privileges", is_internal=True)
+def privileges(context: Context, names: list[str], kinds: list[str]) -> Iterator[HeldPrivilege]:
+    found = []
+    for one, role, user in _held(context, names, kinds):
+        kind, part, segment = str(one["resource"]), one["part"], one["segment"]
+        resource = _ALL_PARTS.get(kind, kind) if part == "*" else f"{kind}({part})"
+        segment += "" if segment == "database" else f"({one['pattern']})"
+        access = "DENIED" if one["denied"] else "GRANTED"
+        found.append((role, user, segment, one["action"], resource, one["graph"], access))
+    for role, user, segment, action, resource, graph, access in sorted(found):
+        yield HeldPrivilege(access, action, resource, graph, segment, role, False, user)
+
+
+class PrivilegeCommand(Row):
+    command: str
+    immutable: bool = False
+
+
+@procedure("show.privilegeCommands", is_internal=True)
+def commands(context: Context, names: list[str], kinds: list[str]) -> Iterator[PrivilegeCommand]:
+    form = "REVOKE {} FROM {}" if "REVOKE" in kinds else "{} TO {}"
+    found = {
+        form.format(privilege_command(one), "$role" if user else quoted_name(role))
+        for one, role, user in _held(context, names, kinds)
+    }
+    yield from map(PrivilegeCommand, sorted(found))
+
+
+def _name(name: str, plain: str = r"\*|[A-Za-z_][A-Za-z0-9_]*") -> str:
+    return name if re.fullmatch(plain, name) else quoted_name(name)
+
+
+def privilege_command(one: Map) -> str:
+    """Returns a command up to its role, for example ``GRANT READ {name} ON GRAPH * NODE Person``."""
+    segment, pattern = one["segment"], one["pattern"]
+    privilege = _BY_ACTION[one["action"], segment == "FUNCTION"]
+    words = ["DENY" if one["denied"] else "GRANT", privilege.words]
+    if one["resource"] == "property":
+        words.append("{" + _name(one["part"]) + "}")
+    elif one["resource"] == "label":
+        words.append(_name(one["part"]))
+    elif segment == "USER":
+        words.append(f"({_name(pattern)})")
+    elif segment in ("PROCEDURE", "FUNCTION", "SETTING"):
+        words.append(_name(pattern, r"[A-Za-z0-9_.*?]+"))
+    match privilege.on, one["graph"]:
+        case "DBMS", _:
+            words.append("ON DBMS")
+        case "DATA", _:
+            words.append("ON ALL DATA")
+        case on, "HOME":
+            words.append(f"ON HOME {on}")
+        case on, graph:
+            words += ["ON", on, _name(graph, r"\*")]
+    if "entities" in privilege.takes:
+        words += [segment, _name(pattern)]
+    return " ".join(words)

@@ -1,0 +1,71 @@
+"""The base of the algorithms. A subclass has the keys of its configuration as fields."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Mapping
+from typing import Any, ClassVar, NamedTuple
+
+from samyama._engine.gds.configuration import Keys, Name
+from samyama._engine.gds.projection import Subgraph
+from samyama._engine.gds.results import NodeResult, Result
+
+__all__ = ["Algorithm", "Outcome", "Size", "Weighted", "seed_or_random"]
+
+
+class Size(NamedTuple):
+    nodes: int
+    relationships: int
+    threads: int
+
+
+class Outcome(NamedTuple):
+    result: Result
+    #: Returns the values of ``Algorithm.STATISTICS``. The mode ``stream`` does not call it.
+    statistics: Callable[[], Mapping[str, Any]] = dict
+
+
+class Algorithm(Keys, kw_only=True):
+    """The docstring of a subclass is the description of its procedures."""
+
+    #: What follows ``gds.``.
+    NAME: ClassVar[str]
+    RESULT: ClassVar[type[Result]] = NodeResult
+    #: The keys of the modes ``mutate`` and ``write``, if they are not those of the result.
+    MODE_KEYS: ClassVar[Mapping[str, type[Keys]] | None] = None
+    #: The columns of the mode ``stream``, and those that the other modes have beside the times.
+    STREAM: ClassVar[str]
+    STATISTICS: ClassVar[str] = ""
+    #: The memory for each node, for each relationship, and for each node on each thread. It includes the result.
+    BYTES: ClassVar[tuple[int, int, int]]
+
+    def memory_bytes(self, size: Size) -> int:
+        for_node, for_relationship, for_thread = self.BYTES
+        return (
+            size.nodes * (for_node + size.threads * for_thread)
+            + size.relationships * for_relationship
+        )
+
+    def run(self, graph: Subgraph) -> Outcome:
+        """Computes the result. Each algorithm has its own."""
+        raise TypeError(f"{type(self).__name__} cannot run on {graph}")
+
+    def compute(self, graph: Subgraph, operation: str, /, **operands: object) -> Any:
+        """Runs the operation of the algorithm with its memory, and with the operand ``graph``."""
+        size = Size(graph.node_count, graph.relationship_count, graph.engine.threads)
+        topology = graph.topology(self.weight_key())
+        return graph.engine.compute(operation, self.memory_bytes(size), graph=topology, **operands)
+
+    def weight_key(self) -> str | None:
+        return None
+
+
+class Weighted(Algorithm, kw_only=True):
+    relationship_weight_property: Name | None = None
+
+    def weight_key(self) -> str | None:
+        return self.relationship_weight_property
+
+
+def seed_or_random(seed: int | None) -> int:
+    return secrets.randbits(63) if seed is None else seed

@@ -1,0 +1,120 @@
+"""Lends the arrays of a projection to a procedure of a user (``samyama._engine.procedures.graph_arrays``)."""
+
+from __future__ import annotations
+
+import ctypes
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from operator import itemgetter
+from pickle import PickleBuffer
+from typing import Any
+
+from samyama._engine.gds.catalog import Caller
+from samyama._engine.gds.declaration import gds
+from samyama._engine.gds.engine import Array
+from samyama._engine.gds.projection import Subgraph
+from samyama._engine.procedures import Context, Map, ProcedureError
+from samyama._engine.procedures.graph_arrays import Buffer
+
+__all__ = ["lend", "stream_arrays"]
+
+#: The arrays of the graph, those of node properties, and whether the ids are those of stored nodes.
+_Arrays = tuple[dict[str, Buffer], dict[str, Buffer], bool]
+
+_PIECE_BYTES = 16 << 10
+_STREAM = "CALL gds.graph.arrays.stream($name, $labels, $types, $keys, $weight)"
+
+
+def lend(
+    context: Context,
+    name: str,
+    labels: Sequence[str],
+    types: Sequence[str],
+    keys: Sequence[str],
+    weight_key: str | None,
+) -> _Arrays:
+    """Returns the engine's own memory on the leader. Another member gets a copy, which counts towards its statement."""
+    given = {"name": name, "labels": labels, "types": types, "keys": keys, "weight": weight_key}
+    if not context.request("is on leader", "", None):
+        return _joined(context.run(_STREAM, **given))
+    # This checks the privilege to execute it, so that all members give the same answer.
+    context.columns(_STREAM, **given)
+    return _arrays(Caller(context), name, labels, types, keys, weight_key)
+
+
+@gds(
+    "gds.graph.arrays.stream(graphName :: STRING, nodeLabels :: LIST<STRING>, relationshipTypes :: LIST<STRING>,"
+    " nodeProperties :: LIST<STRING>, relationshipWeightProperty = null :: STRING) :: (name :: STRING,"
+    " isProperty :: BOOLEAN, type :: STRING, shape :: LIST<INTEGER>, hasStoredIds :: BOOLEAN, bytes :: ANY)"
+)
+def stream_arrays(
+    caller: Caller,
+    name: str,
+    labels: list[str],
+    types: list[str],
+    keys: list[str],
+    weight_key: str | None,
+) -> Iterator[Map]:
+    """The arrays that a procedure in Python gets of a projection, in pieces. GDS does not have this procedure."""
+    arrays, properties, are_stored = _arrays(caller, name, labels, types, keys, weight_key)
+    for is_property, buffers in ((False, arrays), (True, properties)):
+        for key, (item_type, shape, buffer) in buffers.items():
+            about = {"name": key, "isProperty": is_property, "type": item_type, "shape": shape}
+            data = buffer.raw()
+            for first in range(0, max(len(data), 1), _PIECE_BYTES):
+                piece = bytes(data[first : first + _PIECE_BYTES])
+                yield about | {"hasStoredIds": are_stored, "bytes": piece}
+
+
+def _joined(rows: list[dict[str, Any]]) -> _Arrays:
+    arrays: dict[str, Buffer] = {}
+    properties: dict[str, Buffer] = {}
+    for (is_property, key), group in groupby(rows, itemgetter("isProperty", "name")):
+        pieces = list(group)
+        data = PickleBuffer(b"".join(piece.pop("bytes") for piece in pieces))
+        buffers = properties if is_property else arrays
+        buffers[key] = pieces[0]["type"], tuple(pieces[0]["shape"]), data
+    return arrays, properties, rows[0]["hasStoredIds"]
+
+
+def _arrays(
+    caller: Caller,
+    name: str,
+    labels: Sequence[str],
+    types: Sequence[str],
+    keys: Sequence[str],
+    weight_key: str | None,
+) -> _Arrays:
+    graph = Subgraph(caller.engine, caller.get(name), labels, types)
+    adjacency, weights = graph.topology(weight_key)
+    offsets, targets = _views(adjacency)
+    arrays = {
+        "ids": _buffer(graph.ids, "ids"),
+        "offsets": ("int64", (graph.node_count + 1,), offsets),
+        "targets": ("uint32", (adjacency.count,), targets),
+    }
+    if weights is not None:
+        arrays["weights"] = _buffer(weights, "weights")
+    properties = {key: _buffer(graph.node_property(key), key) for key in keys}
+    return arrays, properties, graph.projection.are_stored
+
+
+def _buffer(array: Array, name: str) -> Buffer:
+    if not (views := _views(array)):
+        raise ProcedureError(
+            f"`{name}` has lists that are no embeddings, so it is no array. Read it with a query"
+        )
+    if item_type := {"Integer": "int64", "Float": "float64"}.get(array.type_name):
+        return item_type, (array.count,), views[0]
+    dimension = views[0].raw().nbytes // (4 * max(array.count, 1))
+    return "float32", (array.count, dimension), views[0]
+
+
+def _views(array: Array) -> list[PickleBuffer]:
+    """Returns the memory of an array without copying it. Each view keeps the array alive."""
+    views = []
+    for address, size_bytes in array.buffers():
+        memory = (ctypes.c_char * size_bytes).from_address(address)
+        vars(memory)["owner"] = array
+        views.append(PickleBuffer(memoryview(memory).toreadonly()))
+    return views

@@ -1,0 +1,150 @@
+"""The projections and running jobs of one database. The leader keeps them in memory until its leadership ends."""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+
+from samyama._engine.gds.configuration import JobKeys
+from samyama._engine.gds.engine import Engine, ProgressGauge, ReadScope
+from samyama._engine.gds.projection import Projection
+from samyama._engine.procedures import Context, ProcedureError
+
+__all__ = ["Caller", "Entry", "Job"]
+
+#: Each user can have this many projections of a database.
+PROJECTIONS_MAX = 256
+NAME_CHARACTERS_MAX = 1_000
+
+
+@dataclass(frozen=True)
+class Entry:
+    name: str
+    projection: Projection
+    user: str
+    #: The privileges to read that the user had when the projection was made.
+    scope: ReadScope
+
+
+@dataclass(frozen=True)
+class Job:
+    id: str
+    user_id: str
+    user: str
+    task: str
+    gauge: ProgressGauge
+    began_at: datetime = field(default_factory=lambda: datetime.now(UTC))
+
+
+@dataclass
+class _Catalog:
+    #: By the id of the user and the name of the projection.
+    entries: dict[tuple[str, str], Entry] = field(default_factory=dict)
+    jobs: dict[object, Job] = field(default_factory=dict)
+
+
+class Caller:
+    """The catalog as the user of one call may use it."""
+
+    def __init__(self, context: Context) -> None:
+        self.engine = Engine(context)
+        catalog, scope, *facts = context.request("caller", "", _Catalog())
+        self._catalog: _Catalog = catalog
+        self._scope: ReadScope = scope
+        self.database, self._user_id, self.user, self.memory_bytes_max = facts
+
+    def find(self, name: str) -> Entry | None:
+        return self._catalog.entries.get((self._user_id, name))
+
+    def get(self, name: str) -> Projection:
+        """Returns a projection of the user, unless it may have what the user may not see any more."""
+        entry = self.find(name)
+        if entry is None:
+            raise self.missing(name)
+        if not self.may_read(entry):
+            raise ProcedureError(
+                f"Your privileges have changed since `{name}` was projected. Drop it, and project it again"
+            )
+        return entry.projection
+
+    def may_read(self, entry: Entry) -> bool:
+        return self._scope.covers(entry.scope)
+
+    def missing(self, name: str) -> ProcedureError:
+        # Clients look for the first sentence, which is that of GDS.
+        return ProcedureError(
+            f"Graph with name `{name[:100]}` does not exist on database `{self.database}`. A projection belongs to one"
+            " user, and is lost when the database gets another leader or restarts. Project it again"
+        )
+
+    def check_new(self, name: str) -> None:
+        if not 0 < len(name) <= NAME_CHARACTERS_MAX or name != name.strip():
+            raise ProcedureError(
+                "`graphName` must not be empty or very long, nor begin or end with a space"
+            )
+        if self.find(name):
+            raise ProcedureError(f"A graph with name '{name}' already exists.")
+        if (
+            sum(owner == self._user_id for owner, _ in list(self._catalog.entries))
+            >= PROJECTIONS_MAX
+        ):
+            raise ProcedureError(
+                f"a user can have {PROJECTIONS_MAX} projections of a database. Drop one"
+            )
+
+    def add(self, name: str, projection: Projection) -> None:
+        """Keeps a projection, also if the statement fails or runs again afterwards.
+
+        The ids of the nodes that such a run has created go to other nodes, so the projection must not have them.
+        """
+        self.check_new(name)
+        if projection.are_stored and self.engine.context.request(
+            "has new nodes", "", projection.ids
+        ):
+            raise ProcedureError(
+                f"`{name}` would have nodes that this statement has created. Create them in one statement,"
+                " and project them in the next"
+            )
+        entry = Entry(name, projection, self.user, self._scope)
+        if self._catalog.entries.setdefault((self._user_id, name), entry) is not entry:
+            raise ProcedureError(f"A graph with name '{name}' already exists.")
+
+    def _may_manage(self, user_id: str, user: str) -> bool:
+        return user_id == self._user_id or bool(
+            self.engine.context.request("may terminate", user, None)
+        )
+
+    def entries(self) -> list[Entry]:
+        """Returns the user's own projections, and those of the users whose transactions it may terminate."""
+        found = sorted(self._catalog.entries.copy().items())
+        return [entry for (owner, _), entry in found if self._may_manage(owner, entry.user)]
+
+    def remove(self, entry: Entry) -> None:
+        for key, other in list(self._catalog.entries.items()):
+            if other is entry:
+                self._catalog.entries.pop(key, None)
+
+    def jobs(self) -> list[Job]:
+        return [
+            job
+            for job in list(self._catalog.jobs.values())
+            if self._may_manage(job.user_id, job.user)
+        ]
+
+    @contextmanager
+    def job(self, task: str, keys: JobKeys) -> Iterator[None]:
+        """Applies the limits on threads, and shows the call in ``gds.listProgress``."""
+        limits = (keys.concurrency, keys.read_concurrency, self.engine.threads)
+        self.engine.threads = min(limit for limit in limits if limit)
+        keys.job_id, own = keys.job_id or str(uuid.uuid4()), object()
+        try:
+            if keys.log_progress:
+                self._catalog.jobs[own] = Job(
+                    keys.job_id, self._user_id, self.user, task, self.engine.gauge
+                )
+            yield
+        finally:
+            self._catalog.jobs.pop(own, None)

@@ -1,0 +1,180 @@
+"""Algorithms that score the importance of nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Annotated, Any, ClassVar
+
+import msgspec
+
+from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted, seed_or_random
+from samyama._engine.gds.configuration import Count, Keys, Name, NodeId, NotNegative, Positive
+from samyama._engine.gds.distribution import distribution
+from samyama._engine.gds.engine import Array
+from samyama._engine.gds.native import ORIENTATIONS, choice
+from samyama._engine.gds.projection import Subgraph
+from samyama._engine.gds.results import NodeResult
+from samyama._engine.procedures import ProcedureError
+
+__all__ = ["ALGORITHMS"]
+
+_SCORE = "nodeId :: INTEGER, score :: FLOAT"
+_DISTRIBUTION = "centralityDistribution :: MAP"
+_ITERATIONS = "ranIterations :: INTEGER, didConverge :: BOOLEAN"
+_SCALERS = ("NONE", "MINMAX", "MAX", "MEAN", "LOG", "STDSCORE", "CENTER", "L1NORM", "L2NORM")
+
+
+def _scored(graph: Subgraph, scores: Array, **statistics: object) -> Outcome:
+    return Outcome(
+        NodeResult(graph, {"": scores}),
+        lambda: {
+            "centralityDistribution": distribution(graph.engine, scores, "scores"),
+            **statistics,
+        },
+    )
+
+
+class _Iterative(Weighted, kw_only=True):
+    STREAM = _SCORE
+    STATISTICS = f"{_ITERATIONS}, {_DISTRIBUTION}"
+    BYTES = (56, 12, 0)
+
+    max_iterations: Positive = 20
+    tolerance: NotNegative = 1e-7
+    source_nodes: NodeId | list[NodeId] = msgspec.field(default_factory=list)
+    scaler: str | dict[str, str] = "NONE"
+
+    def iterate(self, graph: Subgraph, operation: str, **operands: object) -> Outcome:
+        if isinstance(self.scaler, dict) and self.scaler.keys() != {"type"}:
+            raise ProcedureError("`scaler` is a name, or a map with only the key `type`")
+        self.scaler = choice(
+            self.scaler if isinstance(self.scaler, str) else self.scaler["type"], _SCALERS, "scaler"
+        )
+        sources = self.source_nodes if isinstance(self.source_nodes, list) else [self.source_nodes]
+        scores, rounds, has_converged = self.compute(
+            graph,
+            operation,
+            rounds=self.max_iterations,
+            tolerance=self.tolerance,
+            sources=graph.find(sources, "sourceNodes"),
+            **operands,
+        )
+        if self.scaler != "NONE":
+            (scores,) = graph.engine.compute("scale", values=scores, scaler=self.scaler)
+        return _scored(graph, scores, ranIterations=rounds, didConverge=has_converged)
+
+
+class PageRank(_Iterative, kw_only=True):
+    """PageRank: a node is important if important nodes point to it. With `sourceNodes` it is personalized."""
+
+    NAME = "pageRank"
+
+    damping_factor: Annotated[float, msgspec.Meta(ge=0.0, lt=1.0)] = 0.85
+
+    def run(self, graph: Subgraph) -> Outcome:
+        is_article_rank = isinstance(self, ArticleRank)
+        return self.iterate(
+            graph, "page_rank", damping=self.damping_factor, is_article_rank=is_article_rank
+        )
+
+
+class ArticleRank(PageRank, kw_only=True):
+    """ArticleRank: PageRank in which a node with few relationships has less influence."""
+
+    NAME = "articleRank"
+
+
+class Eigenvector(_Iterative, kw_only=True):
+    """Eigenvector centrality: the score of a node is proportional to the sum of those that point to it."""
+
+    NAME = "eigenvector"
+
+    def run(self, graph: Subgraph) -> Outcome:
+        return self.iterate(graph, "eigenvector")
+
+
+class Degree(Weighted, kw_only=True):
+    """Degree centrality: the number of a node's relationships, or the sum of their positive weights."""
+
+    NAME, STREAM, STATISTICS, BYTES = "degree", _SCORE, _DISTRIBUTION, (8, 0, 0)
+
+    orientation: str = "NATURAL"
+
+    def run(self, graph: Subgraph) -> Outcome:
+        self.orientation = choice(self.orientation, ORIENTATIONS, "orientation")
+        return _scored(graph, *self.compute(graph, "degree", orientation=self.orientation))
+
+
+class Betweenness(Weighted, kw_only=True):
+    """Betweenness centrality: the number of shortest paths through a node. `samplingSize` limits their sources."""
+
+    NAME, STREAM, STATISTICS, BYTES = "betweenness", _SCORE, _DISTRIBUTION, (40, 16, 40)
+
+    sampling_size: Count | None = None
+    sampling_seed: int | None = None
+
+    def run(self, graph: Subgraph) -> Outcome:
+        if len({one.is_undirected for one in graph.types.values()}) > 1:
+            raise ProcedureError("the relationship types must all be UNDIRECTED, or none")
+        seed = seed_or_random(self.sampling_seed)
+        return _scored(
+            graph, *self.compute(graph, "betweenness", samples=self.sampling_size, seed=seed)
+        )
+
+
+class Closeness(Algorithm, kw_only=True):
+    """Closeness centrality: the inverse of the mean distance from the nodes that reach a node."""
+
+    NAME, STREAM, STATISTICS, BYTES = "closeness", _SCORE, _DISTRIBUTION, (8, 0, 80)
+
+    use_wasserman_faust: bool = False
+
+    def run(self, graph: Subgraph) -> Outcome:
+        return _scored(
+            graph, *self.compute(graph, "closeness", is_wasserman_faust=self.use_wasserman_faust)
+        )
+
+
+class _MutateSuffix(Keys, kw_only=True):
+    mutate_property: str = ""
+
+
+class _WriteSuffix(Keys, kw_only=True):
+    write_property: str = ""
+
+
+class Hits(Algorithm, kw_only=True):
+    """HITS: a good authority has relationships from good hubs, and a good hub has them to good authorities."""
+
+    NAME, STREAM, STATISTICS, BYTES = (
+        "hits",
+        "nodeId :: INTEGER, values :: MAP",
+        _ITERATIONS,
+        (24, 4, 0),
+    )
+    MODE_KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutateSuffix, "write": _WriteSuffix}
+
+    hits_iterations: Positive = 20
+    auth_property: Name = "auth"
+    hub_property: Name = "hub"
+    #: GDS's ways to divide the work among threads. The result is the same with each.
+    partitioning: str = "AUTO"
+
+    def run(self, graph: Subgraph) -> Outcome:
+        self.partitioning = choice(self.partitioning, ("AUTO", "RANGE", "DEGREE"), "partitioning")
+        if self.auth_property == self.hub_property:
+            raise ProcedureError("`authProperty` and `hubProperty` must differ")
+        arrays = tuple(self.compute(graph, "hits", rounds=self.hits_iterations))
+        keys = (self.auth_property, self.hub_property)
+
+        def streamed() -> Any:
+            return graph.engine.compute("zip", 192 * graph.node_count, arrays=arrays, keys=keys)
+
+        # GDS counts four steps for each iteration.
+        statistics = {"ranIterations": 4 * self.hits_iterations, "didConverge": False}
+        return Outcome(
+            NodeResult(graph, dict(zip(keys, arrays, strict=True)), streamed), lambda: statistics
+        )
+
+
+ALGORITHMS = (PageRank, ArticleRank, Eigenvector, Degree, Betweenness, Closeness, Hits)

@@ -1,0 +1,282 @@
+"""Algorithms that find groups of nodes."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Annotated, Any
+
+import msgspec
+
+from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted, seed_or_random
+from samyama._engine.gds.configuration import Name, NotNegative, Positive
+from samyama._engine.gds.distribution import distribution
+from samyama._engine.gds.engine import Array
+from samyama._engine.gds.projection import Subgraph
+from samyama._engine.gds.results import NodeResult
+from samyama._engine.procedures import ProcedureError
+
+__all__ = ["ALGORITHMS"]
+
+_COMPONENT = "nodeId :: INTEGER, componentId :: INTEGER"
+_COMPONENTS = "componentCount :: INTEGER, componentDistribution :: MAP"
+_COMMUNITIES = "communityCount :: INTEGER, communityDistribution :: MAP"
+
+
+def _grouped(
+    graph: Subgraph,
+    ids: Array,
+    word: str,
+    size_min: int | None,
+    *,
+    is_consecutive: bool,
+    **statistics: object,
+) -> tuple[NodeResult, Any]:
+    """Returns the result for the group of each node, and the function for its statistics."""
+
+    def group() -> Any:
+        return graph.engine.compute(
+            "group", 72 * ids.count, communities=ids, size_min=size_min or 0
+        )
+
+    consecutive, _, kept = group() if is_consecutive or size_min else (ids, None, None)
+
+    def summary() -> dict[str, object]:
+        sizes = group()[1]
+        return {
+            f"{word}Count": sizes.count,
+            f"{word}Distribution": distribution(graph.engine, sizes, "sizes"),
+            **statistics,
+        }
+
+    return NodeResult(
+        graph, {"": consecutive if is_consecutive else ids}, kept=kept if size_min else None
+    ), summary
+
+
+class _Seeded(Weighted, kw_only=True):
+    #: The property with the community in which each node begins.
+    seed_property: Name | None = None
+    consecutive_ids: bool = False
+
+    def seeds(self, graph: Subgraph) -> Array | None:
+        if self.seed_property and self.consecutive_ids:
+            raise ProcedureError(
+                "Seeding and the 'consecutiveIds' option cannot be used at the same time."
+            )
+        return graph.node_property(self.seed_property, "Integer") if self.seed_property else None
+
+
+class Wcc(_Seeded, kw_only=True):
+    """Weakly connected components: the nodes that are connected if directions are ignored."""
+
+    NAME, STREAM, STATISTICS, BYTES = "wcc", _COMPONENT, _COMPONENTS, (72, 0, 0)
+
+    #: Only a greater weight connects. 0 stands for no threshold, as in GDS.
+    threshold: float = 0.0
+    min_component_size: Positive | None = None
+
+    def run(self, graph: Subgraph) -> Outcome:
+        if self.threshold and not self.relationship_weight_property:
+            raise ProcedureError(
+                "Specifying a threshold requires `relationshipWeightProperty` to be set."
+            )
+        (ids,) = self.compute(
+            graph, "wcc", seeds=self.seeds(graph), threshold=self.threshold or None
+        )
+        return Outcome(
+            *_grouped(
+                graph,
+                ids,
+                "component",
+                self.min_component_size,
+                is_consecutive=self.consecutive_ids,
+            )
+        )
+
+
+class Scc(Algorithm, kw_only=True):
+    """Strongly connected components: the nodes that can all reach each other."""
+
+    NAME, STREAM, STATISTICS, BYTES = "scc", _COMPONENT, _COMPONENTS, (88, 0, 0)
+
+    consecutive_ids: bool = False
+
+    def run(self, graph: Subgraph) -> Outcome:
+        (ids,) = self.compute(graph, "scc")
+        return Outcome(
+            *_grouped(graph, ids, "component", None, is_consecutive=self.consecutive_ids)
+        )
+
+
+class LabelPropagation(_Seeded, kw_only=True):
+    """Label propagation: each node in turn joins the community that most of its neighbors have."""
+
+    NAME, STREAM, BYTES = (
+        "labelPropagation",
+        "nodeId :: INTEGER, communityId :: INTEGER",
+        (48, 0, 0),
+    )
+    STATISTICS = f"ranIterations :: INTEGER, didConverge :: BOOLEAN, {_COMMUNITIES}"
+
+    max_iterations: Positive = 10
+    node_weight_property: Name | None = None
+    min_community_size: Positive | None = None
+
+    def run(self, graph: Subgraph) -> Outcome:
+        key = self.node_weight_property
+        ids, rounds, has_converged = self.compute(
+            graph,
+            "label_propagation",
+            ids=graph.ids,
+            seeds=self.seeds(graph),
+            node_weights=graph.node_property(key, "Integer", "Float") if key else None,
+            rounds=self.max_iterations,
+        )
+        statistics = {"ranIterations": rounds, "didConverge": has_converged}
+        size_min = self.min_community_size
+        return Outcome(
+            *_grouped(
+                graph, ids, "community", size_min, is_consecutive=self.consecutive_ids, **statistics
+            )
+        )
+
+
+class _Hierarchical(_Seeded, kw_only=True):
+    STREAM = "nodeId :: INTEGER, communityId :: INTEGER, intermediateCommunityIds :: LIST<INTEGER>"
+    STATISTICS = (
+        f"modularity :: FLOAT, modularities :: LIST<FLOAT>, ranLevels :: INTEGER, {_COMMUNITIES}"
+    )
+    BYTES = (128, 64, 0)
+
+    max_levels: Annotated[int, msgspec.Meta(ge=1, le=1_000)] = 10
+    tolerance: NotNegative = 0.0001
+    include_intermediate_communities: bool = False
+    min_community_size: Positive | None = None
+
+    def find_levels(self, graph: Subgraph, **operands: object) -> Outcome:
+        if self.include_intermediate_communities and self.consecutive_ids:
+            raise ProcedureError(
+                "`includeIntermediateCommunities` and `consecutiveIds` cannot be used at the same time."
+            )
+        levels, modularities, has_converged = self.compute(
+            graph,
+            "modularity_levels",
+            seeds=self.seeds(graph),
+            levels=self.max_levels,
+            tolerance=self.tolerance,
+            **operands,
+        )
+        result, statistics = _grouped(
+            graph,
+            levels[-1],
+            "community",
+            self.min_community_size,
+            is_consecutive=self.consecutive_ids,
+            modularity=modularities[-1],
+            modularities=modularities,
+            ranLevels=len(levels),
+            didConverge=has_converged,
+            nodeCount=graph.node_count,
+        )
+        columns: Sequence[Array | None] = (result.properties[""], None)
+        if self.include_intermediate_communities:
+            memory_bytes = graph.node_count * (96 + 32 * len(levels))
+            (lists,) = graph.engine.compute("zip", memory_bytes, arrays=tuple(levels))
+            columns, result = (levels[-1], lists), replace(result, properties={"": lists})
+        return Outcome(replace(result, streamed=lambda: columns), statistics)
+
+
+class Louvain(_Hierarchical, kw_only=True):
+    """Louvain: communities with a high modularity, on several levels."""
+
+    NAME = "louvain"
+
+    max_iterations: Positive = 10
+
+    def run(self, graph: Subgraph) -> Outcome:
+        return self.find_levels(graph, rounds=self.max_iterations, resolution=1.0)
+
+
+class Leiden(_Hierarchical, kw_only=True):
+    """Leiden: connected communities with a high modularity, on several levels."""
+
+    NAME = "leiden"
+    STATISTICS = f"didConverge :: BOOLEAN, nodeCount :: INTEGER, {_Hierarchical.STATISTICS}"
+
+    gamma: NotNegative = 1.0
+    theta: NotNegative = 0.01
+    random_seed: int | None = None
+
+    def run(self, graph: Subgraph) -> Outcome:
+        graph.require_undirected()
+        seed = seed_or_random(self.random_seed)
+        return self.find_levels(
+            graph, rounds=100, resolution=self.gamma, randomness=self.theta, seed=seed
+        )
+
+
+class TriangleCount(Algorithm, kw_only=True):
+    """Triangle count: in how many triangles each node is."""
+
+    NAME, STREAM, BYTES = "triangleCount", "nodeId :: INTEGER, triangleCount :: INTEGER", (40, 4, 9)
+    STATISTICS = "globalTriangleCount :: INTEGER, nodeCount :: INTEGER"
+
+    max_degree: Annotated[int, msgspec.Meta(ge=2)] = 2**63 - 1
+
+    def run(self, graph: Subgraph) -> Outcome:
+        graph.require_undirected()
+        counts, _, total = self.compute(graph, "triangles", degree_max=self.max_degree)
+        return Outcome(
+            NodeResult(graph, {"": counts}),
+            lambda: {"globalTriangleCount": total, "nodeCount": graph.node_count},
+        )
+
+
+class LocalClusteringCoefficient(Algorithm, kw_only=True):
+    """Local clustering coefficient: the part of the pairs of a node's neighbors that are connected."""
+
+    NAME, BYTES = "localClusteringCoefficient", TriangleCount.BYTES
+    STREAM = "nodeId :: INTEGER, localClusteringCoefficient :: FLOAT"
+    STATISTICS = "averageClusteringCoefficient :: FLOAT, nodeCount :: INTEGER"
+
+    def run(self, graph: Subgraph) -> Outcome:
+        graph.require_undirected()
+        _, values, _ = self.compute(graph, "triangles", degree_max=2**63 - 1)
+
+        def statistics() -> dict[str, object]:
+            mean = distribution(graph.engine, values, "scores")["mean"]
+            return {"averageClusteringCoefficient": mean, "nodeCount": graph.node_count}
+
+        return Outcome(NodeResult(graph, {"": values}), statistics)
+
+
+class KCore(Algorithm, kw_only=True):
+    """K-core: the greatest k for which a node is in a subgraph whose nodes all have k relationships."""
+
+    NAME, STREAM, STATISTICS = (
+        "kcore",
+        "nodeId :: INTEGER, coreValue :: INTEGER",
+        "degeneracy :: INTEGER",
+    )
+    BYTES = (24, 4, 0)
+
+    def run(self, graph: Subgraph) -> Outcome:
+        graph.require_undirected()
+        (cores,) = self.compute(graph, "k_core")
+        return Outcome(
+            NodeResult(graph, {"": cores}),
+            lambda: {"degeneracy": distribution(graph.engine, cores, "degrees")["max"]},
+        )
+
+
+ALGORITHMS = (
+    Wcc,
+    Scc,
+    LabelPropagation,
+    Louvain,
+    Leiden,
+    TriangleCount,
+    LocalClusteringCoefficient,
+    KCore,
+)

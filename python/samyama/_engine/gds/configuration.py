@@ -1,0 +1,110 @@
+"""Reads the configuration map of a procedure. As in GDS, the case of a key does not matter."""
+
+from __future__ import annotations
+
+import difflib
+from typing import Annotated, Any, Literal, TypeVar
+
+import msgspec
+from msgspec.structs import fields
+
+from samyama._engine.procedures import Map, ProcedureError
+
+__all__ = [
+    "Count",
+    "Fraction",
+    "JobKeys",
+    "Keys",
+    "Name",
+    "Names",
+    "NodeId",
+    "NotNegative",
+    "Positive",
+    "as_map",
+    "names_in",
+    "read",
+    "read_all",
+]
+
+Count = Annotated[int, msgspec.Meta(ge=0, le=2**31 - 1)]
+Positive = Annotated[int, msgspec.Meta(ge=1, le=2**31 - 1)]
+NotNegative = Annotated[float, msgspec.Meta(ge=0.0, le=1e150)]
+Fraction = Annotated[float, msgspec.Meta(ge=0.0, le=1.0)]
+#: The engine replaces a node by its id.
+NodeId = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1)]
+Name = Annotated[str, msgspec.Meta(min_length=1, max_length=1_000)]
+Names = Name | list[Name]
+
+
+class Keys(msgspec.Struct, rename="camel", kw_only=True):
+    """The base of a class whose fields are keys of a configuration."""
+
+
+class JobKeys(Keys, kw_only=True):
+    """The keys that every procedure has."""
+
+    #: Each of these is a limit on the threads. Without one, all free cores are used.
+    concurrency: Positive | None = None
+    read_concurrency: Positive | None = None
+    write_concurrency: Positive | None = None
+    #: The name in ``gds.listProgress``.
+    job_id: Name | None = None
+    log_progress: bool = True
+    #: Nobody can skip the check of memory, or use the projections of others. Clients send these keys with such values.
+    sudo: bool = False
+    username: Literal[""] = ""
+    write_to_result_store: bool = False
+
+    def __post_init__(self) -> None:
+        if self.sudo or self.write_to_result_store:
+            raise ValueError("`sudo` and `writeToResultStore` must be false")
+
+
+K = TypeVar("K", bound=Keys)
+
+
+def read_all(given: Map | None, *kinds: type[Keys]) -> list[Any]:
+    """Returns an object of each class. Null stands for the default, and a key that no class has is refused."""
+    known = {
+        field.encode_name.lower(): (kind, field.encode_name)
+        for kind in kinds
+        for field in fields(kind)
+    }
+    parts: dict[type[Keys], dict[str, Any]] = {kind: {} for kind in kinds}
+    for key, value in (given or {}).items():
+        if key.lower() not in known:
+            names = sorted(name for _, name in known.values())
+            similar = difflib.get_close_matches(key[:100], names, 1)
+            advice = (
+                f"Did you mean {similar[0]}?" if similar else f"The keys are {', '.join(names)}"
+            )
+            raise ProcedureError(f"Unexpected configuration key: {key[:100]}. {advice}")
+        kind, name = known[key.lower()]
+        if name in parts[kind]:
+            raise ProcedureError(f"the configuration has `{name}` twice")
+        if value is not None:
+            parts[kind][name] = value
+    try:
+        # JavaScript sends whole numbers as floats.
+        return [msgspec.convert(parts[kind], kind, strict=False) for kind in kinds]
+    except msgspec.ValidationError as error:
+        raise ProcedureError(f"the configuration is wrong: {str(error)[:500]}") from None
+
+
+def read(given: Map | None, kind: type[K]) -> K:
+    keys: K = read_all(given, kind)[0]
+    return keys
+
+
+def as_map(*parts: Keys) -> dict[str, Any]:
+    """Returns the configuration with its defaults, for the column ``configuration``."""
+    return {key: value for part in parts for key, value in msgspec.to_builtins(part).items()}
+
+
+def names_in(given: object, what: str) -> list[str]:
+    """Returns a name or a list of names as a list without duplicates."""
+    try:
+        names = msgspec.convert(given, Names)
+    except msgspec.ValidationError:
+        raise ProcedureError(f"{what} must be a name or a list of names") from None
+    return [names] if isinstance(names, str) else list(dict.fromkeys(names))

@@ -1,0 +1,368 @@
+"""The procedures that stream, write, drop and derive the properties and relationships of a projection."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from datetime import UTC, datetime
+from typing import Any
+
+from samyama._engine.gds.catalog import Caller
+from samyama._engine.gds.configuration import JobKeys, Keys, Name, as_map, names_in, read, read_all
+from samyama._engine.gds.declaration import Stopwatch, gds
+from samyama._engine.gds.engine import Array, Engine
+from samyama._engine.gds.modes import require_stored
+from samyama._engine.gds.native import AGGREGATIONS, choice
+from samyama._engine.gds.projection import Projection, Relationships, Subgraph, chosen
+from samyama._engine.gds.results import add_relationships, write_node_property, write_relationships
+from samyama._engine.procedures import Map, ProcedureError
+
+_LABELS = "nodeLabels = '*' :: ANY, configuration = {} :: MAP"
+_TYPES = "relationshipTypes = '*' :: ANY, configuration = {} :: MAP"
+_ENDS = "sourceNodeId :: INTEGER, targetNodeId :: INTEGER, relationshipType :: STRING"
+
+
+def _node_values(
+    engine: Engine, projection: Projection, keys: list[str], labels: object
+) -> dict[str, Subgraph]:
+    """Returns for each property the nodes that have it. With ``*`` these are the nodes of the labels that have all."""
+    properties = chosen(keys, projection.node_properties, "node properties")
+    names = names_in(labels or "*", "`nodeLabels`")
+    if "*" in names:
+        names = [
+            label
+            for label in projection.labels
+            if all(label in one.labels for one in properties.values())
+        ]
+    if not names and projection.labels:
+        raise ProcedureError(
+            f"Expecting at least one node projection to contain property key(s) {keys[:10]}."
+        )
+    return dict.fromkeys(properties, Subgraph(engine, projection, names, ()))
+
+
+class _StreamKeys(JobKeys, kw_only=True):
+    list_node_labels: bool = False
+
+
+def _stream_nodes(
+    caller: Caller, name: str, keys: list[str], labels: object, given: Map, *, has_key: bool
+) -> None:
+    engine, projection, label_lists = caller.engine, caller.get(name), None
+    if read(given, _StreamKeys).list_node_labels:
+        memory_bytes = 96 * projection.ids.count + 8 * sum(
+            one.memory_bytes for one in projection.labels.values()
+        )
+        named = tuple(projection.labels.items())
+        (label_lists,) = engine.compute(
+            "label_lists", memory_bytes, count=projection.ids.count, labels=named
+        )
+    selected = _node_values(engine, projection, keys, labels)
+    arrays = {key: graph.node_property(key) for key, graph in selected.items()}
+    for key, graph in selected.items():
+        listed: object = engine.gather(label_lists, graph.positions) if label_lists else []
+        engine.emit(graph.ids, *([key] if has_key else []), arrays[key], listed)
+
+
+@gds(
+    f"gds.graph.nodeProperties.stream(graphName :: STRING, nodeProperties :: ANY, {_LABELS})"
+    " :: (nodeId :: INTEGER, nodeProperty :: STRING, propertyValue :: ANY, nodeLabels :: LIST<STRING>)"
+)
+def stream_node_properties(
+    caller: Caller, name: str, keys: object, labels: object, given: Map
+) -> None:
+    """A row for each node of a projection and each of these properties."""
+    _stream_nodes(caller, name, names_in(keys, "`nodeProperties`"), labels, given, has_key=True)
+
+
+@gds(
+    f"gds.graph.nodeProperty.stream(graphName :: STRING, nodeProperties :: STRING, {_LABELS})"
+    " :: (nodeId :: INTEGER, propertyValue :: ANY, nodeLabels :: LIST<STRING>)"
+)
+def stream_node_property(caller: Caller, name: str, key: str, labels: object, given: Map) -> None:
+    """The same for one property."""
+    _stream_nodes(caller, name, [key], labels, given, has_key=False)
+
+
+@gds(
+    "gds.graph.nodeProperty.get(graphName :: STRING, nodeId :: ANY, propertyKey :: STRING, nodeLabel = '*' :: STRING)"
+    " :: (value :: ANY)"
+)
+def get_node_property(caller: Caller, name: str, node: object, key: str, label: str | None) -> None:
+    """The work of the function gds.util.nodeProperty."""
+    if not isinstance(node, int) or isinstance(node, bool):
+        raise ProcedureError("`nodeId` must be a node or its id")
+    engine, projection = caller.engine, caller.get(name)
+    found = chosen([key], projection.node_properties, "node properties").get(key)
+    (position,) = Subgraph(engine, projection, "*", ()).find([node], "nodeId")
+    for own, positions in chosen([label or "*"], projection.labels, "`nodeLabel`").items():
+        if (
+            found
+            and own in found.labels
+            and engine.compute("find", 0, ids=positions, wanted=(position,)) != [[None]]
+        ):
+            engine.emit(found.values, first=position, end=position + 1)
+            return
+
+
+@gds(
+    f"gds.graph.nodeProperties.write(graphName :: STRING, nodeProperties :: ANY, {_LABELS}) :: (writeMillis :: INTEGER,"
+    " graphName :: STRING, nodeProperties :: LIST<STRING>, propertiesWritten :: INTEGER, configuration :: MAP)",
+    writes=True,
+)
+def write_node_properties(
+    caller: Caller, name: str, properties: Any, labels: object, given: Map
+) -> Iterator[Map]:
+    """Write properties of a projection to the database, in transactions of their own. A map gives them other keys."""
+    stopwatch, job, projection, renamed = (
+        Stopwatch(),
+        read(given, JobKeys),
+        caller.get(name),
+        dict[str, str](),
+    )
+    for one in properties if isinstance(properties, list) else [properties]:
+        for key, new in one.items() if isinstance(one, Mapping) else [(one, one)]:
+            if _name(key) in renamed or _name(new) in renamed.values():
+                raise ProcedureError(
+                    f"`{key}` is written twice, or two properties get the key `{new}`"
+                )
+            renamed[key] = new
+    require_stored(projection)
+    selected = _node_values(caller.engine, projection, list(renamed), labels)
+    arrays = {key: graph.node_property(key) for key, graph in selected.items()}
+    with caller.job("WriteNodeProperties", job):
+        count = sum(
+            write_node_property(caller.engine, graph.ids, renamed[key], arrays[key])
+            for key, graph in selected.items()
+        )
+    yield {
+        "writeMillis": stopwatch.lap_ms(),
+        "graphName": name,
+        "nodeProperties": sorted(renamed.values()),
+        "propertiesWritten": count,
+        "configuration": as_map(job),
+    }
+
+
+def _name(given: object) -> str:
+    if not isinstance(given, str) or given == "*":
+        raise ProcedureError("a property must be given by its name")
+    return names_in(given, "a property")[0]
+
+
+class _DropKeys(JobKeys, kw_only=True):
+    fail_if_missing: bool = True
+
+
+@gds(
+    "gds.graph.nodeProperties.drop(graphName :: STRING, nodeProperties :: ANY, configuration = {} :: MAP)"
+    " :: (graphName :: STRING, nodeProperties :: LIST<STRING>, propertiesRemoved :: INTEGER)"
+)
+def drop_node_properties(
+    caller: Caller, name: str, properties: object, given: Map
+) -> Iterator[Map]:
+    """Free properties of a projection."""
+    projection, keys = caller.get(name), names_in(properties, "`nodeProperties`")
+    if not read(given, _DropKeys).fail_if_missing:
+        keys = [key for key in keys if key in projection.node_properties]
+    dropped = chosen(keys, projection.node_properties, "node properties")
+    for key in dropped:
+        projection.node_properties.pop(key, None)
+    projection.modified_at = datetime.now(UTC)
+    count = sum(one.values.count for one in dropped.values())
+    yield {"graphName": name, "nodeProperties": sorted(dropped), "propertiesRemoved": count}
+
+
+def _positions(engine: Engine, relationships: Relationships) -> list[Array]:
+    ends: list[Array] = engine.compute(
+        "edges", 16 * relationships.adjacency.count, adjacency=relationships.adjacency
+    )
+    return ends
+
+
+def _ids(engine: Engine, projection: Projection, relationships: Relationships) -> list[Array]:
+    return [engine.gather(projection.ids, end) for end in _positions(engine, relationships)]
+
+
+def _stream_relationships(
+    caller: Caller, name: str, keys: list[str], types: object, given: Map, *, has_key: bool
+) -> None:
+    """With ``*``, it streams the types that have all the properties."""
+    read(given, JobKeys)
+    projection, names = caller.get(name), names_in(types or "*", "`relationshipTypes`")
+    selected = chosen(names, projection.relationships, "`relationshipTypes`")
+    fitting = {
+        type_name: one for type_name, one in selected.items() if one.properties.keys() >= set(keys)
+    }
+    if keys and (not fitting or ("*" not in names and len(fitting) < len(selected))):
+        raise ProcedureError(
+            f"Expecting the relationship projections to contain property key(s) {keys[:10]}."
+        )
+    for type_name, one in fitting.items():
+        ends = _ids(caller.engine, projection, one)
+        for tail in [(*([key] if has_key else []), one.properties[key].values) for key in keys] or [
+            ()
+        ]:
+            caller.engine.emit(*ends, type_name, *tail)
+
+
+@gds(f"gds.graph.relationships.stream(graphName :: STRING, {_TYPES}) :: ({_ENDS})")
+def stream_relationships(caller: Caller, name: str, types: object, given: Map) -> None:
+    """The relationships of a projection."""
+    _stream_relationships(caller, name, [], types, given, has_key=False)
+
+
+@gds(
+    f"gds.graph.relationshipProperty.stream(graphName :: STRING, relationshipProperty :: STRING, {_TYPES})"
+    f" :: ({_ENDS}, propertyValue :: FLOAT)"
+)
+def stream_relationship_property(
+    caller: Caller, name: str, key: str, types: object, given: Map
+) -> None:
+    """The relationships of a projection, with one property."""
+    _stream_relationships(caller, name, [key], types, given, has_key=False)
+
+
+@gds(
+    f"gds.graph.relationshipProperties.stream(graphName :: STRING, relationshipProperties :: LIST<STRING>, {_TYPES})"
+    f" :: ({_ENDS}, relationshipProperty :: STRING, propertyValue :: FLOAT)"
+)
+def stream_relationship_properties(
+    caller: Caller, name: str, keys: object, types: object, given: Map
+) -> None:
+    """A row for each relationship of a projection and each of these properties."""
+    if not keys:
+        raise ProcedureError("`relationshipProperties` must not be empty")
+    _stream_relationships(
+        caller, name, names_in(keys, "`relationshipProperties`"), types, given, has_key=True
+    )
+
+
+def _type_named(projection: Projection, name: str) -> Relationships:
+    return chosen([_name(name)], projection.relationships, "relationship type")[name]
+
+
+def _write_type(
+    caller: Caller, name: str, type_name: str, keys: list[str], given: Map
+) -> dict[str, Any]:
+    stopwatch, job, projection = Stopwatch(), read(given, JobKeys), caller.get(name)
+    require_stored(projection)
+    relationships = _type_named(projection, type_name)
+    properties = {
+        key: one.values for key, one in chosen(keys, relationships.properties, "properties").items()
+    }
+    with caller.job("WriteRelationships", job):
+        sources, targets = _ids(caller.engine, projection, relationships)
+        count = write_relationships(caller.engine, type_name, sources, targets, properties)
+    return {
+        "writeMillis": stopwatch.lap_ms(),
+        "graphName": name,
+        "relationshipType": type_name,
+        "relationshipsWritten": count,
+        "propertiesWritten": count * len(properties),
+        "configuration": as_map(job),
+    }
+
+
+_WRITTEN = "relationshipsWritten :: INTEGER, propertiesWritten :: INTEGER, configuration :: MAP"
+
+
+@gds(
+    "gds.graph.relationship.write(graphName :: STRING, relationshipType :: STRING, relationshipProperty = '' :: STRING,"
+    " configuration = {} :: MAP) :: (writeMillis :: INTEGER, graphName :: STRING, relationshipType :: STRING,"
+    f" relationshipProperty :: STRING, {_WRITTEN})",
+    writes=True,
+)
+def write_relationship(
+    caller: Caller, name: str, type_name: str, key: str | None, given: Map
+) -> Iterator[Map]:
+    """Create the relationships of one type of a projection in the database, in transactions of their own."""
+    yield _write_type(caller, name, type_name, [key] if key else [], given) | {
+        "relationshipProperty": key or None
+    }
+
+
+@gds(
+    "gds.graph.relationshipProperties.write(graphName :: STRING, relationshipType :: STRING,"
+    " relationshipProperties :: LIST<STRING>, configuration = {} :: MAP) :: (writeMillis :: INTEGER,"
+    f" graphName :: STRING, relationshipType :: STRING, relationshipProperties :: LIST<STRING>, {_WRITTEN})",
+    writes=True,
+)
+def write_relationship_properties(
+    caller: Caller, name: str, type_name: str, keys: object, given: Map
+) -> Iterator[Map]:
+    """The same with several properties."""
+    names = names_in(keys, "`relationshipProperties`")
+    yield _write_type(caller, name, type_name, names, given) | {"relationshipProperties": names}
+
+
+@gds(
+    "gds.graph.relationships.drop(graphName :: STRING, relationshipType :: STRING) :: (graphName :: STRING,"
+    " relationshipType :: STRING, deletedRelationships :: INTEGER, deletedProperties :: MAP)"
+)
+def drop_relationships(caller: Caller, name: str, type_name: str) -> Iterator[Map]:
+    """Free one type of a projection."""
+    projection = caller.get(name)
+    dropped = _type_named(projection, type_name)
+    projection.relationships.pop(type_name, None)
+    projection.modified_at = datetime.now(UTC)
+    yield {
+        "graphName": name,
+        "relationshipType": type_name,
+        "deletedRelationships": dropped.adjacency.count,
+        "deletedProperties": dict.fromkeys(dropped.properties, dropped.adjacency.count),
+    }
+
+
+class _UndirectedKeys(Keys, kw_only=True):
+    relationship_type: Name
+    mutate_relationship_type: Name
+    #: One for all properties, or one for each. The default is that of the projection.
+    aggregation: str | dict[Name, str] | None = None
+
+    def aggregations(self, source: Relationships) -> tuple[str, ...] | None:
+        given = self.aggregation
+        by_key = given if isinstance(given, dict) else dict.fromkeys(source.properties, given)
+        chosen(by_key, source.properties, "properties")
+        found = [by_key.get(key) or one.aggregation for key, one in source.properties.items()]
+        words = [
+            choice(word, AGGREGATIONS, "aggregation") for word in found or [str(given or "NONE")]
+        ]
+        keeps = {word in ("DEFAULT", "NONE") for word in words}
+        if len(keeps) > 1:
+            raise ProcedureError("either all properties need an aggregation, or none")
+        return None if keeps.pop() else tuple(words[: len(found)])
+
+
+@gds(
+    "gds.graph.relationships.toUndirected(graphName :: STRING, configuration = {} :: MAP) :: (inputRelationships ::"
+    " INTEGER, relationshipsWritten :: INTEGER, mutateMillis :: INTEGER, postProcessingMillis :: INTEGER,"
+    " preProcessingMillis :: INTEGER, computeMillis :: INTEGER, configuration :: MAP)"
+)
+def to_undirected(caller: Caller, name: str, given: Map) -> Iterator[Map]:
+    """Add an undirected copy of one type to a projection."""
+    stopwatch, (keys, job), projection = (
+        Stopwatch(),
+        read_all(given, _UndirectedKeys, JobKeys),
+        caller.get(name),
+    )
+    source = _type_named(projection, keys.relationship_type)
+    if source.is_undirected:
+        raise ProcedureError(
+            f"The specified relationship type `{keys.relationship_type}` is already undirected."
+        )
+    with caller.job("ToUndirected", job):
+        count = add_relationships(
+            Subgraph(caller.engine, projection, "*", ()),
+            keys.mutate_relationship_type,
+            _positions(caller.engine, source),
+            {key: one.values for key, one in source.properties.items()},
+            keys.aggregations(source),
+            is_undirected=True,
+        )
+    yield {
+        "inputRelationships": source.adjacency.count,
+        "relationshipsWritten": count,
+        "computeMillis": stopwatch.lap_ms(),
+        "configuration": as_map(keys, job),
+        **dict.fromkeys(("mutateMillis", "preProcessingMillis", "postProcessingMillis"), 0),
+    }

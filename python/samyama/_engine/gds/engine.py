@@ -1,0 +1,81 @@
+"""Runs the operations of ``crates/algorithms`` in the statement that has called a procedure."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+from samyama._core import EngineArray as Array
+from samyama._core import ProgressGauge, ReadScope
+from samyama._engine.procedures import Context, ProcedureError
+
+__all__ = ["Array", "Engine", "ProgressGauge", "ReadScope"]
+
+#: An operation that only rearranges its operands needs at most this many times their memory.
+_REARRANGING_FACTOR = 3
+_BYTES_MAX = 1 << 60
+
+
+class Engine:
+    """A tuple among the operands is a list of operands. Any other object is an :class:`Array` or a value of Cypher."""
+
+    def __init__(self, context: Context) -> None:
+        self.context = context
+        self.threads = os.cpu_count() or 1
+        self.gauge = ProgressGauge()
+
+    def compute(
+        self, operation: str, memory_bytes: int | None = None, /, **operands: object
+    ) -> Any:
+        """Reserves the memory of an operation, runs it, and returns the list of its results."""
+        if memory_bytes is None:
+            memory_bytes = _REARRANGING_FACTOR * _bytes_of(tuple(operands.values()))
+        request = (operands, min(memory_bytes, _BYTES_MAX), self.threads, self.gauge)
+        return self.context.request("compute", operation, request)
+
+    def gather(self, values: Array, positions: Array | None) -> Array:
+        """Returns the values at some positions. None stands for all."""
+        if positions is None:
+            return values
+        memory_bytes = values.memory_bytes * positions.count // max(values.count, 1)
+        gathered: Array = self.compute("gather", memory_bytes, values=values, positions=positions)[
+            0
+        ]
+        return gathered
+
+    def is_yielded(self, column: str) -> bool:
+        """Returns whether the statement uses a column."""
+        return bool(self.context.request("is yielded", column, None))
+
+    def emit(self, *columns: object, first: int = 0, end: int | None = None) -> None:
+        """Makes the procedure return a row for each index of the arrays. Any other column has one value."""
+        self.context.request("emit", "table", {"columns": columns, "first": first, "end": end})
+
+    def emit_paths(
+        self, forest: tuple[Array, ...], *, is_traversal: bool, are_stored: bool
+    ) -> None:
+        operands = {"forest": forest, "is_traversal": is_traversal, "are_stored": are_stored}
+        self.context.request("emit", "paths", operands)
+
+    def commit(self, query: str, ids: tuple[Array, ...], *values: Array) -> int:
+        """Runs a query for batches of rows, each as a transaction of its own, and returns the sum of its results.
+
+        The query gets ``$rows``, each with node ids and then values, and returns one count. A row is left out unless
+        the calling statement sees all its nodes. A projection can have the id of a node that was never committed, and
+        a later leader gives that id to another node. The id of a committed node is never given again.
+        """
+        table = {"columns": (*ids, *values), "id_columns": len(ids)}
+        first = written = 0
+        while first < ids[0].count:
+            rows, count = self.context.request("batch", "", table | {"first": first})
+            outcome = self.context.commit(query, rows=rows)
+            if outcome.error is not None:
+                raise ProcedureError(f"{outcome.error} ({written} were written before.)")
+            first, written = first + count, written + (outcome.first_column_sum or 0)
+        return written
+
+
+def _bytes_of(operand: object) -> int:
+    if isinstance(operand, tuple):
+        return sum(map(_bytes_of, operand))
+    return operand.memory_bytes if isinstance(operand, Array) else 0

@@ -1,0 +1,151 @@
+"""Makes the procedures of an algorithm: ``stream``, ``stats``, ``mutate``, ``write``, and their estimates."""
+
+from __future__ import annotations
+
+import inspect
+from collections.abc import Iterator, Mapping
+from functools import partial
+from typing import Any
+
+from msgspec import field
+
+from samyama._engine.gds.algorithm import Algorithm, Size
+from samyama._engine.gds.catalog import Caller
+from samyama._engine.gds.configuration import JobKeys, Keys, Names, as_map, names_in, read_all
+from samyama._engine.gds.declaration import ESTIMATE, GdsProcedure, Stopwatch, declare, estimate_row
+from samyama._engine.gds.native import NativeKeys, NativeProjection, SizeKeys
+from samyama._engine.gds.projection import Projection, Subgraph
+from samyama._engine.procedures import Map, ProcedureError
+
+__all__ = ["SubgraphKeys", "mode_keys", "procedures_of", "require_stored", "subgraph_of"]
+
+_TIMES = (
+    "postProcessingMillis :: INTEGER, preProcessingMillis :: INTEGER, computeMillis :: INTEGER,"
+    " configuration :: MAP"
+)
+_PURPOSES = {
+    "stream": "It returns the result.",
+    "stats": "It returns a summary.",
+    "mutate": "It adds the result to the projection.",
+    "write": "It writes the result to the database, in transactions of its own.",
+}
+
+
+class SubgraphKeys(Keys, kw_only=True):
+    node_labels: Names = field(default_factory=lambda: ["*"])
+    relationship_types: Names = field(default_factory=lambda: ["*"])
+
+
+class _AnonymousKeys(Keys, kw_only=True):
+    """A projection without a name, which lasts for one call."""
+
+    node_projection: Any = "*"
+    relationship_projection: Any = "*"
+
+
+def _native(
+    caller: Caller, given: object, *kinds: type[Keys]
+) -> tuple[NativeProjection, list[Any]]:
+    if not isinstance(given, Mapping):
+        raise ProcedureError(
+            "the graph is a name, or a map with `nodeProjection` and `relationshipProjection`"
+        )
+    what, keys, *others = read_all(given, _AnonymousKeys, NativeKeys, *kinds)
+    return NativeProjection(
+        caller.engine, what.node_projection, what.relationship_projection, keys
+    ), others
+
+
+def subgraph_of(caller: Caller, graph: object, keys: SubgraphKeys) -> Subgraph:
+    """``graph`` is the name of a projection, or describes one."""
+    projection = caller.get(graph) if isinstance(graph, str) else _native(caller, graph)[0].load()
+    labels = names_in(keys.node_labels, "`nodeLabels`")
+    if not labels:
+        raise ProcedureError("`nodeLabels` must not be empty")
+    return Subgraph(
+        caller.engine, projection, labels, names_in(keys.relationship_types, "`relationshipTypes`")
+    )
+
+
+def require_stored(projection: Projection) -> None:
+    if not projection.are_stored:
+        raise ProcedureError(
+            "The graph was projected from integers, and not from nodes, so it cannot be written back."
+        )
+
+
+def mode_keys(kind: type[Algorithm]) -> Mapping[str, type[Keys]]:
+    """Returns the keys of the modes ``mutate`` and ``write``, if the algorithm has them."""
+    return kind.MODE_KEYS or kind.RESULT.KEYS
+
+
+def _read(kind: type[Algorithm], mode: str, given: Map) -> list[Any]:
+    return read_all(given, kind, mode_keys(kind).get(mode, Keys), SubgraphKeys, JobKeys)
+
+
+def _run(
+    kind: type[Algorithm], mode: str, caller: Caller, graph: object, given: Map
+) -> Iterator[Map]:
+    stopwatch, (algorithm, own, selection, job) = Stopwatch(), _read(kind, mode, given)
+    if mode == "mutate" and not isinstance(graph, str):
+        raise ProcedureError("the mode mutate needs a projection with a name")
+    with caller.job(kind.NAME, job):
+        subgraph = subgraph_of(caller, graph, selection)
+        if mode == "write":
+            require_stored(subgraph.projection)
+        row: dict[str, Any] = {"preProcessingMillis": stopwatch.lap_ms()}
+        result, statistics = algorithm.run(subgraph)
+        if mode != "stream":
+            row |= {
+                "computeMillis": stopwatch.lap_ms(),
+                **statistics(),
+                "postProcessingMillis": stopwatch.lap_ms(),
+            }
+        if mode in ("mutate", "write"):
+            count = result.mutate(own) if mode == "mutate" else result.write(own)
+            row |= {kind.RESULT.COUNT: count, f"{mode}Millis": stopwatch.lap_ms()}
+    if mode == "stream":
+        result.stream()
+    else:
+        yield row | {"configuration": as_map(algorithm, own, selection, job)}
+
+
+def _estimate(
+    kind: type[Algorithm], mode: str, caller: Caller, graph: object, given: Map
+) -> Iterator[Map]:
+    algorithm, _, selection, job = _read(kind, mode, given)
+    counted: Subgraph | NativeProjection
+    if isinstance(graph, str):
+        counted, projection_bytes = subgraph_of(caller, graph, selection), 0
+    else:
+        counted, (size, _) = _native(caller, graph, SizeKeys, JobKeys)
+        counted.assume(size)
+        projection_bytes = counted.memory_bytes
+    nodes, relationships = counted.node_count, counted.relationship_count
+    threads = min(caller.engine.threads, job.concurrency or caller.engine.threads)
+    size_bytes = projection_bytes + algorithm.memory_bytes(Size(nodes, relationships, threads))
+    yield estimate_row(caller, size_bytes, nodes, relationships)
+
+
+def _columns(kind: type[Algorithm], mode: str) -> str:
+    if mode == "stream":
+        return kind.STREAM
+    written = f"{mode}Millis :: INTEGER, {kind.RESULT.COUNT} :: INTEGER" if mode != "stats" else ""
+    return ", ".join(filter(None, (written, kind.STATISTICS, _TIMES)))
+
+
+def procedures_of(kind: type[Algorithm]) -> Iterator[GdsProcedure]:
+    about = " ".join(inspect.cleandoc(kind.__doc__ or "").split())
+    for mode in ("stream", "stats", *mode_keys(kind)):
+        name = f"gds.{kind.NAME}.{mode}"
+        yield declare(
+            f"{name}(graphName :: ANY, configuration = {{}} :: MAP) :: ({_columns(kind, mode)})",
+            f"{about} {_PURPOSES[mode]}",
+            partial(_run, kind, mode),
+            writes=mode == "write",
+        )
+        yield declare(
+            f"{name}.estimate(graphNameOrConfiguration :: ANY, algoConfiguration = {{}} :: MAP) :: ({ESTIMATE})",
+            f"The memory that {name} would reserve.",
+            partial(_estimate, kind, mode),
+        )

@@ -1,0 +1,313 @@
+"""Projects the nodes with some labels, and the relationships of some types between them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import Annotated, Any
+
+import msgspec
+
+from samyama._base.escaping import quoted_name
+from samyama._engine.gds.configuration import Count, Keys, Name, as_map, names_in, read
+from samyama._engine.gds.engine import Array, Engine
+from samyama._engine.gds.projection import (
+    ALL,
+    NAMES_MAX,
+    NodeProperty,
+    Projection,
+    RelationshipProperty,
+    Relationships,
+)
+from samyama._engine.procedures import ProcedureError
+
+__all__ = ["AGGREGATIONS", "ORIENTATIONS", "NativeKeys", "NativeProjection", "SizeKeys", "choice"]
+
+ORIENTATIONS = ("NATURAL", "REVERSE", "UNDIRECTED")
+AGGREGATIONS = ("DEFAULT", "NONE", "SINGLE", "SUM", "MIN", "MAX", "COUNT")
+_NEUTRAL_ELEMENTS = {"SUM": 0.0, "MIN": math.inf, "MAX": -math.inf}
+#: A long list as a default value counts as several.
+_PROPERTIES_MAX = 2_000
+
+
+def choice(given: str, choices: tuple[str, ...], what: str) -> str:
+    """Returns a word in upper case, which must be among the choices."""
+    if given.upper() not in choices:
+        raise ProcedureError(
+            f"`{what}` must be one of {', '.join(choices)}, and is `{given[:100]}`"
+        )
+    return given.upper()
+
+
+class NativeKeys(Keys, kw_only=True):
+    #: Further properties for all labels, and for all types.
+    node_properties: Any = None
+    relationship_properties: Any = None
+    #: Whether a relationship to a node that is not projected is an error.
+    validate_relationships: bool = False
+
+
+class SizeKeys(Keys, kw_only=True):
+    """The size of a graph that does not exist yet, for an estimate."""
+
+    node_count: Count | None = None
+    relationship_count: Annotated[int, msgspec.Meta(ge=0, le=2**62)] | None = None
+
+
+class _NodePropertyKeys(Keys, kw_only=True):
+    property: Name
+    default_value: int | float | list[int | float] | None = None
+
+
+class _RelationshipPropertyKeys(Keys, kw_only=True):
+    property: Name
+    default_value: float | None = None
+    aggregation: str = "DEFAULT"
+
+    def fallback(self) -> float:
+        """Returns the value for a relationship that lacks the property."""
+        if self.aggregation == "COUNT":
+            return 1.0 if self.property == "*" else 0.0
+        if self.default_value is None or math.isnan(self.default_value):
+            return _NEUTRAL_ELEMENTS.get(self.aggregation, math.nan)
+        return self.default_value
+
+
+class _LabelKeys(Keys, kw_only=True):
+    label: Name
+    properties: Any = None
+
+
+class _TypeKeys(Keys, kw_only=True):
+    type: Name
+    orientation: str = "NATURAL"
+    aggregation: str = "DEFAULT"
+    #: A hint. An algorithm that needs the incoming relationships finds them either way.
+    index_inverse: bool = False
+    properties: Any = None
+
+
+def _entries(given: object, kind: type[Keys], what: str) -> dict[str, Any]:
+    """Reads a name, a map from new names to names or to keys, or a list of these. The first key is the name."""
+    found, first_key = dict[str, Any](), kind.__struct_encode_fields__[0]
+    for item in [] if given is None else given if isinstance(given, list) else [given]:
+        if isinstance(item, str):
+            item = {ALL if item == "*" and first_key != "property" else item: item}
+        if not isinstance(item, Mapping):
+            raise ProcedureError(f"{what} must be a name, a map, or a list of these")
+        for name, keys in item.items():
+            if len(found) >= NAMES_MAX:
+                raise ProcedureError(f"{what} has more than {NAMES_MAX} names")
+            if name in found or name == "*" or not isinstance(keys, str | Mapping):
+                raise ProcedureError(f"{what} must have `{name[:100]}` once, with a name or a map")
+            names_in(name, what)
+            keys = {first_key: keys} if isinstance(keys, str) else keys
+            has_first = any(key.lower() == first_key for key in keys)
+            found[name] = read(keys if has_first else {first_key: name, **keys}, kind)
+    return found
+
+
+def _properties(own: object, common: object, kind: type[Keys]) -> dict[str, Any]:
+    both = [
+        one
+        for part in (own, common)
+        if part is not None
+        for one in (part if isinstance(part, list) else [part])
+    ]
+    return _entries(both, kind, "`properties`")
+
+
+def _aggregations(name: str, keys: _TypeKeys) -> tuple[str, ...] | None:
+    """Sets the aggregation of each property, and returns them. Returns None if parallel relationships are kept."""
+    keys.aggregation = choice(keys.aggregation, AGGREGATIONS, "aggregation")
+    for mapping in keys.properties.values():
+        mapping.aggregation = choice(mapping.aggregation, AGGREGATIONS, "aggregation").replace(
+            "DEFAULT", keys.aggregation
+        )
+        if mapping.property == "*" and mapping.aggregation != "COUNT":
+            raise ProcedureError("the property `*` can only have the aggregation COUNT")
+    found = tuple(mapping.aggregation for mapping in keys.properties.values())
+    keeps = {one in ("DEFAULT", "NONE") for one in found or [keys.aggregation]}
+    if len(keeps) > 1:
+        raise ProcedureError(f"either all properties of `{name}` need an aggregation, or none")
+    if not found and keys.aggregation in ("SUM", "MIN", "MAX", "COUNT"):
+        raise ProcedureError(
+            f"the aggregation {keys.aggregation} of `{name}` needs a property; SINGLE does not"
+        )
+    return None if keeps.pop() else found
+
+
+class NativeProjection:
+    """What is to be projected. The constructor checks it, and counts the nodes and relationships."""
+
+    def __init__(
+        self, engine: Engine, nodes: object, relationships: object, keys: NativeKeys
+    ) -> None:
+        self._engine, self._keys = engine, keys
+        self._labels: dict[str, _LabelKeys] = _entries(nodes, _LabelKeys, "`nodeProjection`")
+        self._types: dict[str, _TypeKeys] = _entries(
+            relationships, _TypeKeys, "`relationshipProjection`"
+        )
+        if not self._labels or not self._types:
+            raise ProcedureError(
+                "a projection needs at least one label and one type. `*` stands for all"
+            )
+        self._values = 0
+        for label in self._labels.values():
+            label.properties = self._counted(
+                _properties(label.properties, keys.node_properties, _NodePropertyKeys)
+            )
+        for one in self._types.values():
+            one.orientation = choice(one.orientation, ORIENTATIONS, "orientation")
+            one.properties = self._counted(
+                _properties(one.properties, keys.relationship_properties, _RelationshipPropertyKeys)
+            )
+        self._aggregations = {name: _aggregations(name, one) for name, one in self._types.items()}
+        self._check_names()
+        self._label_counts = [self._count("(n{})", one.label) for one in self._labels.values()]
+        self._type_counts = {
+            name: self._count("()-[r{}]->()", one.type)
+            * (2 if one.orientation == "UNDIRECTED" else 1)
+            for name, one in self._types.items()
+        }
+        #: Upper bounds.
+        self.node_count = min(sum(self._label_counts), self._count("(n{})", "*"))
+        self.relationship_count = sum(self._type_counts.values())
+
+    def _counted(self, properties: dict[str, Any]) -> dict[str, Any]:
+        """Common properties are repeated for each label and type, in memory that nobody is charged for."""
+        defaults = (one.default_value for one in properties.values())
+        self._values += sum(
+            1 + (len(default) // 8 if isinstance(default, list) else 0) for default in defaults
+        )
+        if self._values > _PROPERTIES_MAX:
+            raise ProcedureError(
+                f"all labels and types together have at most {_PROPERTIES_MAX} properties"
+            )
+        return properties
+
+    def assume(self, size: SizeKeys) -> None:
+        """Replaces the counts, for an estimate."""
+        if size.node_count is not None:
+            self.node_count, self._label_counts = size.node_count, [size.node_count]
+        if size.relationship_count is not None:
+            self.relationship_count = size.relationship_count
+            self._type_counts = dict.fromkeys(
+                self._types, self.relationship_count // len(self._types)
+            )
+
+    def _count(self, pattern: str, name: str) -> int:
+        query = f"MATCH {pattern.format('' if name == '*' else ':' + quoted_name(name))} RETURN count(*) AS count"
+        return int(self._engine.context.run(query)[0]["count"])
+
+    def _check_names(self) -> None:
+        """A misspelled name would silently make an empty projection."""
+        entries: list[_LabelKeys | _TypeKeys] = [*self._labels.values(), *self._types.values()]
+        for procedure, what, wanted in (
+            ("db.labels", "labels", {one.label for one in self._labels.values()}),
+            (
+                "db.relationshipTypes",
+                "relationship types",
+                {one.type for one in self._types.values()},
+            ),
+            (
+                "db.propertyKeys",
+                "properties",
+                {
+                    own.property
+                    for one in entries
+                    for own in one.properties.values()
+                    if own.default_value is None
+                },
+            ),
+        ):
+            rows = self._engine.context.call(procedure) if wanted - {"*"} else []
+            if missing := wanted - {"*", *(name for row in rows for name in row.values())}:
+                raise ProcedureError(
+                    f"Invalid projection, one or more {what} not found: {sorted(missing)[:10]}"
+                )
+
+    def _nodes_bytes(self) -> int:
+        return 40 * sum(self._label_counts) + 32 * self.node_count
+
+    def _relationships_bytes(self, name: str) -> int:
+        return 48 * self.node_count + 3 * self._type_counts[name] * (
+            4 + 8 * len(self._types[name].properties)
+        )
+
+    @property
+    def memory_bytes(self) -> int:
+        """It does not include the items of lists."""
+        properties = len({name for one in self._labels.values() for name in one.properties})
+        return (
+            self._nodes_bytes()
+            + 48 * properties * self.node_count
+            + sum(map(self._relationships_bytes, self._types))
+        )
+
+    def described(self) -> dict[str, Any]:
+        return {
+            "nodeProjection": {name: as_map(one) for name, one in self._labels.items()},
+            "relationshipProjection": {name: as_map(one) for name, one in self._types.items()},
+            "validateRelationships": self._keys.validate_relationships,
+        }
+
+    def load(self) -> Projection:
+        names = tuple(one.label for one in self._labels.values())
+        ids, positions = self._engine.compute("read_nodes", self._nodes_bytes(), labels=names)
+        labels = dict(zip(self._labels, positions, strict=True))
+        keys = dict.fromkeys(name for one in self._labels.values() for name in one.properties)
+        return Projection(
+            ids,
+            labels,
+            {name: self._load_property(name, ids, labels) for name in keys},
+            {name: self._load_relationships(name, ids) for name in self._types},
+            self.described(),
+        )
+
+    def _load_property(self, name: str, ids: Array, labels: Mapping[str, Array]) -> NodeProperty:
+        owners = {
+            label: one.properties[name]
+            for label, one in self._labels.items()
+            if name in one.properties
+        }
+        sources = tuple(
+            (labels[label], one.property, one.default_value) for label, one in owners.items()
+        )
+        (values,) = self._engine.compute(
+            "read_node_property", 48 * ids.count, ids=ids, name=name, sources=sources
+        )
+        default = sources[0][2]
+        return NodeProperty(
+            values,
+            frozenset(owners),
+            None if isinstance(default, list) else default,
+            is_persistent=True,
+        )
+
+    def _load_relationships(self, name: str, ids: Array) -> Relationships:
+        keys = self._types[name]
+        adjacency, arrays = self._engine.compute(
+            "read_relationships",
+            self._relationships_bytes(name),
+            ids=ids,
+            type=keys.type,
+            orientation=keys.orientation,
+            # No property has an empty key, so `*` always has its default.
+            properties=tuple(
+                ("" if mapping.property == "*" else mapping.property, mapping.fallback())
+                for mapping in keys.properties.values()
+            ),
+            aggregations=self._aggregations[name],
+            is_error=self._keys.validate_relationships,
+        )
+        properties = {
+            key: RelationshipProperty(
+                values,
+                one.default_value,
+                one.aggregation.replace("DEFAULT", "NONE"),
+                is_persistent=True,
+            )
+            for (key, one), values in zip(keys.properties.items(), arrays, strict=True)
+        }
+        return Relationships(adjacency, keys.orientation == "UNDIRECTED", properties)

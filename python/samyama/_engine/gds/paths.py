@@ -1,0 +1,130 @@
+"""Algorithms that find paths from one node."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+import msgspec
+
+from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted
+from samyama._engine.gds.configuration import Name, NodeId, Positive
+from samyama._engine.gds.projection import Subgraph
+from samyama._engine.gds.results import PathResult, TraversalResult
+from samyama._engine.procedures import ProcedureError
+
+__all__ = ["ALGORITHMS", "SingleSource"]
+
+
+def _as_list(nodes: int | list[int]) -> list[int]:
+    return nodes if isinstance(nodes, list) else [nodes]
+
+
+class SingleSource(Weighted, kw_only=True):
+    """Dijkstra: the cheapest path from one node to each node that it reaches."""
+
+    NAME, RESULT, BYTES = "allShortestPaths.dijkstra", PathResult, (104, 16, 0)
+    STREAM = (
+        "index :: INTEGER, sourceNode :: INTEGER, targetNode :: INTEGER, totalCost :: FLOAT,"
+        " nodeIds :: LIST<INTEGER>, costs :: LIST<FLOAT>, path :: PATH"
+    )
+
+    source_node: NodeId
+
+    def search(self, graph: Subgraph, operation: str, **operands: object) -> Outcome:
+        (source,) = graph.find([self.source_node], "sourceNode")
+        return Outcome(PathResult(graph, self.compute(graph, operation, source=source, **operands)))
+
+    def run(self, graph: Subgraph) -> Outcome:
+        return self.search(graph, "dijkstra")
+
+
+class DeltaStepping(SingleSource, kw_only=True):
+    """The same paths as gds.allShortestPaths.dijkstra, by the same algorithm."""
+
+    NAME = "allShortestPaths.delta"
+
+    #: It tunes the speed of GDS. The result is the same with each value.
+    delta: Annotated[float, msgspec.Meta(gt=0.0)] = 2.0
+
+
+class Dijkstra(SingleSource, kw_only=True):
+    """Dijkstra: the cheapest path from one node to another one, or to each of `targetNodes`."""
+
+    NAME = "shortestPath.dijkstra"
+
+    target_node: NodeId | None = None
+    target_nodes: NodeId | list[NodeId] = msgspec.field(default_factory=list)
+
+    def run(self, graph: Subgraph) -> Outcome:
+        targets = _as_list(self.target_nodes)
+        if (self.target_node is None) != bool(targets):
+            raise ProcedureError(
+                "One of `targetNodes` or `targetNode` configuration parameters must be provided"
+            )
+        return self.search(
+            graph, "dijkstra", targets=graph.find(targets or [self.target_node or 0], "targetNode")
+        )
+
+
+class AStar(SingleSource, kw_only=True):
+    """A*: the cheapest path between two nodes, if no weight is less than the distance of its nodes in nautical
+    miles.
+    """
+
+    NAME = "shortestPath.astar"
+
+    target_node: NodeId
+    latitude_property: Name
+    longitude_property: Name
+
+    def run(self, graph: Subgraph) -> Outcome:
+        keys = (self.latitude_property, self.longitude_property)
+        coordinates = tuple(graph.node_property(key, "Integer", "Float") for key in keys)
+        targets = graph.find([self.target_node], "targetNode")
+        return self.search(graph, "dijkstra", targets=targets, coordinates=coordinates)
+
+
+class Yens(SingleSource, kw_only=True):
+    """Yen: the `k` cheapest paths without cycles between two nodes."""
+
+    NAME = "shortestPath.yens"
+
+    target_node: NodeId
+    k: Positive
+
+    def run(self, graph: Subgraph) -> Outcome:
+        return self.search(
+            graph, "yen", target=graph.find([self.target_node], "targetNode")[0], k=self.k
+        )
+
+
+class Bfs(Algorithm, kw_only=True):
+    """Breadth-first search: the nodes in the order of their distance, up to the first of `targetNodes`."""
+
+    NAME, RESULT, BYTES = "bfs", TraversalResult, (72, 0, 0)
+    STREAM = "sourceNode :: INTEGER, nodeIds :: LIST<INTEGER>, path :: PATH"
+
+    source_node: NodeId
+    target_nodes: NodeId | list[NodeId] = msgspec.field(default_factory=list)
+    #: -1 stands for no limit.
+    max_depth: Annotated[int, msgspec.Meta(ge=-1)] = -1
+
+    def run(self, graph: Subgraph) -> Outcome:
+        forest = self.compute(
+            graph,
+            "traverse",
+            source=graph.find([self.source_node], "sourceNode")[0],
+            targets=graph.find(_as_list(self.target_nodes), "targetNodes"),
+            depth_max=None if self.max_depth < 0 else self.max_depth,
+            is_depth_first=isinstance(self, Dfs),
+        )
+        return Outcome(TraversalResult(graph, forest))
+
+
+class Dfs(Bfs, kw_only=True):
+    """Depth-first search: the nodes in the order in which they are visited, up to the first of `targetNodes`."""
+
+    NAME = "dfs"
+
+
+ALGORITHMS = (SingleSource, DeltaStepping, Dijkstra, AStar, Yens, Bfs, Dfs)

@@ -1,0 +1,273 @@
+"""The procedures that make, list and drop projections."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from msgspec import field
+
+from samyama._engine.gds.catalog import Caller, Entry
+from samyama._engine.gds.configuration import JobKeys, Keys, Name, as_map, names_in, read_all
+from samyama._engine.gds.declaration import ESTIMATE, Stopwatch, estimate_row, gds, size_text
+from samyama._engine.gds.distribution import distribution
+from samyama._engine.gds.native import NativeKeys, NativeProjection, SizeKeys
+from samyama._engine.gds.projection import (
+    NodeProperty,
+    Projection,
+    RelationshipProperty,
+    Relationships,
+    Subgraph,
+)
+from samyama._engine.procedures import Map, ProcedureError
+
+_PROJECTED = "graphName :: STRING, nodeCount :: INTEGER, relationshipCount :: INTEGER, projectMillis :: INTEGER"
+_DESCRIBED = (
+    "graphName :: STRING, database :: STRING, databaseLocation :: STRING, memoryUsage :: STRING,"
+    " sizeInBytes :: INTEGER, nodeCount :: INTEGER, relationshipCount :: INTEGER, configuration :: MAP,"
+    " density :: FLOAT, creationTime :: ZONED DATETIME, modificationTime :: ZONED DATETIME, schema :: MAP,"
+    " schemaWithOrientation :: MAP"
+)
+#: The memory of the description of one property of one label.
+_SCHEMA_ENTRY_BYTES = 160
+
+
+def _added(
+    caller: Caller, name: str, projection: Projection, stopwatch: Stopwatch
+) -> dict[str, Any]:
+    caller.add(name, projection)
+    return {
+        "graphName": name,
+        "nodeCount": projection.ids.count,
+        "relationshipCount": projection.relationship_count,
+        "projectMillis": stopwatch.lap_ms(),
+    }
+
+
+@gds(
+    "gds.graph.project(graphName :: STRING, nodeProjection :: ANY, relationshipProjection :: ANY,"
+    f" configuration = {{}} :: MAP) :: (nodeProjection :: MAP, relationshipProjection :: MAP, {_PROJECTED})"
+)
+def project(
+    caller: Caller, name: str, nodes: object, relationships: object, given: Map
+) -> Iterator[Map]:
+    """Copy the nodes with some labels, and the relationships of some types between them, into a projection."""
+    (job, keys), stopwatch = read_all(given, JobKeys, NativeKeys), Stopwatch()
+    caller.check_new(name)
+    with caller.job("Loading", job):
+        projection = NativeProjection(caller.engine, nodes, relationships, keys).load()
+    yield {**projection.configuration, **_added(caller, name, projection, stopwatch)}
+
+
+@gds(
+    "gds.graph.project.estimate(nodeProjection :: ANY, relationshipProjection :: ANY, configuration = {} :: MAP)"
+    f" :: ({ESTIMATE})"
+)
+def estimate(caller: Caller, nodes: object, relationships: object, given: Map) -> Iterator[Map]:
+    """The memory that gds.graph.project would reserve."""
+    _, keys, size = read_all(given, JobKeys, NativeKeys, SizeKeys)
+    native = NativeProjection(caller.engine, nodes, relationships, keys)
+    native.assume(size)
+    yield estimate_row(caller, native.memory_bytes, native.node_count, native.relationship_count)
+
+
+def _of_rows(
+    outputs: list[Any], undirected: list[str], configuration: Map, *, are_stored: bool
+) -> Projection:
+    ids, labels, properties, types = outputs
+    if unknown := set(undirected) - {"*", *(name for name, *_ in types)}:
+        raise ProcedureError(
+            f"`undirectedRelationshipTypes` has {sorted(unknown)[:10]}, and no row has"
+        )
+    relationships = {
+        name: Relationships(
+            adjacency,
+            "*" in undirected or name in undirected,
+            dict(zip(keys, map(RelationshipProperty, arrays), strict=True)),
+        )
+        for name, adjacency, arrays, keys in types
+    }
+    node_properties = {
+        key: NodeProperty(values, frozenset(owners)) for key, values, owners in properties
+    }
+    return Projection(ids, dict(labels), node_properties, relationships, configuration, are_stored)
+
+
+class _RowKeys(Keys, kw_only=True):
+    undirected_relationship_types: list[Name] = field(default_factory=list)
+    #: A hint. An algorithm that needs the incoming relationships finds them either way.
+    inverse_indexed_relationship_types: list[Name] = field(default_factory=list)
+
+
+@gds(
+    "gds.graph.project.rows(graphName :: STRING, rows :: LIST<ANY>, areStored :: BOOLEAN, configuration = {} :: MAP)"
+    " :: (value :: MAP)",
+    engine_arguments=("rows",),
+)
+def project_rows(caller: Caller, name: str, _: None, are_stored: bool, given: Map) -> Iterator[Map]:
+    """The work of the aggregating function gds.graph.project. A row is a list of two ids and a `dataConfig`."""
+    (job, keys), stopwatch = read_all(given, JobKeys, _RowKeys), Stopwatch()
+    caller.check_new(name)
+    undirected = keys.undirected_relationship_types
+    with caller.job("Loading", job):
+        outputs = caller.engine.compute("read_rows", undirected=tuple(undirected))
+    shown = {"undirectedRelationshipTypes": sorted(set(undirected))}
+    projection = _of_rows(outputs, undirected, shown, are_stored=are_stored)
+    yield {
+        "value": {
+            "configuration": as_map(keys),
+            "query": "",
+            **_added(caller, name, projection, stopwatch),
+        }
+    }
+
+
+class _QueryKeys(Keys, kw_only=True):
+    parameters: dict[str, Any] = field(default_factory=dict)
+    validate_relationships: bool = True
+
+
+@gds(
+    "gds.graph.project.cypher(graphName :: STRING, nodeQuery :: STRING, relationshipQuery :: STRING,"
+    f" configuration = {{}} :: MAP) :: (nodeQuery :: STRING, relationshipQuery :: STRING, {_PROJECTED})"
+)
+def project_cypher(
+    caller: Caller, name: str, nodes: str, relationships: str, given: Map
+) -> Iterator[Map]:
+    """Make a projection of two queries. The first returns `id` and `labels`, and the second `source`, `target` and
+    `type`. Further columns are properties.
+    """
+    (job, keys), stopwatch = read_all(given, JobKeys, _QueryKeys), Stopwatch()
+    caller.check_new(name)
+    queries = {"nodeQuery": nodes, "relationshipQuery": relationships}
+    with caller.job("Loading", job):
+        outputs = caller.engine.compute(
+            "read_queries",
+            node_query=nodes,
+            relationship_query=relationships,
+            parameters=keys.parameters,
+            is_error=keys.validate_relationships,
+        )
+    shown = {key: text[:10_000] for key, text in queries.items()}
+    yield queries | _added(caller, name, _of_rows(outputs, [], shown, are_stored=True), stopwatch)
+
+
+def _type_text(type_name: str, default: object, *words: str, is_persistent: bool) -> str:
+    missing = {"Integer": str(-(2**63)), "Float": "NaN"}.get(type_name, "null")
+    default = missing if default is None else default
+    parts = (f"DefaultValue({default})", "PERSISTENT" if is_persistent else "TRANSIENT", *words)
+    return f"{type_name} ({', '.join(parts)})"
+
+
+def _is_schema_yielded(caller: Caller) -> bool:
+    return any(map(caller.engine.is_yielded, ("schema", "schemaWithOrientation")))
+
+
+def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, Any]:
+    """Whoever may not read a projection only learns its name and its memory."""
+    projection, is_readable = entry.projection, caller.may_read(entry)
+    count, relationship_count = projection.ids.count, projection.relationship_count
+    if has_schema:
+        entries = sum(len(column.labels) for column in projection.node_properties.copy().values())
+        caller.engine.context.allocate(_SCHEMA_ENTRY_BYTES * entries)
+    nodes = {
+        label: {
+            key: _type_text(one.values.type_name, one.default, is_persistent=one.is_persistent)
+            for key, one in projection.node_properties.copy().items()
+            if label in one.labels
+        }
+        for label in projection.labels
+        if has_schema
+    }
+    types: dict[str, Map] = {
+        name: {
+            "direction": "UNDIRECTED" if one.is_undirected else "DIRECTED",
+            "properties": {
+                key: _type_text(
+                    "Float",
+                    own.default,
+                    f"Aggregation.{own.aggregation}",
+                    is_persistent=own.is_persistent,
+                )
+                for key, own in one.properties.items()
+            },
+        }
+        for name, one in projection.relationships.copy().items()
+        if has_schema
+    }
+    schema = {"graphProperties": {}, "nodes": nodes, "relationships": types}
+    content = {
+        "nodeCount": count,
+        "relationshipCount": relationship_count,
+        "density": relationship_count / (count * (count - 1)) if count > 1 else 0.0,
+        "schema": schema
+        | {"relationships": {name: one["properties"] for name, one in types.items()}},
+        "schemaWithOrientation": schema,
+    }
+    return {
+        **(content if is_readable else dict.fromkeys(content)),
+        "graphName": entry.name,
+        "database": caller.database,
+        "databaseLocation": "local" if projection.are_stored else "none",
+        "memoryUsage": size_text(projection.memory_bytes),
+        "sizeInBytes": projection.memory_bytes,
+        "configuration": {
+            **(projection.configuration if is_readable else {}),
+            "username": entry.user,
+        },
+        "creationTime": projection.created_at,
+        "modificationTime": projection.modified_at,
+    }
+
+
+@gds(f"gds.graph.list(graphName = '' :: STRING) :: (degreeDistribution :: MAP, {_DESCRIBED})")
+def list_graphs(caller: Caller, name: str | None) -> Iterator[Map]:
+    """Your projections of this database, and those of the users whose transactions you may terminate."""
+    own, has_schema = caller.find(name or ""), _is_schema_yielded(caller)
+    has_degrees = caller.engine.is_yielded("degreeDistribution")
+    for entry in [own] if own else caller.entries():
+        if not name or entry.name == name:
+            degrees = None
+            if has_degrees and caller.may_read(entry):
+                graph = Subgraph(caller.engine, entry.projection, "*", "*").topology()
+                (scores,) = caller.engine.compute("degree", graph=graph, orientation="NATURAL")
+                degrees = distribution(caller.engine, scores, "degrees")
+            yield {
+                "degreeDistribution": degrees,
+                **_described(caller, entry, has_schema=has_schema),
+            }
+
+
+@gds("gds.graph.exists(graphName :: STRING) :: (graphName :: STRING, exists :: BOOLEAN)")
+def exists(caller: Caller, name: str) -> Iterator[Map]:
+    """Whether you have a projection with this name."""
+    yield {"graphName": name, "exists": caller.find(name) is not None}
+
+
+@gds(
+    "gds.graph.drop(graphName :: ANY, failIfMissing = true :: BOOLEAN, dbName = '' :: STRING,"
+    f" username = '' :: STRING) :: ({_DESCRIBED})"
+)
+def drop(
+    caller: Caller, given: object, must_exist: bool | None, database: str | None, user: str | None
+) -> list[Map]:
+    """Free a projection, or a list of them. With `username`, they are those of a user whose transactions you may
+    terminate.
+    """
+    if database and database.lower() != caller.database:
+        raise ProcedureError(
+            f"a projection of `{database[:100]}` can only be dropped in a session on that database"
+        )
+    others = [entry for entry in caller.entries() if entry.user == user] if user else []
+    entries = []
+    for name in names_in(given, "`graphName`"):
+        own = caller.find(name)
+        found = [entry for entry in others if entry.name == name] if user else [own] if own else []
+        if not found and must_exist is not False:
+            raise caller.missing(name)
+        entries += found
+    has_schema = _is_schema_yielded(caller)
+    rows: list[Map] = [_described(caller, entry, has_schema=has_schema) for entry in entries]
+    for entry in entries:
+        caller.remove(entry)
+    return rows

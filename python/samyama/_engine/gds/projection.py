@@ -1,0 +1,207 @@
+"""A copy of a part of a graph in compact arrays, and the part of it on which one algorithm runs."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import Any, TypeVar
+
+from samyama._engine.gds.engine import Array, Engine
+from samyama._engine.procedures import ProcedureError
+
+__all__ = [
+    "ALL",
+    "NodeProperty",
+    "Projection",
+    "RelationshipProperty",
+    "Relationships",
+    "Subgraph",
+    "chosen",
+]
+
+#: The label or type that ``*`` has in a projection.
+ALL = "__ALL__"
+#: A projection has at most this many labels, types, and properties of each kind.
+NAMES_MAX = 1_000
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class NodeProperty:
+    #: A value for each node of the projection.
+    values: Array
+    #: The labels whose nodes have the property.
+    labels: frozenset[str]
+    default: Any = None
+    #: Whether it is a copy of a property in the database.
+    is_persistent: bool = False
+
+
+@dataclass(frozen=True)
+class RelationshipProperty:
+    values: Array
+    default: float | None = None
+    aggregation: str = "NONE"
+    is_persistent: bool = False
+
+
+@dataclass(frozen=True)
+class Relationships:
+    """Those of one type. An undirected relationship is there in both directions."""
+
+    adjacency: Array
+    is_undirected: bool
+    properties: Mapping[str, RelationshipProperty]
+
+
+@dataclass
+class Projection:
+    """Calls that run at the same time share it. So they only change its dictionaries by single operations."""
+
+    #: The ids of the nodes in ascending order. The index of a node is its position.
+    ids: Array
+    #: The positions of the nodes with each label.
+    labels: Mapping[str, Array]
+    node_properties: dict[str, NodeProperty]
+    relationships: dict[str, Relationships]
+    configuration: Mapping[str, Any]
+    #: Whether the ids are those of nodes in the database, and not any numbers.
+    are_stored: bool = True
+    created_at: datetime = field(default_factory=lambda: datetime.now(UTC))
+    modified_at: datetime = field(default_factory=lambda: datetime.now(UTC))
+
+    def __post_init__(self) -> None:
+        if max(map(len, (self.labels, self.node_properties, self.relationships))) > NAMES_MAX:
+            raise ProcedureError(
+                f"a projection has at most {NAMES_MAX} labels, types and properties"
+            )
+
+    @property
+    def relationship_count(self) -> int:
+        return sum(one.adjacency.count for one in list(self.relationships.values()))
+
+    @property
+    def memory_bytes(self) -> int:
+        arrays = [self.ids, *self.labels.values()]
+        arrays += [one.values for one in list(self.node_properties.values())]
+        for one in list(self.relationships.values()):
+            arrays += [one.adjacency, *(own.values for own in one.properties.values())]
+        return sum(array.memory_bytes for array in arrays)
+
+    def add(self, table: dict[str, T], name: str, entry: T) -> None:
+        """Puts a new node property or type into its dictionary."""
+        self.check_new(table, name)
+        if table.setdefault(name, entry) is not entry:
+            self.check_new(table, name)
+        self.modified_at = datetime.now(UTC)
+
+    def check_new(self, table: Mapping[str, object], name: str) -> None:
+        what = "Node property" if table is self.node_properties else "Relationship type"
+        if name in table or name == "*":
+            raise ProcedureError(f"{what} `{name}` already exists in the in-memory graph.")
+        if len(table) >= NAMES_MAX:
+            raise ProcedureError(f"a projection has at most {NAMES_MAX} types and properties")
+
+    def positions_of(self, engine: Engine, labels: Collection[str]) -> Array | None:
+        """Returns the positions of the nodes that have one of the labels, or None if these are all."""
+        arrays = tuple(self.labels[label] for label in labels)
+        if len(arrays) == len(self.labels):
+            return None
+        positions: Array = (
+            arrays[0] if len(arrays) == 1 else engine.compute("union", arrays=arrays)[0]
+        )
+        return None if positions.count == self.ids.count else positions
+
+
+def chosen(names: Iterable[str], table: Mapping[str, T], what: str) -> dict[str, T]:
+    """Returns the entries with these names. ``*`` stands for all."""
+    table, names = dict(table), list(names)
+    if missing := [name for name in names if name not in table and name != "*"]:
+        raise ProcedureError(
+            f"Could not find the specified {what} of {missing[:10]}. Available are {sorted(table)[:50]}"
+        )
+    return table if "*" in names else {name: table[name] for name in names}
+
+
+class Subgraph:
+    """The nodes with some labels of a projection, and the relationships of some types between them.
+
+    Its nodes have positions of their own, from 0.
+    """
+
+    def __init__(
+        self, engine: Engine, projection: Projection, labels: Iterable[str], types: Iterable[str]
+    ) -> None:
+        self.engine, self.projection = engine, projection
+        self.labels = frozenset(chosen(labels, projection.labels, "`nodeLabels`"))
+        self.types = chosen(types, projection.relationships, "`relationshipTypes`")
+        #: The positions of its nodes in the projection. None if it has all.
+        self.positions = projection.positions_of(engine, self.labels)
+        self.ids = engine.gather(projection.ids, self.positions)
+
+    @property
+    def node_count(self) -> int:
+        return self.ids.count
+
+    @property
+    def relationship_count(self) -> int:
+        """It includes those to other nodes of the projection."""
+        return sum(one.adjacency.count for one in self.types.values())
+
+    def topology(self, weight_key: str | None = None) -> tuple[Array, Array | None]:
+        """Returns the operand ``graph``. It is a copy unless it has all nodes and one type."""
+        if lacking := [
+            name
+            for name, one in self.types.items()
+            if weight_key and weight_key not in one.properties
+        ]:
+            raise ProcedureError(
+                f"Relationship weight property `{weight_key}` not found in relationship types {lacking[:10]}"
+            )
+        graphs = tuple(
+            (one.adjacency, one.properties[weight_key].values if weight_key else None)
+            for one in self.types.values()
+        )
+        if len(graphs) == 1 and self.positions is None:
+            return graphs[0]
+        count = self.projection.ids.count
+        memory_bytes = 24 * count + (24 if weight_key else 8) * self.relationship_count
+        adjacency, weights = self.engine.compute(
+            "select", memory_bytes, graphs=graphs, count=count, positions=self.positions
+        )
+        return adjacency, weights
+
+    def require_undirected(self) -> None:
+        if directed := [name for name, one in self.types.items() if not one.is_undirected]:
+            raise ProcedureError(
+                f"This algorithm requires relationship projections to be UNDIRECTED, and {directed[:10]} are not."
+                " Project them with `orientation: 'UNDIRECTED'`, or use gds.graph.relationships.toUndirected"
+            )
+
+    def node_property(self, key: str, *type_names: str) -> Array:
+        """Returns a property that all labels must have. With ``type_names``, it must have one of these types."""
+        found = self.projection.node_properties.get(key)
+        if found is None or not self.labels <= found.labels:
+            lacking = sorted(self.labels - (found.labels if found else frozenset()))
+            raise ProcedureError(
+                f"Node property `{key}` not found for the labels {lacking[:10]} of the projection"
+            )
+        if type_names and found.values.type_name not in type_names:
+            raise ProcedureError(
+                f"`{key}` must have the type {' or '.join(type_names)}, and has {found.values.type_name}"
+            )
+        return self.engine.gather(found.values, self.positions)
+
+    def find(self, ids: Iterable[int], what: str) -> tuple[int, ...]:
+        """Returns the positions of nodes."""
+        wanted = tuple(ids)
+        (positions,) = self.engine.compute("find", 0, ids=self.ids, wanted=wanted)
+        if missing := [
+            one for one, position in zip(wanted, positions, strict=True) if position is None
+        ]:
+            raise ProcedureError(
+                f"{what} nodes do not exist in the in-memory graph: {missing[:10]}"
+            )
+        return tuple(positions)

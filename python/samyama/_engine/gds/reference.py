@@ -1,0 +1,60 @@
+"""Writes ``docs/cypher/algorithms.md``, the page that lists each algorithm with its keys."""
+
+from __future__ import annotations
+
+import inspect
+
+from msgspec import NODEFAULT
+from msgspec.structs import fields
+
+from samyama._engine.gds.configuration import JobKeys, Keys
+from samyama._engine.gds.modes import SubgraphKeys, mode_keys
+from samyama._engine.gds.procedures import ALGORITHMS
+from samyama._engine.procedures.defined import constant
+
+__all__ = ["render"]
+
+_HEAD = """# Graph algorithms
+
+[Run graph algorithms](../howto/run_graph_algorithms.md) explains projections and modes, and
+[Procedures](procedures.md#gds) has the other procedures `gds.*`. This page is generated from the declarations.
+
+Each algorithm is called as `gds.NAME.MODE(graphName, configuration)`, and has `gds.NAME.MODE.estimate`. A key without
+a default must be given. All algorithms have these keys: {common}.
+The modes other than `stream` also return their times and the `configuration`.
+
+Two limits hold for all of them:
+
+- **A statement that writes and also projects or mutates can starve.** It runs again whenever others have changed
+  what it read, and [never makes them wait](../concepts/transactions.md), so under contention every attempt can fail.
+  Project and mutate in statements of their own, and store results with the mode `write`.
+- **`gds.util.asNode` returns null outside the parts of a composite query**, because an id only has a meaning in one
+  graph. Call it inside the `CALL {{ USE … }}` that runs the algorithm.
+"""
+
+
+def _keys(*kinds: type[Keys]) -> str:
+    listed = []
+    for field in (field for kind in kinds for field in fields(kind)):
+        default = field.default if field.default_factory is NODEFAULT else field.default_factory()
+        listed.append(
+            f"`{field.encode_name}{'' if default is NODEFAULT else f' = {constant(default)}'}`"
+        )
+    return ", ".join(listed)
+
+
+def render() -> str:
+    """Returns the whole page as Markdown."""
+    parts = [_HEAD.format(common=_keys(SubgraphKeys, JobKeys))]
+    for kind in ALGORITHMS:
+        parts += [
+            f"\n## gds.{kind.NAME}\n\n{' '.join(inspect.cleandoc(kind.__doc__ or '').split())}\n\n"
+        ]
+        lines = {
+            "Keys": _keys(kind),
+            **{f"Keys of `{mode}`": _keys(keys) for mode, keys in mode_keys(kind).items()},
+            "Columns of `stream`": f"`{kind.STREAM}`",
+            "Columns of the other modes": kind.STATISTICS and f"`{kind.STATISTICS}`",
+        }
+        parts += [f"- {title}: {text}\n" for title, text in lines.items() if text]
+    return "".join(parts)

@@ -1,0 +1,243 @@
+"""What an algorithm has computed, and how that is streamed, added to its projection, or written to the database."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, ClassVar
+
+from samyama._base.escaping import quoted_name
+from samyama._engine.gds.configuration import Keys, Name
+from samyama._engine.gds.engine import Array, Engine
+from samyama._engine.gds.projection import (
+    NodeProperty,
+    RelationshipProperty,
+    Relationships,
+    Subgraph,
+)
+from samyama._engine.procedures import ProcedureError
+
+__all__ = [
+    "NodeResult",
+    "PairResult",
+    "PathResult",
+    "Result",
+    "TraversalResult",
+    "add_relationships",
+    "write_node_property",
+    "write_relationships",
+]
+
+
+def write_node_property(engine: Engine, ids: Array, key: str, values: Array) -> int:
+    """Sets a property, and returns on how many nodes. It skips null, NaN, and nodes that were deleted."""
+    query = f"""
+        UNWIND $rows AS row WITH row WHERE row[1] = row[1]
+        MATCH (n) WHERE id(n) = row[0] SET n.{quoted_name(key)} = row[1] RETURN count(*)"""
+    return engine.commit(query, (ids,), values)
+
+
+def write_relationships(
+    engine: Engine, type_name: str, sources: Array, targets: Array, properties: Mapping[str, Array]
+) -> int:
+    """Creates relationships between the nodes with these ids that still exist, and returns how many."""
+    entries = ", ".join(f"{quoted_name(key)}: row[{at}]" for at, key in enumerate(properties, 2))
+    query = f"""
+        UNWIND $rows AS row MATCH (a) WHERE id(a) = row[0] MATCH (b) WHERE id(b) = row[1]
+        CREATE (a)-[:{quoted_name(type_name)} {{{entries}}}]->(b) RETURN count(*)"""
+    return engine.commit(query, (sources, targets), *properties.values())
+
+
+def add_relationships(
+    graph: Subgraph,
+    type_name: str,
+    ends: Sequence[Array],
+    properties: Mapping[str, Array],
+    aggregations: tuple[str, ...] | None = None,
+    *,
+    is_undirected: bool = False,
+) -> int:
+    """Adds a type to the projection, and returns its size. ``ends`` are positions in the subgraph."""
+    engine, projection = graph.engine, graph.projection
+    sources, targets = (
+        end if graph.positions is None else engine.gather(graph.positions, end) for end in ends
+    )
+    adjacency, arrays = engine.compute(
+        "connect",
+        24 * projection.ids.count
+        + sources.count * (1 + is_undirected) * (32 + 16 * len(properties)),
+        count=projection.ids.count,
+        sources=sources,
+        targets=targets,
+        properties=tuple(properties.values()),
+        undirected=is_undirected,
+        aggregations=aggregations,
+    )
+    added = dict(zip(properties, map(RelationshipProperty, arrays), strict=True))
+    projection.add(
+        projection.relationships, type_name, Relationships(adjacency, is_undirected, added)
+    )
+    return int(adjacency.count)
+
+
+class _MutateNodes(Keys, kw_only=True):
+    mutate_property: Name
+
+
+class _WriteNodes(Keys, kw_only=True):
+    write_property: Name
+
+
+@dataclass
+class NodeResult:
+    """A value for each node."""
+
+    KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutateNodes, "write": _WriteNodes}
+    COUNT: ClassVar[str] = "nodePropertiesWritten"
+
+    graph: Subgraph
+    #: The values that are stored, by the prefix of their property. Most algorithms have only the empty one.
+    properties: Mapping[str, Array]
+    #: Returns the columns of the mode ``stream`` behind the id.
+    streamed: Callable[[], Sequence[Array | None]] | None = None
+    #: The positions of the nodes that are streamed and written. None stands for all.
+    kept: Array | None = None
+
+    def stream(self) -> None:
+        columns = (
+            self.graph.ids,
+            *(self.streamed() if self.streamed else self.properties.values()),
+        )
+        self.graph.engine.emit(
+            *(one and self.graph.engine.gather(one, self.kept) for one in columns)
+        )
+
+    def mutate(self, keys: Any) -> int:
+        graph, projection = self.graph, self.graph.projection
+        if self.kept is not None:
+            raise ProcedureError(
+                "a least size of communities only applies to the modes stream and write"
+            )
+        for prefix in self.properties:
+            projection.check_new(projection.node_properties, prefix + keys.mutate_property)
+        for prefix, values in self.properties.items():
+            if graph.positions is not None:
+                count = projection.ids.count
+                memory_bytes = count * (8 + values.memory_bytes // max(values.count, 1))
+                (values,) = graph.engine.compute(
+                    "scatter", memory_bytes, values=values, positions=graph.positions, count=count
+                )
+            projection.add(
+                projection.node_properties,
+                prefix + keys.mutate_property,
+                NodeProperty(values, graph.labels),
+            )
+        return graph.node_count * len(self.properties)
+
+    def write(self, keys: Any) -> int:
+        engine = self.graph.engine
+        ids = engine.gather(self.graph.ids, self.kept)
+        return sum(
+            write_node_property(
+                engine, ids, prefix + keys.write_property, engine.gather(values, self.kept)
+            )
+            for prefix, values in self.properties.items()
+        )
+
+
+class _MutateType(Keys, kw_only=True):
+    mutate_relationship_type: Name
+
+
+class _MutatePairs(_MutateType, kw_only=True):
+    mutate_property: Name
+
+
+class _WritePairs(_WriteNodes, kw_only=True):
+    write_relationship_type: Name
+
+
+@dataclass
+class PairResult:
+    """Pairs of nodes by their positions, each with a similarity."""
+
+    KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutatePairs, "write": _WritePairs}
+    COUNT: ClassVar[str] = "relationshipsWritten"
+
+    graph: Subgraph
+    ends: Sequence[Array]
+    similarities: Array
+
+    def _ids(self) -> list[Array]:
+        return [self.graph.engine.gather(self.graph.ids, end) for end in self.ends]
+
+    def stream(self) -> None:
+        self.graph.engine.emit(*self._ids(), self.similarities)
+
+    def mutate(self, keys: Any) -> int:
+        properties = {keys.mutate_property: self.similarities}
+        return add_relationships(self.graph, keys.mutate_relationship_type, self.ends, properties)
+
+    def write(self, keys: Any) -> int:
+        (sources, targets), properties = self._ids(), {keys.write_property: self.similarities}
+        return write_relationships(
+            self.graph.engine, keys.write_relationship_type, sources, targets, properties
+        )
+
+
+class _WritePaths(Keys, kw_only=True):
+    write_relationship_type: Name
+    write_node_ids: bool = False
+    write_costs: bool = False
+
+
+@dataclass
+class PathResult:
+    """Paths from one node. Each is stored as one relationship from its start to its end."""
+
+    KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutateType, "write": _WritePaths}
+    COUNT: ClassVar[str] = "relationshipsWritten"
+    IS_TRAVERSAL: ClassVar[bool] = False
+
+    graph: Subgraph
+    #: The arrays of ``PathForest`` in ``crates/algorithms/src/paths``: nodes, previous steps, costs and last steps.
+    forest: Sequence[Array]
+
+    def _with_ids(self) -> tuple[Array, ...]:
+        return (self.graph.engine.gather(self.graph.ids, self.forest[0]), *self.forest[1:])
+
+    def _relationships(self) -> tuple[Sequence[Array], dict[str, Array]]:
+        sources, targets, costs = self.graph.engine.compute(
+            "path_ends", forest=tuple(self.forest), is_traversal=self.IS_TRAVERSAL
+        )
+        return (sources, targets), {} if self.IS_TRAVERSAL else {"totalCost": costs}
+
+    def stream(self) -> None:
+        are_stored = self.graph.projection.are_stored
+        self.graph.engine.emit_paths(
+            self._with_ids(), is_traversal=self.IS_TRAVERSAL, are_stored=are_stored
+        )
+
+    def mutate(self, keys: Any) -> int:
+        return add_relationships(self.graph, keys.mutate_relationship_type, *self._relationships())
+
+    def write(self, keys: Any) -> int:
+        engine, (ends, properties) = self.graph.engine, self._relationships()
+        if keys.write_node_ids or keys.write_costs:
+            nodes, costs = engine.compute("path_lists", forest=self._with_ids())
+            properties |= {"nodeIds": nodes} if keys.write_node_ids else {}
+            properties |= {"costs": costs} if keys.write_costs else {}
+        sources, targets = (engine.gather(self.graph.ids, end) for end in ends)
+        return write_relationships(
+            engine, keys.write_relationship_type, sources, targets, properties
+        )
+
+
+class TraversalResult(PathResult):
+    """The order in which nodes were visited. It is stored as a relationship from each node to the next one."""
+
+    KEYS: ClassVar[Mapping[str, type[Keys]]] = {"mutate": _MutateType}
+    IS_TRAVERSAL: ClassVar[bool] = True
+
+
+Result = NodeResult | PairResult | PathResult

@@ -1,0 +1,157 @@
+"""Algorithms that find similar nodes."""
+
+from __future__ import annotations
+
+from typing import Annotated, Any, Literal
+
+import msgspec
+
+from samyama._engine.gds.algorithm import Algorithm, Outcome, Size, Weighted, seed_or_random
+from samyama._engine.gds.configuration import Count, Fraction, Name, Positive
+from samyama._engine.gds.distribution import distribution
+from samyama._engine.gds.engine import Array
+from samyama._engine.gds.native import choice
+from samyama._engine.gds.projection import Subgraph
+from samyama._engine.gds.results import PairResult
+from samyama._engine.procedures import ProcedureError
+
+__all__ = ["ALGORITHMS"]
+
+_PAIR = "node1 :: INTEGER, node2 :: INTEGER, similarity :: FLOAT"
+_PAIRS = "nodesCompared :: INTEGER, similarityPairs :: INTEGER, similarityDistribution :: MAP"
+#: A pair in the lists of the search, in the growing array that is made of them, and in the result.
+_PAIR_BYTES = 96
+#: For each type of property, its metrics. The first is the default.
+_METRICS = {
+    "Integer": ("LONG_PROPERTY_METRIC",),
+    "Float": ("DOUBLE_PROPERTY_METRIC",),
+    "List of Integer": ("JACCARD", "OVERLAP"),
+    "List of Float": ("COSINE", "EUCLIDEAN", "PEARSON"),
+}
+
+
+def _paired(graph: Subgraph, arrays: list[Array], **statistics: object) -> Outcome:
+    *ends, similarities = arrays
+    return Outcome(
+        PairResult(graph, ends, similarities),
+        lambda: {
+            "similarityPairs": similarities.count,
+            "similarityDistribution": distribution(graph.engine, similarities, "similarities"),
+            **statistics,
+        },
+    )
+
+
+class NodeSimilarity(Weighted, kw_only=True):
+    """Node similarity: for each node, the `topK` nodes whose relationships lead to the most similar sets of nodes."""
+
+    NAME, RESULT, STREAM, STATISTICS, BYTES = (
+        "nodeSimilarity",
+        PairResult,
+        _PAIR,
+        _PAIRS,
+        (64, 36, 40),
+    )
+
+    similarity_metric: str = "JACCARD"
+    similarity_cutoff: Fraction = 1e-42
+    degree_cutoff: Positive = 1
+    upper_degree_cutoff: Positive = 2**31 - 1
+    top_k: Positive = 10
+    top_n: Count = 0
+    #: The least similar pairs cannot be asked for. Clients send these keys with their defaults.
+    bottom_k: Literal[10] = 10
+    bottom_n: Literal[0] = 0
+    #: It lets GDS skip the pairs in different components. Here those are only looked at with the cutoff 0.
+    use_components: bool = False
+
+    def memory_bytes(self, size: Size) -> int:
+        pairs = min(size.nodes, size.relationships) * min(self.top_k, size.nodes)
+        return super().memory_bytes(size) + _PAIR_BYTES * pairs
+
+    def run(self, graph: Subgraph) -> Outcome:
+        self.similarity_metric = choice(
+            self.similarity_metric, ("JACCARD", "OVERLAP", "COSINE"), "similarityMetric"
+        )
+        if self.use_components and not self.similarity_cutoff:
+            raise ProcedureError("`useComponents` needs a `similarityCutoff` above 0")
+        *arrays, compared = self.compute(
+            graph,
+            "node_similarity",
+            metric=self.similarity_metric,
+            cutoff=self.similarity_cutoff,
+            top_k=self.top_k,
+            top_n=self.top_n,
+            degree_min=self.degree_cutoff,
+            degree_max=self.upper_degree_cutoff,
+        )
+        return _paired(graph, arrays, nodesCompared=compared)
+
+
+class Knn(Algorithm, kw_only=True):
+    """K-nearest neighbors: for each node, approximately the `topK` nodes with the most similar properties."""
+
+    NAME, RESULT, STREAM, BYTES = "knn", PairResult, _PAIR, (80, 0, 4)
+    STATISTICS = f"ranIterations :: INTEGER, didConverge :: BOOLEAN, nodePairsConsidered :: INTEGER, {_PAIRS}"
+
+    #: A name, a map from names to metrics, or a list of these.
+    node_properties: Name | dict[Name, str] | list[Name | dict[Name, str]]
+    top_k: Positive = 10
+    similarity_cutoff: Fraction = 0.0
+    sample_rate: Annotated[float, msgspec.Meta(gt=0.0, le=1.0)] = 0.5
+    delta_threshold: Fraction = 0.001
+    max_iterations: Positive = 100
+    random_joins: Count = 10
+    random_seed: int | None = None
+    perturbation_rate: Annotated[float, msgspec.Meta(ge=0.0, le=0.0)] = 0.0
+    initial_sampler: str = "UNIFORM"
+
+    def memory_bytes(self, size: Size) -> int:
+        return super().memory_bytes(size) + 2 * _PAIR_BYTES * size.nodes * min(
+            max(self.top_k, 10), size.nodes
+        )
+
+    def _properties(self, graph: Subgraph) -> tuple[tuple[str, Array, str], ...]:
+        found: dict[str, Any] = {}
+        for one in (
+            self.node_properties
+            if isinstance(self.node_properties, list)
+            else [self.node_properties]
+        ):
+            for key, metric in ({one: "DEFAULT"} if isinstance(one, str) else one).items():
+                values = graph.node_property(key)
+                metrics = _METRICS[values.type_name]
+                found[key] = (
+                    key,
+                    values,
+                    choice(metric.upper().replace("DEFAULT", metrics[0]), metrics, key),
+                )
+        if not found:
+            raise ProcedureError("`nodeProperties` must not be empty")
+        self.node_properties = {key: metric for key, _, metric in found.values()}
+        return tuple(found.values())
+
+    def run(self, graph: Subgraph) -> Outcome:
+        self.initial_sampler = choice(self.initial_sampler, ("UNIFORM",), "initialSampler")
+        *arrays, rounds, comparisons, has_converged = graph.engine.compute(
+            "knn",
+            self.memory_bytes(Size(graph.node_count, 0, graph.engine.threads)),
+            count=graph.node_count,
+            properties=self._properties(graph),
+            top_k=self.top_k,
+            cutoff=self.similarity_cutoff,
+            rounds=self.max_iterations,
+            seed=seed_or_random(self.random_seed),
+            sample_rate=self.sample_rate,
+            random_joins=self.random_joins,
+            change_min=self.delta_threshold,
+        )
+        statistics = {
+            "ranIterations": rounds,
+            "didConverge": has_converged,
+            "nodePairsConsidered": comparisons,
+        }
+        return _paired(graph, arrays, nodesCompared=graph.node_count, **statistics)
+
+
+ALGORITHMS = (NodeSimilarity, Knn)

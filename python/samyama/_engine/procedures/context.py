@@ -1,0 +1,210 @@
+"""What a Python procedure can ask of the statement that calls it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, NamedTuple
+
+from samyama._engine.procedures.graph_arrays import GraphArrays
+
+__all__ = ["Context", "Outcome", "ProcedureContext", "ProcedureError", "StatusError"]
+
+#: Replaces the id of each node that the calling statement does not see by -1. If such a node was never committed, a
+#: later leader gives its id to another node, which the batches of a running procedure must not change.
+_SEEN_IDS = """
+    UNWIND $ids AS one OPTIONAL MATCH (n) WHERE id(n) = one RETURN collect(coalesce(id(n), -1)) AS ids"""
+
+
+class ProcedureError(Exception):
+    """Fails the calling statement with this message, and with the code ``ProcedureCallFailed``."""
+
+
+class StatusError(Exception):
+    """Fails the calling statement with exactly this message. ``status`` is a code of Neo4j and a GQL status."""
+
+    def __init__(self, status: tuple[str, str], message: str) -> None:
+        super().__init__(message)
+        self.status = status
+
+
+class Outcome(NamedTuple):
+    """How a transaction of :meth:`ProcedureContext.commit` has ended."""
+
+    #: The message of its error if it was rolled back, and None if it was committed.
+    error: str | None
+    #: The sum of the first column of its result, if that has only integers.
+    first_column_sum: int | None = None
+    #: What it has changed, by the names of Bolt, such as ``nodes-created``.
+    counters: tuple[tuple[str, int], ...] = ()
+
+
+class ProcedureContext:
+    """Runs Cypher in the transaction of the caller, with the privileges of the caller's user.
+
+    A query that fails ends the procedure and fails the calling statement, because its changes may be half done.
+    Nodes and relationships are copies from the moment at which they were returned, and can be parameters of later
+    queries.
+
+    A statement runs again after a conflict, and its procedures with it. So they should have no effects outside the
+    graph.
+
+    Examples:
+        >>> @samyama.procedure("example.mark", mode="WRITE", commits=True)
+        ... def mark(context: samyama.ProcedureContext, query: str) -> None:
+        ...     (column,) = context.columns(query)
+        ...     for row in context.run(query):
+        ...         context.commit("CREATE (:Mark {value: $value})", value=row[column])
+        >>> db.register(mark)
+        >>> _ = db.execute("CALL example.mark('UNWIND [1, 2] AS x RETURN x')")
+        >>> db.execute("MATCH (m:Mark) RETURN sum(m.value)").value()
+        [3]
+    """
+
+    def __init__(
+        self, request: Callable[[str, str, object], Any], *, commits: bool = False
+    ) -> None:
+        self._request, self._commits = request, commits
+
+    def run(self, query: str, /, **parameters: object) -> list[dict[str, Any]]:
+        """Runs a query as a part of the calling statement.
+
+        Args:
+            query: The Cypher query. It may write only if the procedure has the mode ``WRITE``.
+            **parameters: Its parameters.
+
+        Returns:
+            All its rows, by the names of their columns.
+        """
+        return self._table("run", query, parameters)
+
+    def columns(self, query: str, /, **parameters: object) -> list[str]:
+        """Compiles a query without running it.
+
+        Args:
+            query: The Cypher query.
+            **parameters: Its parameters.
+
+        Returns:
+            The names of its columns.
+        """
+        return list(self._request("columns", query, parameters)[0])
+
+    def commit(self, query: str, /, **parameters: object) -> Outcome:
+        """Runs a query as a transaction of its own. The procedure must be declared with ``commits=True``.
+
+        Args:
+            query: The Cypher query.
+            **parameters: Its parameters.
+
+        Returns:
+            How the transaction has ended. Its ``error`` is None if it was committed.
+        """
+        reply = self._request("commit", query, parameters)
+        return (
+            Outcome(reply) if isinstance(reply, str) else Outcome(None, reply[0], tuple(reply[1]))
+        )
+
+    def projection(
+        self,
+        name: str,
+        *,
+        labels: Sequence[str] = ("*",),
+        types: Sequence[str] = ("*",),
+        weight: str | None = None,
+        properties: Sequence[str] = (),
+    ) -> GraphArrays:
+        """Reads a projection that the caller's user has made with ``gds.graph.project``.
+
+        In an embedded database, the arrays of a whole projection with one type are the engine's own memory. A worker
+        process gets one copy of them. A member that does not lead fetches them from the leader, within the memory
+        limit of the statement. The user needs the privilege to execute ``gds.graph.arrays.stream``.
+
+        Args:
+            name: The name of the projection.
+            labels: Only the nodes with one of these labels are read.
+            types: Only the relationships of these types are read.
+            weight: The projected property of the relationships that is their weight.
+            properties: The properties of the nodes that are read.
+
+        Returns:
+            The arrays.
+
+        Raises:
+            TypeError: A string is given in place of a list of names.
+            ProcedureError: There is no such projection, or it lacks what is asked for.
+
+        Examples:
+            See :class:`GraphArrays`, whose example calls ``context.projection(name)``.
+        """
+        if any(isinstance(names, str) for names in (labels, types, properties)):
+            raise TypeError("labels, types and properties are lists of names")
+        arrays, values, are_stored = self._request(
+            "projection", name, (labels, types, properties, weight)
+        )
+
+        def write(query: str, **parameters: object) -> int:
+            if not are_stored:
+                raise ProcedureError(f"the ids in `{name}` are not those of nodes in the database")
+            if not self._commits:
+                return int(self.run(query, **parameters)[0]["written"])
+            parameters |= self.run(_SEEN_IDS, ids=parameters["ids"])[0]
+            outcome = self.commit(query, **parameters)
+            if outcome.error is not None:
+                raise ProcedureError(f"{outcome.error} (Earlier batches stay written.)")
+            return outcome.first_column_sum or 0
+
+        return GraphArrays(arrays, values, write)
+
+    def _table(self, kind: str, text: str, data: object) -> list[dict[str, Any]]:
+        columns, rows = self._request(kind, text, data)
+        return [dict(zip(columns, row, strict=True)) for row in rows]
+
+
+class Context(ProcedureContext):
+    """What a built-in procedure can ask besides."""
+
+    def __init__(
+        self,
+        request: Callable[[str, str, object], Any],
+        check: Callable[[], None],
+        has_ended: Callable[[], bool],
+        session_id: int,
+        database_uuid: str,
+    ) -> None:
+        super().__init__(request)
+        #: All calls for the statements of one client's session have the same id, on every database and member.
+        #: A rollback or a reset changes it.
+        self.session_id = session_id
+        self.database_uuid = database_uuid
+        #: Ends the procedure with an exception if its statement has ended.
+        self.check = check
+        #: Returns whether the engine has closed the call, or will close it because its statement is cancelled.
+        #: A client's next statement can begin between the two. Any thread may ask.
+        self.has_ended = has_ended
+
+    def call(self, procedure: str, /, *arguments: object) -> list[dict[str, Any]]:
+        """Returns the rows of another procedure that only reads. All arguments must be given.
+
+        The privileges of that procedure are not checked. A procedure that passes its rows on must declare them itself.
+        """
+        return self._table("call", procedure, arguments)
+
+    def stream(self, query: str, /, **parameters: object) -> Iterator[object]:
+        """Yields the rows of a query while it runs. Only one stream can be open at a time.
+
+        The rows are opaque to Python. As a parameter of another query, each is a map from columns to values.
+        """
+        self._request("stream", query, parameters)
+        while batch := self._request("fetch", "", None):
+            yield from batch
+
+    def allocate(self, size_bytes: int) -> None:
+        """Charges the statement for memory that the procedure is about to allocate, such as a product of its inputs.
+
+        Its arguments and the rows of its queries are charged already.
+        """
+        self._request("allocate", "", size_bytes)
+
+    def request(self, kind: str, text: str, data: object) -> Any:
+        """Sends any request to the engine. It is for the graph algorithms, and for passing on those of users' code."""
+        return self._request(kind, text, data)

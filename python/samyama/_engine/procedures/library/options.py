@@ -1,0 +1,25 @@
+"""Checks the configuration map of a procedure. A key is obeyed or refused, never ignored."""
+
+from typing import TypeVar
+
+import msgspec
+
+from samyama._engine.procedures import Map, ProcedureError
+
+__all__ = ["Options", "read_options"]
+
+
+class Options(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+    """The base of the class whose fields are the keys."""
+
+
+T = TypeVar("T", bound=Options)
+
+
+def read_options(config: Map | None, kind: type[T]) -> T:
+    try:
+        # JavaScript sends whole numbers as floats.
+        return msgspec.convert(dict(config or {}), kind, strict=False)
+    except msgspec.ValidationError as error:
+        keys = ", ".join(field.encode_name for field in msgspec.structs.fields(kind))
+        raise ProcedureError(f"`config` is wrong: {error}. Its keys are {keys}") from None

@@ -1,0 +1,68 @@
+"""All procedures of one node that are not built in."""
+
+from __future__ import annotations
+
+import hashlib
+import threading
+from collections.abc import Callable
+from pathlib import Path
+
+from samyama._engine.config.schema import Settings
+from samyama._engine.procedures import defined
+from samyama._engine.procedures.defined import Definition, Definitions
+from samyama._engine.procedures.host import Hosted, entry_of
+
+__all__ = ["OwnProcedures"]
+
+
+class OwnProcedures:
+    """Reads ``procedures.file``, and starts a worker for ``procedures.modules``.
+
+    Raises: ValueError: the file or a module is wrong; the message names the setting.
+    """
+
+    def __init__(self, settings: Settings) -> None:
+        section = settings.procedures
+        self._lock = threading.Lock()
+        self._code_hash = ""
+        self.close: Callable[[], None] = lambda: None
+        hosted: list[Hosted] = []
+        setting = "procedures.modules"
+        try:
+            if section.modules:
+                from samyama._engine.procedures.workers.pool import WorkerPool
+
+                pool = WorkerPool(section)
+                self._code_hash, self.close, hosted = pool.code_hash, pool.close, [*pool.procedures]
+                self._encode([*hosted])
+            setting = "procedures.file"
+            declared = [one.declaration for one in hosted]
+            queries = defined.read_file(Path(section.file), declared) if section.file else []
+            self.definitions = self._encode([*hosted, *queries])
+        except ValueError as error:
+            self.close()
+            raise ValueError(f"{setting}: {error}") from None
+        own: list[Definition | Hosted] = [*hosted, *queries]
+        self._by_name = {_name_of(one): one for one in own}
+
+    def replace(self, procedure: Definition | Hosted, apply: Callable[[Definitions], None]) -> None:
+        """Adds a procedure in place of any with its name. Nothing changes if it is wrong, or if ``apply`` raises."""
+        with self._lock:
+            by_name = self._by_name | {_name_of(procedure): procedure}
+            apply(self._encode(list(by_name.values())))
+            self._by_name = by_name
+
+    def _encode(self, procedures: list[Definition | Hosted]) -> Definitions:
+        hosted = [one for one in procedures if not isinstance(one, Definition)]
+        queries = defined.encode(
+            [one for one in procedures if isinstance(one, Definition)],
+            [one.declaration for one in hosted],
+        )
+        digest = hashlib.sha256(queries + self._code_hash.encode()).hexdigest()[:16]
+        return Definitions(queries, list(map(entry_of, hosted)), digest if procedures else "")
+
+
+def _name_of(procedure: Definition | Hosted) -> str:
+    if isinstance(procedure, Definition):
+        return defined.parse_signature(procedure.signature)[0].lower()
+    return procedure.declaration.name.lower()

@@ -1,0 +1,42 @@
+"""Writes ``docs/cypher/procedures.md``, the page that lists every procedure."""
+
+from __future__ import annotations
+
+import re
+from itertools import groupby
+
+from samyama._cypher.procedures.signature import Procedure
+from samyama._engine.procedures.defined import built_in
+
+__all__ = ["render"]
+
+HEAD = """# Procedures
+
+What `CALL` finds, with signatures as `SHOW PROCEDURES` tells them. Those of APOC answer as APOC 5.26 does, except
+where they say otherwise; what they cannot do is refused by name. [Procedures of one's own](own_procedures.md)
+stand beside them, and so do [the graph algorithms](algorithms.md).
+This page is generated from the declarations of the procedures.
+"""
+_OF_ALGORITHM = re.compile(
+    r"gds\.(?!graph\.|allShortestPaths\.stream).*\.(stream|stats|mutate|write|estimate)"
+)
+
+
+def render() -> str:
+    """Returns the whole page as Markdown."""
+
+    def family(one: Procedure) -> str:
+        return one.name.split(".")[0]
+
+    parts = [HEAD]
+    listed = (one for one in built_in().all() if not _OF_ALGORITHM.fullmatch(one.name))
+    for name, procedures in groupby(sorted(listed, key=family), family):
+        parts.append(
+            f"\n## {name}\n\n| signature | mode | privileges besides `execute` | |\n| --- | --- | --- | --- |\n"
+        )
+        for one in procedures:
+            signature = one.signature.replace("|", "\\|")
+            parts.append(
+                f"| `{signature}` | {one.mode} | {', '.join(one.privileges)} | {one.description} |\n"
+            )
+    return "".join(parts)

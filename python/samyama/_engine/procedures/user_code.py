@@ -1,0 +1,114 @@
+"""Calls the procedures and functions that a user has written in Python, in a worker or in an embedded database."""
+
+from __future__ import annotations
+
+import importlib
+import re
+import threading
+from collections.abc import Callable, Generator, Sequence
+from functools import partial
+from typing import Any
+
+from samyama._base.shutdown import REGISTERED_CODE
+from samyama._cypher.semantic.signatures import BY_NAME
+from samyama._engine.procedures.context import Context, ProcedureContext, ProcedureError
+from samyama._engine.procedures.declaration import PythonProcedure
+from samyama._engine.procedures.functions import PythonFunction
+from samyama._engine.procedures.host import Rows
+from samyama._engine.procedures.values import ValueChecker
+
+__all__ = ["InProcess", "ThreadState", "UserCode", "check_declaration", "checked_rows", "serve"]
+
+UserCode = PythonProcedure | PythonFunction
+#: A batch of rows ends early when it has this size.
+BATCH_BYTES = 1 << 20
+_QUERIES = ("run", "columns", "commit")
+
+
+def check_declaration(code: object) -> None:
+    """Raises: TypeError, ValueError: a user cannot define this."""
+    if not isinstance(code, UserCode):
+        raise TypeError(f"{code!r} needs the decorator samyama.procedure or samyama.function")
+    declaration = code.declaration
+    name = declaration.name
+    if not re.fullmatch(r"[^\W\d]\w*(\.[^\W\d]\w*)+", name):
+        raise ValueError(f"`{name}` is no name with a namespace, such as `shop.price`")
+    if name.lower() in BY_NAME or name.lower().startswith("graph.by"):
+        raise ValueError(f"there is already a function with the name `{name}`")
+    if declaration.is_internal:
+        raise ValueError(f"{name}: only a built-in procedure can be internal")
+    if declaration.mode not in ("READ", "WRITE"):
+        raise ValueError(f"{name}: the mode is READ or WRITE")
+    if declaration.commits and declaration.mode != "WRITE":
+        raise ValueError(f"{name}: a procedure that commits needs the mode WRITE")
+
+
+def checked_rows(
+    code: UserCode,
+    request: Callable[[str, str, object], Any],
+    values: Sequence[object],
+    database_uuid: str,
+) -> Generator[tuple[object, ...] | None, None, None]:
+    """Calls the code. Its rows and the parameters of its queries are checked."""
+    thread: int | None = threading.get_ident()
+
+    def checking(kind: str, text: str, data: object) -> Any:
+        # Replies come in the order of the requests, so a second thread would get those of the first.
+        if threading.get_ident() != thread:
+            raise ProcedureError(
+                "a context can be used only during its call, and only on the thread of that call"
+            )
+        check = ValueChecker(database_uuid).checked
+        return request(kind, str(check(text, "STRING")), check(data))
+
+    context = ProcedureContext(checking, commits=code.declaration.commits)
+    types, size_bytes = [column.type for column in code.declaration.columns], 0
+    try:
+        for row in code.rows(context, values):
+            checker = ValueChecker(database_uuid)
+            yield tuple(map(checker.checked, row, types))
+            if (size_bytes := size_bytes + checker.size_bytes) > BATCH_BYTES:
+                size_bytes = 0
+                yield None
+    finally:
+        thread = None
+
+
+def serve(context: Context, kind: str, text: str, data: Any) -> Any:
+    """Answers a request of a :class:`ProcedureContext`, in the process of the engine."""
+    if kind in _QUERIES:
+        return context.request(kind, text, data)
+    if kind != "projection":
+        raise ProcedureError(f"`{kind}` is no request")
+    return importlib.import_module("samyama._engine.gds.buffers").lend(context, text, *data)
+
+
+class ThreadState(threading.local):
+    """What one embedded database knows about the current thread."""
+
+    #: Whether the database has started this thread for a call of registered code. The thread ends with that call.
+    is_in_call = False
+
+
+class InProcess:
+    """Code that a program has registered with its embedded database. See ``samyama._engine.procedures.host.Hosted``."""
+
+    is_on_leader = False
+    engine_arguments: tuple[str, ...] = ()
+    is_interruptible = True
+
+    def __init__(self, code: UserCode, thread_state: ThreadState) -> None:
+        self.declaration = code.declaration
+        self._code: UserCode | None = code
+        self._thread_state = thread_state
+        REGISTERED_CODE.add(self)
+
+    def rows(self, context: Context, values: Sequence[object]) -> Rows:
+        if (code := self._code) is None:
+            raise ProcedureError("the database is closed")
+        self._thread_state.is_in_call = True
+        return checked_rows(code, partial(serve, context), values, context.database_uuid)
+
+    def close(self) -> None:
+        """Drops the code, so that the engine no longer keeps it and its variables from being collected."""
+        self._code = None

@@ -1,0 +1,284 @@
+"""Starts worker processes, and lends each to one session at a time.
+
+All open calls of a session share its worker. So a statement never waits for a second one on the same node, nor do its
+inner transactions or the parts of a composite query. A worker that is killed fails no other client.
+"""
+
+from __future__ import annotations
+
+import pickle
+import socket
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field
+
+import msgspec
+
+from samyama._cypher.procedures import Procedure
+from samyama._engine.config.schema import Procedures
+from samyama._engine.procedures.context import Context, ProcedureError, StatusError
+from samyama._engine.procedures.host import Rows
+from samyama._engine.procedures.user_code import serve
+from samyama._engine.workers.channel import POLL_INTERVAL_S, RETURNED, Channel
+from samyama._engine.workers.process import WorkerProcess, worker_environment
+
+__all__ = ["InWorker", "WorkerPool"]
+
+#: How long a statement waits for a worker while all are in use.
+WAIT_S_MAX = 30.0
+#: Importing the modules may take this long, or as long as a call if that is more.
+START_S_MAX = 120.0
+#: How long the ``finally`` clauses of a procedure may run when its statement needs no more rows, unless
+#: ``procedures.timeout_ms`` is less.
+CLEANUP_S_MAX = 10.0
+#: A session starts no call while this many of its calls are being closed, because each of these still has a thread,
+#: whose stack of usually 8 MiB counts towards ``procedures.worker_memory_bytes_max``.
+CLOSING_CALLS_MAX = 16
+#: A larger message counts towards the memory of its statement before the node reads it.
+UNCOUNTED_BYTES_MAX = 256 << 10
+#: A message is read, passed to the unpickler, and made into objects.
+MESSAGE_COPIES = 3
+_BUSY = ("Neo.TransientError.Request.NoThreadsAvailable", "51N73")
+
+
+class _Worker(WorkerProcess):
+    """One process. It is usable after :meth:`load`."""
+
+    def __init__(self, environment: dict[str, str]) -> None:
+        super().__init__(f"{__package__}.process", environment)
+
+    def load(self, settings: Procedures, check: Callable[[], None]) -> tuple[str, list[bytes]]:
+        """Returns the hash of the code, and the encoded declarations."""
+        limit_s = max(START_S_MAX, settings.timeout_ms / 1000)
+        deadline = time.monotonic() + limit_s
+
+        def check_time() -> None:
+            check()
+            if time.monotonic() > deadline:
+                raise ProcedureError(f"importing the modules has taken more than {limit_s:g} s")
+
+        channel = Channel(self.control, check_time)
+        try:
+            channel.send((settings.modules, settings.worker_memory_bytes_max))
+            loaded: str | tuple[str, list[bytes]] = channel.receive()
+        except ConnectionError:
+            raise self.crash() from None
+        if isinstance(loaded, str):
+            raise ProcedureError(loaded)
+        return loaded
+
+    def crash(self) -> ProcedureError:
+        """Returns the error for a process that has closed its socket."""
+        return ProcedureError(
+            f"its worker process has ended with {self.exit_status()}; the node's log may say more"
+        )
+
+
+@dataclass
+class _Lease:
+    """The place of one session in the pool."""
+
+    worker: _Worker | None
+    calls: list[Context] = field(default_factory=list)
+    #: Held while a worker is started.
+    lock: threading.Lock = field(default_factory=threading.Lock)
+
+    def closing_calls(self) -> int:
+        """Returns the number of calls whose statements have ended."""
+        return sum(call.has_ended() for call in self.calls)
+
+
+class WorkerPool:
+    """The workers of one node. The first one starts at once, and says what the modules declare.
+
+    Raises: ValueError: a module cannot be imported, or a declaration is wrong.
+    """
+
+    def __init__(self, settings: Procedures) -> None:
+        self.settings = settings
+        self._changed = threading.Condition()
+        self._leases: dict[int, _Lease] = {}
+        self._is_closed = False
+        self._environment = worker_environment()
+        self._idle = [_Worker(self._environment)]
+        try:
+            self.code_hash, declared = self._idle[0].load(settings, lambda: None)
+        except BaseException as error:
+            self.close()
+            raise ValueError(str(error)) if isinstance(error, ProcedureError) else error from None
+        self.procedures = [
+            InWorker(self, msgspec.msgpack.decode(declaration, type=Procedure))
+            for declaration in declared
+        ]
+
+    def close(self) -> None:
+        """Ends the idle workers. The others end with their calls."""
+        with self._changed:
+            self._is_closed, idle, self._idle = True, self._idle, []
+        for worker in idle:
+            worker.kill()
+
+    @contextmanager
+    def worker_of(self, context: Context) -> Iterator[_Worker]:
+        """Gives the worker of the session, for one call."""
+        lease = self._acquire(context)
+        try:
+            with lease.lock:
+                if lease.worker is not None and not lease.worker.is_alive:
+                    lease.worker.kill()
+                    lease.worker = None
+                worker = lease.worker = lease.worker or self._start(context)
+            yield worker
+        finally:
+            self._release(context, lease)
+
+    def is_worker_needed(self, session_id: int) -> bool:
+        """Returns whether a statement still uses a call of the session. If not, new calls wait for the closing ones."""
+        with self._changed:
+            lease = self._leases[session_id]
+            return lease.closing_calls() < len(lease.calls)
+
+    def _acquire(self, context: Context) -> _Lease:
+        deadline = time.monotonic() + WAIT_S_MAX
+        with self._changed:
+            while (lease := self._free_lease(context.session_id)) is None:
+                context.check()
+                if time.monotonic() > deadline:
+                    why = f"All {self.settings.workers_max} Python workers are in use (procedures.workers_max)."
+                    raise StatusError(_BUSY, f"{why} Read open results to their end, or try again.")
+                self._changed.wait(10 * POLL_INTERVAL_S)
+            lease.calls.append(context)
+            return lease
+
+    def _free_lease(self, session_id: int) -> _Lease | None:
+        if lease := self._leases.get(session_id):
+            # If all calls are being closed, one of them may be about to kill the worker.
+            may_join = lease.closing_calls() < min(len(lease.calls), CLOSING_CALLS_MAX)
+            return lease if may_join else None
+        if len(self._leases) < self.settings.workers_max:
+            lease = self._leases[session_id] = _Lease(self._idle.pop() if self._idle else None)
+        return lease
+
+    def _release(self, context: Context, lease: _Lease) -> None:
+        with self._changed:
+            lease.calls.remove(context)
+            if not lease.calls:
+                del self._leases[context.session_id]
+                self._idle += [lease.worker] if lease.worker else []
+            self._changed.notify_all()
+        if self._is_closed:
+            self.close()
+
+    def _start(self, context: Context) -> _Worker:
+        worker = _Worker(self._environment)
+        try:
+            if worker.load(self.settings, context.check)[0] != self.code_hash:
+                raise ProcedureError(
+                    "the files of procedures.modules have changed since the node started. Restart the node"
+                )
+        except BaseException:
+            worker.kill()
+            raise
+        return worker
+
+
+class _WorkerCall:
+    """The conversation with a worker about one call."""
+
+    def __init__(self, pool: WorkerPool, worker: _Worker, context: Context) -> None:
+        self._pool, self._worker, self._context = pool, worker, context
+        #: The time for which the worker may still compute. Waiting for queries and for the client does not count.
+        self._left_s = pool.settings.timeout_ms / 1000
+        #: Set while the worker computes.
+        self._deadline: float | None = None
+        self._end, self._theirs = socket.socketpair()
+        self._channel = Channel(self._end, self._check)
+
+    def _check(self) -> None:
+        self._context.check()
+        if self._deadline is not None and time.monotonic() > self._deadline:
+            limit = f"{self._pool.settings.timeout_ms} ms (procedures.timeout_ms)"
+            raise ProcedureError(f"it has computed for more than {limit}, and was stopped")
+
+    def _admit(self, size_bytes: int) -> None:
+        if size_bytes > UNCOUNTED_BYTES_MAX:
+            self._context.allocate(MESSAGE_COPIES * size_bytes)
+
+    def exchange(self, message: object) -> tuple[str, str, Sequence[tuple[object, ...]]]:
+        """Sends a message, and returns the next request of the worker."""
+        self._deadline = time.monotonic() + self._left_s
+        try:
+            if self._theirs.fileno() >= 0:
+                with self._theirs:
+                    socket.send_fds(self._worker.control, [b"c"], [self._theirs.fileno()])
+            self._channel.send(message)
+            kind, text, data = self._channel.receive(self._admit)
+        except OSError:
+            raise self._worker.crash() from None
+        except pickle.UnpicklingError as error:
+            raise ProcedureError(str(error)) from None
+        if kind == "no memory":
+            limit = f"{self._pool.settings.worker_memory_bytes_max} bytes"
+            raise ProcedureError(
+                f"it needs more memory than {limit} (procedures.worker_memory_bytes_max)"
+            )
+        self._left_s, self._deadline = self._deadline - time.monotonic(), None
+        return kind, text, data
+
+    def close(self) -> None:
+        """Waits until the code has returned. Kills the worker if it does not, or if its state is in doubt."""
+        has_failed = self._deadline is not None and not self._context.has_ended()
+        with self._end, self._theirs, suppress(OSError):
+            if not has_failed and self._returns():
+                return
+        self._worker.kill()
+
+    def _returns(self) -> bool:
+        """Code that still computes is awaited only for the sake of the session's other calls, which a kill would fail.
+
+        For example, a client discards one of two open results, whose next rows are being computed ahead.
+        """
+        cleanup_s = min(CLEANUP_S_MAX, self._pool.settings.timeout_ms / 1000)
+        deadline, last_bytes = (self._deadline or time.monotonic()) + cleanup_s, b""
+        self._end.shutdown(socket.SHUT_WR)
+        while time.monotonic() < deadline and (
+            self._deadline is None or self._pool.is_worker_needed(self._context.session_id)
+        ):
+            with suppress(TimeoutError):
+                if not (data := self._end.recv(1 << 16)):
+                    break
+                last_bytes = (last_bytes + data)[-len(RETURNED) :]
+        return last_bytes == RETURNED
+
+
+@dataclass(frozen=True)
+class InWorker:
+    """A procedure or function of the operator. See ``samyama._engine.procedures.host.Hosted``."""
+
+    pool: WorkerPool
+    declaration: Procedure
+    is_on_leader: bool = False
+    engine_arguments: tuple[str, ...] = ()
+    is_interruptible: bool = False
+
+    def rows(self, context: Context, values: Sequence[object]) -> Rows:
+        with self.pool.worker_of(context) as worker:
+            call = _WorkerCall(self.pool, worker, context)
+            try:
+                kind, text, data = call.exchange(
+                    (self.declaration.name, values, context.database_uuid)
+                )
+                while kind not in ("last rows", "fail"):
+                    reply = None
+                    if kind == "rows":
+                        yield from (*data, None)
+                    else:
+                        reply = serve(context, kind, text, data)
+                    kind, text, data = call.exchange(reply)
+            finally:
+                call.close()
+        if kind == "fail":
+            raise ProcedureError(text)
+        yield from data

@@ -1,0 +1,177 @@
+"""The program of a worker. It imports the operator's modules, and runs each call on a thread of its own.
+
+Its argument is the number of a socket. Over that it gets its settings, says what the modules declare, and then gets
+one further socket for each call.
+"""
+
+from __future__ import annotations
+
+import faulthandler
+import gc
+import hashlib
+import importlib
+import importlib.util
+import os
+import signal
+import socket
+import sys
+import threading
+import traceback
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import closing, suppress
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+import msgspec
+
+from samyama._engine.procedures.context import ProcedureError
+from samyama._engine.procedures.host import Request, Rows, described, send_rows
+from samyama._engine.procedures.user_code import UserCode, check_declaration, checked_rows
+from samyama._engine.workers.channel import RETURNED, Channel
+from samyama._engine.workers.process import connect_to_node, data_bytes, limit_memory
+
+__all__: list[str] = []
+
+#: A worker gets the processor after the node's own threads.
+NICENESS = 10
+#: Reference cycles are collected after a call if the worker has grown by this share of its memory limit.
+GARBAGE_SHARE_MAX = 1 / 64
+
+
+class _CallEnded(BaseException):
+    """Unwinds a procedure whose statement needs no more rows. ``except Exception`` does not catch it."""
+
+
+class _Leftovers:
+    """Removes what a call has left behind by accident, and what would fail the statement of a later session."""
+
+    def __init__(self, memory_bytes_max: int) -> None:
+        self._growth_bytes_max = memory_bytes_max * GARBAGE_SHARE_MAX
+        self._least_bytes = data_bytes()
+
+    def remove(self) -> None:
+        signal.setitimer(signal.ITIMER_REAL, 0)
+        size_bytes = data_bytes()
+        self._least_bytes = min(self._least_bytes, size_bytes)
+        if size_bytes - self._least_bytes > self._growth_bytes_max:
+            gc.collect()
+            self._least_bytes = data_bytes()
+
+
+def main() -> None:
+    control = connect_to_node()
+    modules, memory_bytes_max = Channel(control).receive()
+    faulthandler.enable()
+    os.nice(NICENESS)
+    limit_memory(memory_bytes_max)
+    try:
+        by_name, code_hash = _load(modules)
+    except BaseException as error:
+        traceback.print_exc()
+        Channel(control).send(described(error))
+        return
+    declared = [msgspec.msgpack.encode(one.declaration) for one in by_name.values()]
+    # A collection then need not visit the objects of the imports.
+    gc.freeze()
+    leftovers = _Leftovers(memory_bytes_max)
+    Channel(control).send((code_hash, declared))
+    while descriptors := socket.recv_fds(control, 1, 1)[1]:
+        end = socket.socket(fileno=descriptors[0])
+        end.set_inheritable(False)
+        try:
+            threading.Thread(target=_serve, args=(end, by_name, leftovers), daemon=True).start()
+        except RuntimeError:
+            _refuse(end)
+
+
+def _load(modules: Sequence[str]) -> tuple[dict[str, UserCode], str]:
+    """Returns what the modules declare, and the hash of their sources."""
+    by_name: dict[str, UserCode] = {}
+    digests = []
+    for number, written in enumerate(modules):
+        module = _import(written, number)
+        found = [one for one in vars(module).values() if isinstance(one, UserCode)]
+        if not found:
+            raise ProcedureError(f"{written} has no samyama.procedure and no samyama.function")
+        for one in found:
+            check_declaration(one)
+            if by_name.setdefault(one.declaration.name, one) is not one:
+                raise ProcedureError(f"`{one.declaration.name}` is declared twice")
+        folders = getattr(module, "__path__", ())
+        sources = [path for folder in folders for path in Path(folder).rglob("*.py")]
+        for source in sources or [Path(str(module.__file__))]:
+            digests.append(hashlib.sha256(source.read_bytes()).digest())
+    return by_name, hashlib.sha256(b"".join(sorted(digests))).hexdigest()
+
+
+def _import(written: str, number: int) -> ModuleType:
+    """Imports a module by its name, or from a path that ends in ``.py``."""
+    if not written.endswith(".py"):
+        return importlib.import_module(written)
+    # The name must not hide a module that is installed.
+    name = f"{Path(written).stem}#{number}"
+    module = sys.modules[name] = ModuleType(name)
+    module.__file__ = written
+    exec(compile(Path(written).read_bytes(), written, "exec", dont_inherit=True), vars(module))
+    return module
+
+
+def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Leftovers) -> None:
+    """Runs one call, and tells the node when the code has returned."""
+    channel, process = Channel(end), os.getpid()
+
+    def send(message: Request) -> None:
+        if os.getpid() != process:
+            # The code has forked. Only the parent answers.
+            os._exit(0)
+        channel.send(message)
+
+    def request(kind: str, text: str, data: object) -> Any:
+        try:
+            send((kind, text, data))
+            return channel.receive()
+        except ConnectionError:
+            raise _CallEnded from None
+
+    with end, suppress(ConnectionError):
+        with suppress(ConnectionError):
+            try:
+                name, values, database_uuid = channel.receive()
+            except MemoryError:
+                _refuse(end)
+                return
+            with closing(checked_rows(by_name[name], request, values, database_uuid)) as rows:
+                send(_last_request(rows, request))
+        leftovers.remove()
+        end.sendall(RETURNED)
+
+
+def _refuse(end: socket.socket) -> None:
+    """Fails a call whose arguments, or the stack of whose thread, would exceed the memory limit."""
+    with end, suppress(ConnectionError):
+        Channel(end).send(("no memory", "", None))
+        # The node reads the answer only after it has sent all arguments.
+        while end.recv(1 << 16):
+            pass
+
+
+def _last_request(rows: Rows, request: Callable[..., object]) -> Request:
+    try:
+        return send_rows(rows, request)
+    except _CallEnded:
+        return "fail", "the call has ended", None
+    except MemoryError:
+        return "no memory", "", None
+    except BaseException as error:
+        if not isinstance(error, ProcedureError):
+            traceback.print_exc()
+        return "fail", described(error), None
+
+
+if __name__ == "__main__":
+    # The node may end while its worker starts.
+    with suppress(ConnectionError):
+        main()
+    # The modules may have started threads that never end.
+    os._exit(0)

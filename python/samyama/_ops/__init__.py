@@ -1,0 +1,1 @@
+"""Operator tools: cluster membership and diagnosis, offline inspection, salvage and load generation."""

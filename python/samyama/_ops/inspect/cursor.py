@@ -1,0 +1,116 @@
+"""Reads bytes from front to back. Every length is checked against the bytes left, and errors name the place."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TypeVar
+
+from samyama._ops.inspect.damage import Damage
+
+__all__ = ["Cursor"]
+
+T = TypeVar("T")
+
+
+class Cursor:
+    """A position in ``data``, which begins at ``offset`` of ``file``."""
+
+    __slots__ = ("_data", "_offset", "at", "file")
+
+    def __init__(self, data: bytes, file: Path | str, offset: int = 0) -> None:
+        self._data, self._offset, self.file = data, offset, file
+        #: The number of bytes read so far.
+        self.at = 0
+
+    @property
+    def left(self) -> int:
+        return len(self._data) - self.at
+
+    @property
+    def offset(self) -> int:
+        """The current position in the file."""
+        return self._offset + self.at
+
+    def damage(self, what: str) -> Damage:
+        return Damage(self.file, self.offset, what)
+
+    def take(self, count: int) -> bytes:
+        if count > self.left:
+            raise self.damage(f"cut short: {count} bytes are due, {self.left} are there")
+        taken = self._data[self.at : self.at + count]
+        self.at += count
+        return taken
+
+    def u8(self) -> int:
+        if self.at >= len(self._data):
+            raise self.damage("cut short: a byte is due")
+        self.at += 1
+        return self._data[self.at - 1]
+
+    def u16(self) -> int:
+        return int.from_bytes(self.take(2), "little")
+
+    def u32(self) -> int:
+        return int.from_bytes(self.take(4), "little")
+
+    def u64(self) -> int:
+        return int.from_bytes(self.take(8), "little")
+
+    def f64(self) -> float:
+        value: float = struct.unpack("<d", self.take(8))[0]
+        return value
+
+    def uint(self) -> int:
+        """Read an unsigned LEB128 number: seven bits per byte, the least significant first."""
+        value = shift = 0
+        while True:
+            byte = self.u8()
+            value |= (byte & 0x7F) << shift
+            if byte < 0x80:
+                break
+            shift += 7
+        if value >> 64:
+            raise self.damage("a number of more than 64 bits")
+        return value
+
+    def int_(self) -> int:
+        """Read a signed number in zigzag encoding."""
+        raw = self.uint()
+        return raw >> 1 ^ -(raw & 1)
+
+    def count(self) -> int:
+        """Read the number of items that follow. Each must take at least one byte."""
+        count = self.uint()
+        if count > self.left:
+            raise self.damage(f"{count} items announced, {self.left} bytes left")
+        return count
+
+    def text(self) -> str:
+        """Read a string: its length as :meth:`uint`, then UTF-8."""
+        return self._decode(self.take(self.count()))
+
+    def flag(self) -> bool:
+        """Read a boolean, or the byte that says whether an optional value follows."""
+        return self.variant((False, True), "boolean")
+
+    def variant(self, variants: Sequence[T], what: str) -> T:
+        """Read a byte, and return the item at that position."""
+        if (tag := self.u8()) >= len(variants):
+            raise self.damage(f"unknown {what} {tag}")
+        return variants[tag]
+
+    def text32(self) -> str:
+        """Read a string: its length in four bytes, then UTF-8."""
+        return self._decode(self.take(self.u32()))
+
+    def _decode(self, raw: bytes) -> str:
+        try:
+            return raw.decode("utf-8")
+        except UnicodeDecodeError as error:
+            raise self.damage(f"text that is not UTF-8: {error}") from None
+
+    def expect_end(self, what: str) -> None:
+        if self.left:
+            raise self.damage(f"{self.left} bytes are left behind {what}")

@@ -1,0 +1,275 @@
+"""Checks a whole data directory, and rebuilds the graphs that it holds."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+from samyama._ops.inspect.damage import Damage
+from samyama._ops.inspect.entry import read_proposal
+from samyama._ops.inspect.graph import Graph, Inconsistent
+from samyama._ops.inspect.identity import Identity, read_identity, read_peers, read_replicas
+from samyama._ops.inspect.keys import KeyTable
+from samyama._ops.inspect.log import Log, read_log
+from samyama._ops.inspect.parts import Collector, Standing
+from samyama._ops.inspect.records import SYSTEM, Entry, EntryKind
+from samyama._ops.inspect.snapshot import Content, open_snapshot, snapshot_files
+
+__all__ = ["Replay", "Verdict", "group_of", "groups_in", "replay", "snapshots_of", "verify"]
+
+#: Called with the name of what is being read, the bytes read so far, and the total.
+Progress = Callable[[str, int, int], None]
+
+
+@dataclass(slots=True)
+class Replay:
+    """The graph of a database, up to a log index."""
+
+    graph: Graph
+    #: The last entry that was applied; None if there is none.
+    index: int | None
+    #: Entries that took no effect, because the fence refused them or the parts before them are
+    #: missing.
+    fenced: list[int] = field(default_factory=list)
+    #: The keys of transactions that are still remembered.
+    keys: KeyTable = field(default_factory=KeyTable)
+    #: The parts of an entry whose last part has not been read yet.
+    parts: Collector = field(default_factory=Collector)
+
+    @classmethod
+    def of_snapshot(cls, file: Path, progress: Progress | None = None) -> Replay:
+        """Load a snapshot. Raises: Damage."""
+        with open_snapshot(file) as snapshot:
+            graph = snapshot.load(None if progress is None else partial(progress, file.name))
+            index = snapshot.head.last.index if snapshot.head.last else None
+            return cls(
+                graph, index, keys=snapshot.state.keys, parts=Collector(snapshot.state.parts)
+            )
+
+    def apply(self, entry: Entry, file: Path) -> None:
+        """Apply the next entry, if the fence and the rules for parts let it take effect. Raises: Damage."""
+        index = entry.id.index
+        if self.index is not None and index != self.index + 1:
+            raise Damage(file, 0, f"entry {index} follows {self.index}: some are missing")
+        self.index = index
+        self.parts.see(entry.id.leader)
+        if entry.kind is not EntryKind.proposal or not entry.payload:
+            return
+        proposal = read_proposal(entry.payload, file)
+        header, graph = proposal.header, self.graph
+        if header.epoch.leader != entry.id.leader or header.first != graph.transaction_number + 1:
+            self.fenced.append(index)
+            return
+        transactions = self.parts.take(proposal, file)
+        if transactions is Standing.misplaced:
+            self.fenced.append(index)
+        if isinstance(transactions, Standing):
+            return
+        for transaction in transactions:
+            try:
+                for effect in transaction.effects:
+                    graph.apply(effect)
+                graph.finish_transaction(transaction.number)
+            except Inconsistent as problem:
+                what = f"entry {index}, transaction {transaction.number}: {problem}"
+                raise Damage(file, 0, what) from None
+            if transaction.keyed is not None:
+                self.keys.note(transaction.keyed, index, transaction.number)
+
+
+@dataclass(slots=True)
+class Verdict:
+    """The result of :func:`verify`: everything wrong is in ``damages``, and what could be read in the other fields."""
+
+    directory: Path
+    damages: list[Damage] = field(default_factory=list)
+    identity: Identity | None = None
+    peers: dict[int, int] = field(default_factory=dict)
+    log: Log | None = None
+    #: The database of each Raft group. Empty if the graph of ``system`` cannot be read.
+    names: dict[int, str] = field(default_factory=dict)
+    snapshots: dict[Path, Content] = field(default_factory=dict)
+    unfinished: list[Path] = field(default_factory=list)
+
+
+def snapshots_of(directory: Path, group: int) -> Path:
+    """Return the directory with the snapshots of a Raft group."""
+    own = directory if group == SYSTEM else directory / "groups" / str(group)
+    return own / "snapshots"
+
+
+def groups_in(system: Graph) -> dict[str, int]:
+    """Return the Raft group of each database that has one, from the graph of ``system`` (``docs/format/system.md``)."""
+    listed = system.labelled("Database").values()
+    return {"system": SYSTEM} | {one["name"]: one["group"] for one in listed if "group" in one}
+
+
+def group_of(directory: Path, database: str | None = None, log: Log | None = None) -> int:
+    """Return the Raft group that keeps a database.
+
+    Args:
+        database: A name or an alias. None means ``neo4j``.
+        log: The log of the directory, if it was read already.
+
+    Raises:
+        Damage: the graph of ``system`` cannot be read.
+        ValueError: there is no such database, or it is composite.
+    """
+    name = (database or "neo4j").lower()
+    if name == "system":
+        return SYSTEM
+    system = replay(directory, group=SYSTEM, log=log).graph
+    aliases = {one["name"]: one["database"] for one in system.labelled("Alias").values()}
+    groups = groups_in(system)
+    if (group := groups.get(aliases.get(name, name))) is None:
+        raise ValueError(f"there is no database {name}; there are {', '.join(sorted(groups))}")
+    return group
+
+
+def verify(directory: Path, progress: Progress | None = None) -> Verdict:
+    """Read and check everything: identity, all records with their proposals, all snapshots with their fingerprints."""
+    verdict = Verdict(Path(directory))
+    try:
+        verdict.identity = read_identity(verdict.directory)
+        verdict.peers = read_peers(verdict.directory)
+        read_replicas(verdict.directory)
+    except (Damage, FileNotFoundError) as problem:
+        verdict.damages.append(_as_damage(problem, verdict.directory / "IDENTITY"))
+    _verify_log(verdict, progress)
+    _verify_snapshots(verdict, progress)
+    _verify_cover(verdict)
+    with suppress(Damage, OSError):
+        system = replay(directory, group=SYSTEM, log=verdict.log).graph
+        verdict.names = {group: name for name, group in groups_in(system).items()}
+    return verdict
+
+
+def _as_damage(problem: Exception, file: Path) -> Damage:
+    return problem if isinstance(problem, Damage) else Damage(file, 0, "it is not there")
+
+
+def _verify_log(verdict: Verdict, progress: Progress | None) -> None:
+    directory = verdict.directory / "log"
+    if not directory.is_dir():
+        verdict.damages.append(Damage(directory, 0, "it is not there"))
+        return
+    owner = verdict.identity.owner if verdict.identity else None
+    note = None if progress is None else lambda done, total: progress("log", done, total)
+    verdict.log = log = read_log(directory, owner=owner, progress=note)
+    if log.damage is not None:
+        verdict.damages.append(log.damage)
+    elif not (log.segments or (directory / "CURRENT").exists()) and _had_log(verdict.directory):
+        verdict.damages.append(Damage(directory, 0, "it is empty, and the node has had a log"))
+    parts: defaultdict[int, Collector] = defaultdict(Collector)
+    for segment in log.segments:
+        for record in segment.records:
+            if isinstance(record.value, Entry):
+                try:
+                    _verify_entry(record.value, parts[record.group], segment.file, record.offset)
+                except Damage as damage:
+                    verdict.damages.append(damage)
+
+
+def _had_log(directory: Path) -> bool:
+    """Return whether a data directory has anything that a node writes only after its log."""
+    return any(
+        any(directory.glob(pattern)) for pattern in ("PEERS", "snapshots/snap-*", "groups/*")
+    )
+
+
+def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> None:
+    """Check one entry. Raises: Damage.
+
+    Does not ask whether the fence lets the entry take effect: its parts must fit in any case.
+    """
+    parts.see(entry.id.leader)
+    if entry.kind is EntryKind.proposal and entry.payload:
+        parts.take(read_proposal(entry.payload, file, offset), file, offset)
+
+
+def _verify_snapshots(verdict: Verdict, progress: Progress | None) -> None:
+    for group in _groups(verdict):
+        directory = snapshots_of(verdict.directory, group)
+        if directory.is_dir():
+            verdict.unfinished += sorted(
+                f for f in directory.iterdir() if f.suffix in (".tmp", ".recv")
+            )
+        for file in snapshot_files(directory):
+            try:
+                verdict.snapshots[file] = _verify_snapshot(verdict, file, progress)
+            except Damage as damage:
+                verdict.damages.append(damage)
+
+
+def _groups(verdict: Verdict) -> list[int]:
+    return sorted({SYSTEM, *verdict.log.groups}) if verdict.log else [SYSTEM]
+
+
+def _verify_snapshot(verdict: Verdict, file: Path, progress: Progress | None) -> Content:
+    def note(done: int, total: int) -> None:
+        if progress is not None:
+            progress(file.name, done, total)
+
+    with open_snapshot(file) as snapshot:
+        if verdict.identity and snapshot.head.cluster != verdict.identity.cluster:
+            raise Damage(file, 17, "it belongs to another cluster")
+        return snapshot.scan(note)
+
+
+def _verify_cover(verdict: Verdict) -> None:
+    """Check that everything purged from the log is in a snapshot."""
+    for number, group in verdict.log.groups.items() if verdict.log else ():
+        if (purged := group.state.purged) is None:
+            continue
+        directory = snapshots_of(verdict.directory, number)
+        files = snapshot_files(directory)
+        newest = int(files[0].name.split("-")[1], 16) if files else None
+        if newest is None or newest < purged.index:
+            what = (
+                f"the log is purged up to {purged.index}, and the newest snapshot ends at {newest}"
+            )
+            verdict.damages.append(Damage(directory, 0, what))
+
+
+def replay(
+    directory: Path,
+    at: int | None = None,
+    progress: Progress | None = None,
+    group: int | None = None,
+    log: Log | None = None,
+) -> Replay:
+    """Rebuild the graph after log entry ``at`` from the newest snapshot and the log.
+
+    Args:
+        at: A log index, not before the snapshot's. None means the end of the log, whether committed
+            or not.
+        group: The Raft group that keeps the database; see :func:`group_of`. None means that of ``neo4j``.
+        log: The log of the directory, if it was read already.
+
+    Raises:
+        Damage: a file that is needed is damaged.
+        ValueError: the log does not have ``at``, the snapshot is newer, or there is no ``neo4j``.
+    """
+    directory = Path(directory)
+    log = log or read_log(directory / "log")
+    if log.damage is not None:
+        raise log.damage
+    if group is None:
+        group = group_of(directory, log=log)
+    files = snapshot_files(snapshots_of(directory, group))
+    result = Replay.of_snapshot(files[0], progress) if files else Replay(Graph(), None)
+    if at is not None and result.index is not None and at < result.index:
+        raise ValueError(f"the newest snapshot ends at {result.index}, behind {at}")
+    for entry in log.groups[group].entries if group in log.groups else ():
+        if result.index is not None and entry.id.index <= result.index:
+            continue
+        if at is not None and entry.id.index > at:
+            break
+        result.apply(entry, directory / "log")
+    if at is not None and result.index != at:
+        raise ValueError(f"the log ends with {result.index}, before {at}")
+    return result

@@ -1,0 +1,97 @@
+"""Reads the files ``IDENTITY``, ``PEERS`` and ``REPLICAS``, which ``docs/format/identity.md`` describes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from uuid import UUID
+
+import msgspec
+
+from samyama._ops.inspect.checksum import crc32c
+from samyama._ops.inspect.cursor import Cursor
+from samyama._ops.inspect.damage import Damage
+
+__all__ = ["Identity", "read_identity", "read_peers", "read_replicas"]
+
+IDENTITY_VERSION = 6
+_TOMBSTONE_BYTES = 40
+_PHASES = ("initial_member", "member", "removed", "quarantined")
+
+
+class Identity(msgspec.Struct, frozen=True):
+    """The node that a data directory belongs to."""
+
+    cluster: bytes
+    node: int
+    incarnation: int
+    #: True if the node was one of the first members of its cluster.
+    initial_member: bool
+
+    @property
+    def cluster_id(self) -> str:
+        """The cluster's id in the form that ``/status`` shows."""
+        return str(UUID(bytes=self.cluster))
+
+    @property
+    def owner(self) -> bytes:
+        """The cluster id and node id as every segment of the log repeats them."""
+        return self.cluster + self.node.to_bytes(8, "little")
+
+
+@contextmanager
+def _checked(file: Path, magic: bytes, version: int) -> Iterator[Cursor]:
+    """Check magic, version and checksum, and yield a cursor over the content, which must be read to its end."""
+    raw = file.read_bytes()
+    if len(raw) < 12 or raw[:8] != magic:
+        raise Damage(file, 0, f"it does not begin with {magic.decode()}")
+    if crc32c(raw[:-4]) != int.from_bytes(raw[-4:], "little"):
+        raise Damage(file, len(raw) - 4, "the checksum is wrong")
+    cursor = Cursor(raw[8:-4], file, 8)
+    if (found := cursor.u16()) != version:
+        what = (
+            f"format version {found}; this program reads {version}: take a backup with the version"
+            " of Samyama that wrote it, and restore that into a new directory"
+        )
+        raise Damage(file, 8, what)
+    yield cursor
+    cursor.expect_end("its content")
+
+
+def read_identity(directory: Path) -> Identity:
+    """Read the identity of a node's data directory. Raises: Damage; FileNotFoundError."""
+    with _checked(directory / "IDENTITY", b"SAMYNODE", IDENTITY_VERSION) as cursor:
+        return Identity(cursor.take(16), cursor.u64(), cursor.u64(), cursor.flag())
+
+
+def read_peers(directory: Path) -> dict[int, int]:
+    """Return the peers that the node has met, as node ids with their incarnations. Empty if it has met none."""
+    file = directory / "PEERS"
+    if not file.exists():
+        return {}
+    with _checked(file, b"SAMYKNWN", IDENTITY_VERSION) as cursor:
+        return {cursor.u64(): cursor.u64() for _ in range(cursor.u32())}
+
+
+def read_replicas(directory: Path) -> dict[int, str]:
+    """Return the phase of the node's replica of each group: initial member, member, removed or quarantined.
+
+    Raises: Damage.
+    """
+    file = directory / "REPLICAS"
+    if not file.exists():
+        if any(directory.glob("log/*")):
+            raise Damage(file, 0, "it is not there, and the node has a log")
+        return {}
+    with _checked(file, b"SAMYREPL", 2) as cursor:
+        cursor.u32()
+        phases = {}
+        for _ in range(cursor.u32()):
+            group = cursor.u32()
+            phases[group] = cursor.variant(_PHASES, "phase of a replica")
+            if phases[group] == "quarantined":
+                cursor.take(cursor.u32())
+            if cursor.flag():
+                cursor.take(_TOMBSTONE_BYTES)
+    return phases

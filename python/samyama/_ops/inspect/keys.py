@@ -1,0 +1,199 @@
+"""Reads the forward and idempotency keys of transactions, and the table of the keys that nodes remember.
+
+``docs/format/entry.md`` describes keys in entries, and ``docs/format/snapshot_state.md`` the table.
+
+Which keys are forgotten is part of the replicated state, so all nodes must follow the same rules.
+They are implemented here a second time, to check that replaying the log gives the table that the
+engine wrote into its snapshot.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+import msgspec
+
+from samyama._ops.inspect.cursor import Cursor
+
+__all__ = [
+    "Kept",
+    "KeptForClient",
+    "KeyTable",
+    "Keyed",
+    "ForwardKey",
+    "Forwarding",
+    "read_key_table",
+    "read_keyed",
+]
+
+ANSWERS_BYTES_MAX = 96 * 1024
+#: What each key counts towards the limits, besides its text and answers.
+KEY_BYTES = 128
+CLIENT_KEYS_MAX = 262_144
+CLIENT_KEY_AGE_MS_MIN = 60_000
+FORWARD_KEYS_MAX, FORWARD_KEYS_BYTES_MAX = 65_536, 16 << 20
+FORWARDING_NODES_MAX = 256
+
+
+class ForwardKey(msgspec.Struct, frozen=True):
+    """The key of a write that a follower forwards to the leader.
+
+    The follower no longer needs its keys with a sequence below ``resolved_below``.
+    """
+
+    node: int
+    incarnation: int
+    sequence: int
+    resolved_below: int
+
+    def __str__(self) -> str:
+        return f"{self.sequence} of node {self.node} since {self.incarnation:016x}"
+
+
+class Keyed(msgspec.Struct, frozen=True):
+    """The keys of a transaction, and the answers that its client was given (``docs/format/answers.md``)."""
+
+    forward: ForwardKey | None
+    client: str | None
+    stamp_ms: int
+    is_abandoned: bool
+    answers: bytes
+    table_bytes_max: int
+
+
+class Kept(msgspec.Struct, frozen=True):
+    """The transaction for which a key is remembered."""
+
+    index: int
+    number: int
+    is_abandoned: bool
+    answers: bytes
+
+
+class KeptForClient(msgspec.Struct, frozen=True):
+    stamp_ms: int
+    transaction: Kept
+
+
+def read_keyed(cursor: Cursor) -> Keyed:
+    """Read a transaction's keys, which take all that is left of ``cursor``. Raises: Damage."""
+    forward = ForwardKey(*(cursor.u64() for _ in range(4))) if cursor.flag() else None
+    client = cursor.text32() if cursor.flag() else None
+    if forward is None and client is None:
+        raise cursor.damage("there is no key")
+    is_abandoned, stamp_ms, table_bytes_max = cursor.flag(), cursor.u64(), cursor.u32()
+    if (length := cursor.u32()) > ANSWERS_BYTES_MAX:
+        raise cursor.damage(f"answers of {length} bytes")
+    answers = cursor.take(length)
+    cursor.expect_end("a transaction's keys")
+    return Keyed(forward, client, stamp_ms, is_abandoned, answers, table_bytes_max)
+
+
+@dataclass(slots=True)
+class Forwarding:
+    """The remembered forwarding keys of one node. ``number`` is the number of its last forwarded transaction."""
+
+    incarnation: int = 0
+    resolved_below: int = 0
+    number: int = 0
+    #: Maps sequences of forwarding keys to their transactions.
+    kept: dict[int, Kept] = field(default_factory=dict)
+    bytes: int = 0
+
+    def forget_below(self, sequence: int) -> None:
+        if sequence <= self.resolved_below:
+            return
+        self.resolved_below = sequence
+        for resolved in [each for each in self.kept if each < sequence]:
+            self.bytes -= KEY_BYTES + len(self.kept.pop(resolved).answers)
+
+
+@dataclass(slots=True)
+class KeyTable:
+    """The remembered keys of applied transactions."""
+
+    #: Forward keys, by the node that forwarded.
+    forwarding: dict[int, Forwarding] = field(default_factory=dict)
+    #: Idempotency keys by their text, the oldest first.
+    clients: dict[str, KeptForClient] = field(default_factory=dict)
+    client_bytes: int = 0
+
+    @property
+    def forward_keys(self) -> int:
+        return sum(len(forwarding.kept) for forwarding in self.forwarding.values())
+
+    def note(self, keyed: Keyed, index: int, number: int) -> None:
+        """Remember the keys of a transaction that was applied, and forget older keys beyond the limits."""
+        kept = Kept(index, number, keyed.is_abandoned, keyed.answers)
+        if keyed.client is not None:
+            self._note_client(
+                keyed.client, KeptForClient(keyed.stamp_ms, kept), keyed.table_bytes_max
+            )
+        if keyed.forward is not None:
+            self._note_forward(
+                keyed.forward, kept, min(FORWARD_KEYS_BYTES_MAX, keyed.table_bytes_max // 2)
+            )
+
+    def _note_client(self, key: str, kept: KeptForClient, bytes_max: int) -> None:
+        if key in self.clients:
+            return
+        self._add_client(key, kept)
+        while len(self.clients) > CLIENT_KEYS_MAX or self.client_bytes > bytes_max:
+            oldest = next(iter(self.clients))
+            if kept.stamp_ms - self.clients[oldest].stamp_ms < CLIENT_KEY_AGE_MS_MIN:
+                break
+            gone = self.clients.pop(oldest)
+            self.client_bytes -= _client_bytes(oldest, gone)
+
+    def _add_client(self, key: str, kept: KeptForClient) -> None:
+        self.clients[key] = kept
+        self.client_bytes += _client_bytes(key, kept)
+
+    def _note_forward(self, key: ForwardKey, kept: Kept, bytes_max: int) -> None:
+        forwarding = self.forwarding.setdefault(key.node, Forwarding())
+        if key.incarnation < forwarding.incarnation:
+            return
+        if key.incarnation > forwarding.incarnation:
+            forwarding = self.forwarding[key.node] = Forwarding(key.incarnation)
+        forwarding.number = kept.number
+        forwarding.forget_below(key.resolved_below)
+        if key.sequence >= forwarding.resolved_below and key.sequence not in forwarding.kept:
+            forwarding.kept[key.sequence] = kept
+            forwarding.bytes += KEY_BYTES + len(kept.answers)
+        while len(forwarding.kept) > FORWARD_KEYS_MAX or forwarding.bytes > bytes_max:
+            forwarding.forget_below(min(forwarding.kept) + 1)
+        if len(self.forwarding) > FORWARDING_NODES_MAX:
+            # Forget the node whose last transaction is the oldest; among equals the one with the
+            # lowest id.
+            del self.forwarding[
+                min(self.forwarding, key=lambda node: (self.forwarding[node].number, node))
+            ]
+
+
+def _client_bytes(key: str, kept: KeptForClient) -> int:
+    return KEY_BYTES + len(key.encode()) + len(kept.transaction.answers)
+
+
+def read_key_table(cursor: Cursor) -> KeyTable:
+    """Read the table, which takes all that is left of ``cursor``. Raises: Damage."""
+    table = KeyTable()
+    for _ in range(cursor.u32()):
+        node = cursor.u64()
+        forwarding = Forwarding(cursor.u64(), cursor.u64(), cursor.u64())
+        for _ in range(cursor.u32()):
+            sequence = cursor.u64()
+            forwarding.kept[sequence] = kept = _read_kept(cursor)
+            forwarding.bytes += KEY_BYTES + len(kept.answers)
+        table.forwarding[node] = forwarding
+    clients = []
+    for _ in range(cursor.u32()):
+        key, kept = cursor.text32(), _read_kept(cursor)
+        clients.append((key, KeptForClient(cursor.u64(), kept)))
+    for key, client in sorted(clients, key=lambda each: each[1].transaction.number):
+        table._add_client(key, client)
+    cursor.expect_end("the keys")
+    return table
+
+
+def _read_kept(cursor: Cursor) -> Kept:
+    return Kept(cursor.u64(), cursor.u64(), cursor.flag(), cursor.take(cursor.u32()))

@@ -1,0 +1,404 @@
+"""Reads a whole log directory: all segments in order, their damage, and the state that the records lead to.
+
+``docs/format/wal.md`` describes the format and the rules that are checked here.
+"""
+
+from __future__ import annotations
+
+import re
+from bisect import bisect_right
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import msgspec
+
+from samyama._ops.inspect.checksum import crc32c
+from samyama._ops.inspect.cursor import Cursor
+from samyama._ops.inspect.damage import Damage
+from samyama._ops.inspect.records import (
+    BLOCK_BYTES,
+    HEAD_BYTES,
+    SYSTEM,
+    Checkpoint,
+    Entry,
+    Head,
+    Kind,
+    LogId,
+    Record,
+    State,
+    Vote,
+    read_checkpoint,
+    read_head,
+    read_record,
+)
+
+__all__ = ["GroupLog", "Log", "Segment", "Tear", "read_header", "read_log", "segment_files"]
+
+HEADER_BYTES = 512
+_NAME = re.compile(r"([0-9a-f]{16})\.wal")
+
+
+class Tear(msgspec.Struct, frozen=True):
+    """An incomplete write at the end of the log. It was never acknowledged, so nothing is lost."""
+
+    file: str
+    offset: int
+    bytes: int
+
+
+@dataclass(slots=True)
+class GroupLog:
+    """The log of one Raft group, and so of one database."""
+
+    state: Checkpoint
+    #: The entries that are not purged.
+    entries: list[Entry] = field(default_factory=list)
+    #: The entries below this index are in segments that are not there. They must be purged by the end of the log.
+    missing_until: int = 0
+    #: The number of the segment with which the known entries begin.
+    begins_in: int = 0
+
+    def is_complete(self) -> bool:
+        """Return whether no entry is needed that is in a segment that is not there."""
+        return self.missing_until <= _after(self.state.purged)
+
+
+@dataclass(slots=True)
+class Segment:
+    """One file of the log."""
+
+    file: Path
+    number: int
+    owner: bytes
+    began_with: Checkpoint
+    bytes: int
+    #: The offset at which the last record that was read ends.
+    end: int = HEADER_BYTES
+    sealed: bool = False
+    records: list[Record] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class Log:
+    """The content of a log directory. If a record or a header is damaged, this holds everything before it.
+
+    All Raft groups of a node share its log.
+    """
+
+    directory: Path
+    segments: list[Segment] = field(default_factory=list)
+    groups: dict[int, GroupLog] = field(default_factory=dict)
+    tear: Tear | None = None
+    damage: Damage | None = None
+
+    @property
+    def records(self) -> Iterator[Record]:
+        """Yield all records in order."""
+        for segment in self.segments:
+            yield from segment.records
+
+
+def read_log(
+    directory: Path,
+    *,
+    owner: bytes | None = None,
+    progress: Callable[[int, int], None] | None = None,
+) -> Log:
+    """Read the directory ``log/`` of a node.
+
+    Args:
+        directory: The directory that contains the segments.
+        owner: The cluster and node that the log must belong to. None accepts what the oldest
+            segment says.
+        progress: Called with the number of bytes read so far and the total.
+
+    Does not raise an exception for damage: the result describes it, and holds everything that was
+    read before it.
+    """
+    return _LogReader(Path(directory), owner, progress).read()
+
+
+def segment_files(directory: Path) -> list[tuple[int, Path]]:
+    """Return the segments in the directory ``log/`` with their numbers, the oldest first."""
+    named = ((_NAME.fullmatch(file.name), file) for file in directory.iterdir())
+    return sorted((int(found[1], 16), file) for found, file in named if found)
+
+
+def read_header(file: Path, number: int, data: bytes, owner: bytes | None) -> Segment:
+    """Read the header of a segment. ``owner`` None accepts any cluster and node. Raises: Damage."""
+    if len(data) < HEADER_BYTES:
+        raise Damage(file, len(data), "the file is shorter than a header")
+    if data[:8] != b"SAMYAWAL":
+        raise Damage(file, 0, "it does not begin with a log segment's magic")
+    stored = int.from_bytes(data[HEADER_BYTES - 4 : HEADER_BYTES], "little")
+    if crc32c(data[: HEADER_BYTES - 4]) != stored:
+        raise Damage(file, HEADER_BYTES - 4, "the header's checksum is wrong")
+    cursor = Cursor(data[8 : HEADER_BYTES - 4], file, 8)
+    version = int.from_bytes(cursor.take(2), "little")
+    if version != 1:
+        raise Damage(file, 8, f"format version {version}; this program reads 1")
+    if (said := cursor.u64()) != number:
+        raise Damage(
+            file,
+            10,
+            f"it was renamed: its first sequence number is {said}, the name says {number}",
+        )
+    found = cursor.take(24)
+    if owner not in (None, found):
+        raise Damage(file, 18, "it belongs to another cluster or node")
+    return Segment(file, number, found, read_checkpoint(cursor), len(data))
+
+
+class _LogReader:
+    def __init__(
+        self, directory: Path, owner: bytes | None, progress: Callable[[int, int], None] | None
+    ) -> None:
+        self.log = Log(directory)
+        self.owner, self.progress = owner, progress
+        self.sequence = 0
+        #: By the number of each segment that does not follow another one: the damage if something before it is needed.
+        self.gaps: dict[int, Damage] = {}
+        self.before_gap: dict[int, GroupLog] = {}
+
+    def read(self) -> Log:
+        log = self.log
+        files = segment_files(log.directory)
+        total, done = sum(file.stat().st_size for _, file in files), 0
+        try:
+            for position, (number, file) in enumerate(files):
+                data = file.read_bytes()
+                self._read_segment(file, number, data)
+                if position == len(files) - 1:
+                    log.tear = self._judge_tail(log.segments[-1], data)
+                done += len(data)
+                if self.progress is not None:
+                    self.progress(done, total)
+            self._check()
+        except Damage as damage:
+            log.damage = damage
+        return log
+
+    def _read_segment(self, file: Path, number: int, data: bytes) -> None:
+        log = self.log
+        segment = read_header(file, number, data, self.owner)
+        if log.segments and not (last := log.segments[-1]).sealed:
+            what = f"record {self.sequence} cannot be read, and later segments exist"
+            raise Damage(last.file, last.end, what)
+        self.owner = segment.owner
+        if not log.segments or number != self.sequence:
+            self.gaps[number] = self._describe_gap(segment)
+            # A group whose state does not follow was deleted in the meantime.
+            self.before_gap, log.groups = log.groups, {}
+            log.groups[SYSTEM] = _bridge(
+                self.before_gap.pop(SYSTEM, None), segment.began_with, number
+            )
+            self.sequence = number
+        elif segment.began_with != log.groups[SYSTEM].state:
+            raise Damage(file, 0, "its header disagrees with the segments before it")
+        log.segments.append(segment)
+        self._read_records(segment, data)
+
+    def _read_records(self, segment: Segment, data: bytes) -> None:
+        seed = _seed(segment)
+        at = HEADER_BYTES
+        while True:
+            head = read_head(data, at, seed)
+            if head is None or head.sequence != self.sequence:
+                break
+            record = read_record(data, at, head, seed, str(segment.file), segment.number)
+            if record is None:
+                break
+            if segment.sealed:
+                raise Damage(segment.file, at, "records stand behind the seal")
+            self._note(segment, record)
+            segment.records.append(record)
+            at += head.extent
+            self.sequence += 1
+            segment.end, segment.sealed = at, record.kind is Kind.seal
+
+    def _note(self, segment: Segment, record: Record) -> None:
+        groups = self.log.groups
+        group = groups.get(record.group)
+        if record.kind is Kind.forget:
+            groups.pop(record.group, None)
+            return
+        if isinstance(record.value, State):
+            told = record.value.checkpoint
+            if group is None and segment.number in self.gaps:
+                group = _bridge(self.before_gap.pop(record.group, None), told, segment.number)
+            elif group is None or group.state != told:
+                what = (
+                    f"the state of Raft group {record.group} disagrees with the segments before it"
+                )
+                raise Damage(segment.file, record.offset, what)
+        elif group is None:
+            group = GroupLog(Checkpoint())
+        groups[record.group] = group
+        try:
+            _append(group, record)
+        except ValueError as problem:
+            raise Damage(segment.file, record.offset, str(problem)) from None
+
+    def _judge_tail(self, segment: Segment, data: bytes) -> Tear | None:
+        """Judge what follows the last good record: return None for zeros, or a torn tail. Raises: Damage."""
+        at, due = segment.end, self.sequence
+        rest = data[at:].rstrip(b"\0")
+        if not rest:
+            return None
+        tear = Tear(str(segment.file), at, len(rest))
+        seed = _seed(segment)
+        for behind in range(8, len(rest) - HEAD_BYTES + 1, 8):
+            later = read_head(data, at + behind, seed)
+            if later is not None and later.batch_first > due:
+                raise Damage(
+                    segment.file,
+                    at,
+                    f"record {due} cannot be read, but record {later.sequence} of a later flush stands "
+                    f"{behind} bytes behind it",
+                )
+        head = read_head(data, at, seed)
+        if head is None:
+            if not any(data[at : at + HEAD_BYTES]):
+                return tear
+            extent = HEAD_BYTES + 8
+        else:
+            self._refuse_head(segment, head)
+            extent = head.extent
+        end_is_missing = len(rest) < extent or len(data) - at < extent
+        if end_is_missing or _has_empty_block(data, at, extent):
+            return tear
+        raise Damage(
+            segment.file,
+            at,
+            f"record {due} has the wrong checksum, and no block of it is missing: its bytes have changed",
+        )
+
+    def _refuse_head(self, segment: Segment, head: Head) -> None:
+        at, due = segment.end, self.sequence
+        if head.sequence != due:
+            raise Damage(segment.file, at, f"record {head.sequence} stands where {due} is due")
+        if head.version != 1:
+            raise Damage(
+                segment.file,
+                at,
+                f"record {due} has format version {head.version}: a later program wrote it",
+            )
+
+    def _describe_gap(self, following: Segment) -> Damage:
+        """Return the damage for the case that something is needed that stood before a segment."""
+        if not self.log.segments:
+            what = f"the log begins with record {following.number}, and the segments before it are missing"
+            return Damage(following.file, 0, what)
+        last = self.log.segments[-1]
+        what = (
+            f"the segment that begins with record {self.sequence} is missing; the next one begins "
+            f"with {following.number}"
+        )
+        return Damage(last.file, last.end, what)
+
+    def _check(self) -> None:
+        log = self.log
+        if not log.segments:
+            return
+        newest = log.segments[-1]
+        for group in log.groups.values():
+            if not group.is_complete():
+                raise self.gaps[group.begins_in]
+        for number, group in log.groups.items():
+            try:
+                _check_group(group)
+            except ValueError as problem:
+                raise Damage(newest.file, newest.end, f"Raft group {number}: {problem}") from None
+
+
+def _after(id: LogId | None) -> int:
+    """Return the index that follows an entry, or 0 for none."""
+    return 0 if id is None else id.index + 1
+
+
+def _truncate(group: GroupLog, keep: LogId | None) -> None:
+    group.missing_until = min(group.missing_until, _after(keep))
+    while group.entries and group.entries[-1].id.index >= _after(keep):
+        group.entries.pop()
+
+
+def _bridge(before: GroupLog | None, state: Checkpoint, segment: int) -> GroupLog:
+    """Return the log of a group that has ``state`` after segments that are not there.
+
+    If its last entry was read before them, all earlier ones are right too. Otherwise none of them is needed any more.
+    """
+    if before is not None and _after(before.state.purged) <= _after(state.purged):
+        _truncate(before, state.last)
+        if before.entries and before.entries[-1].id == state.last:
+            before.state = state
+            before.entries = [e for e in before.entries if e.id.index >= _after(state.purged)]
+            return before
+    return GroupLog(state, missing_until=_after(state.last), begins_in=segment)
+
+
+def _append(group: GroupLog, record: Record) -> None:
+    """Add a record to the log of its group. Raises: ValueError: it cannot follow the ones before it."""
+    state, value = group.state, record.value
+    match record.kind, value:
+        case Kind.entry, Entry():
+            due = None if state.last is None else state.last.index + 1
+            if due not in (None, value.id.index):
+                raise ValueError(f"entry {value.id.index} stands where {due} is due")
+            term = value.id.leader.term
+            if term and (state.vote is None or state.vote.leader < value.id.leader):
+                raise ValueError(f"an entry of term {term} stands before a vote of that term")
+            group.entries.append(value)
+        case Kind.vote, Vote():
+            if state.vote is not None and state.vote > value:
+                raise ValueError("a vote goes back")
+        case Kind.truncation, (LogId() | None) as keep:
+            _truncate(group, keep)
+        case Kind.purge, LogId():
+            del group.entries[: bisect_right(group.entries, value.index, key=lambda e: e.id.index)]
+        case Kind.state, State(is_repeated=True):
+            group.entries.clear()
+            group.missing_until = 0
+    group.state = state.after(record)
+
+
+def _check_group(group: GroupLog) -> None:
+    """Check that nothing of a group is missing. Raises: ValueError."""
+    state = group.state
+    if state.purged and group.entries and group.entries[0].id.index != state.purged.index + 1:
+        raise ValueError(
+            f"entries begin with {group.entries[0].id.index} and are purged up to "
+            f"{state.purged.index}: some are missing"
+        )
+    last = group.entries[-1].id if group.entries else state.purged
+    if last != state.last:
+        raise ValueError(f"the log ends with {state.last} and does not hold it")
+    if state.committed is not None:
+        _check_mark(group, state.committed)
+
+
+def _check_mark(group: GroupLog, mark: LogId) -> None:
+    last, entries = group.state.last, group.entries
+    if last is None or last.index < mark.index:
+        end = "nothing" if last is None else str(last.index)
+        raise ValueError(f"entry {mark.index} is marked as committed, and the log ends with {end}")
+    place = mark.index - entries[0].id.index if entries else -1
+    if 0 <= place < len(entries) and entries[place].id != mark:
+        raise ValueError(
+            f"entry {mark.index} is marked as committed with term {mark.leader.term}, and the one "
+            f"there is of term {entries[place].id.leader.term}"
+        )
+
+
+def _seed(segment: Segment) -> int:
+    return crc32c(segment.owner + segment.number.to_bytes(8, "little"))
+
+
+def _has_empty_block(data: bytes, at: int, extent: int) -> bool:
+    end = min(at + extent, len(data))
+    while at < end:
+        block_end = min((at // BLOCK_BYTES + 1) * BLOCK_BYTES, end)
+        if not any(data[at:block_end]):
+            return True
+        at = block_end
+    return False

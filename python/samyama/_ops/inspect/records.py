@@ -1,0 +1,249 @@
+"""Reads single records of the log. ``docs/format/wal.md`` describes them."""
+
+from __future__ import annotations
+
+from enum import IntEnum
+
+import msgspec
+
+from samyama._ops.inspect.checksum import crc32c
+from samyama._ops.inspect.cursor import Cursor
+
+__all__ = [
+    "BLOCK_BYTES",
+    "Checkpoint",
+    "HEAD_BYTES",
+    "SYSTEM",
+    "Entry",
+    "EntryKind",
+    "Head",
+    "Kind",
+    "Leader",
+    "LogId",
+    "Record",
+    "State",
+    "Vote",
+    "read_checkpoint",
+    "read_head",
+    "read_log_id",
+    "read_optional_id",
+    "read_record",
+]
+
+HEAD_BYTES, ALIGN_BYTES, BLOCK_BYTES = 32, 8, 512
+PADDING = 0xA5
+VERSION = 1
+#: The Raft group of the database ``system``.
+SYSTEM = 0
+
+
+class Kind(IntEnum):
+    """The kinds of records."""
+
+    entry = 1
+    vote = 2
+    truncation = 3
+    purge = 4
+    commit = 5
+    seal = 6
+    state = 7
+    forget = 8
+
+
+class EntryKind(IntEnum):
+    blank = 0
+    proposal = 1
+    membership = 2
+
+
+_KINDS, _ENTRY_KINDS = {int(kind) for kind in Kind}, {int(kind) for kind in EntryKind}
+
+
+class Leader(msgspec.Struct, frozen=True, order=True):
+    """A term and the node that led in it. Ordered by term, then by node."""
+
+    term: int
+    node: int
+
+
+class LogId(msgspec.Struct, frozen=True, order=True):
+    """The index of an entry, and the leader that appended it."""
+
+    leader: Leader
+    index: int
+
+    def __str__(self) -> str:
+        return f"{self.index} (term {self.leader.term}, node {self.leader.node})"
+
+
+class Vote(msgspec.Struct, frozen=True, order=True):
+    """The candidate that a node voted for. ``committed`` is true if that candidate is known to have won."""
+
+    leader: Leader
+    committed: bool
+
+
+class Entry(msgspec.Struct, frozen=True):
+    id: LogId
+    kind: EntryKind
+    payload: bytes
+
+
+class Head(msgspec.Struct, frozen=True):
+    """The first 32 bytes of a record, after its checksum was found right."""
+
+    body_crc: int
+    length: int
+    kind: int
+    version: int
+    mask: int
+    group: int
+    back: int
+    sequence: int
+
+    @property
+    def extent(self) -> int:
+        """The size of the whole record in bytes."""
+        return (HEAD_BYTES + self.length) // ALIGN_BYTES * ALIGN_BYTES + ALIGN_BYTES
+
+    @property
+    def batch_first(self) -> int:
+        """The number of the first record that was flushed together with this one."""
+        return max(self.sequence - self.back, 0)
+
+
+class Checkpoint(msgspec.Struct, frozen=True):
+    """The state of a group's log besides its entries, after some record."""
+
+    vote: Vote | None = None
+    purged: LogId | None = None
+    committed: LogId | None = None
+    #: The last entry, or ``purged`` if the log was purged beyond its last entry.
+    last: LogId | None = None
+
+    def after(self, record: Record) -> Checkpoint:
+        value, last = record.value, self.last
+        match record.kind, value:
+            case Kind.entry, Entry():
+                return msgspec.structs.replace(self, last=value.id)
+            case Kind.vote, Vote():
+                return msgspec.structs.replace(self, vote=value)
+            case Kind.commit, LogId():
+                return msgspec.structs.replace(self, committed=value)
+            case Kind.purge, LogId():
+                behind = last is None or last.index < value.index
+                return msgspec.structs.replace(self, purged=value, last=value if behind else last)
+            case Kind.truncation, (LogId() | None) as keep:
+                shorter = last is not None and (keep is None or keep.index < last.index)
+                return msgspec.structs.replace(self, last=keep if shorter else last)
+            case Kind.state, State(checkpoint=told):
+                # Entries that are repeated follow.
+                last = told.purged if value.is_repeated else told.last
+                return msgspec.structs.replace(told, last=last)
+        return self
+
+
+class State(msgspec.Struct, frozen=True):
+    """The state of a group at the beginning of a segment."""
+
+    checkpoint: Checkpoint
+    #: Whether all entries of the group that are still needed follow once more.
+    is_repeated: bool
+
+
+class Record(msgspec.Struct, frozen=True):
+    """One record. ``value`` is None for a seal, the end of a group, and a truncation that removes all entries."""
+
+    segment: int
+    offset: int
+    extent: int
+    sequence: int
+    batch_first: int
+    #: The Raft group that it is about. The seal is about all groups.
+    group: int
+    kind: Kind
+    value: Value
+
+
+#: What a record is about, depending on its kind.
+Value = Entry | Vote | LogId | State | None
+
+
+def read_head(data: bytes, at: int, seed: int) -> Head | None:
+    """Read the head of a record. Returns None if its checksum is wrong."""
+    raw = data[at : at + HEAD_BYTES]
+    if len(raw) < HEAD_BYTES or not any(raw):
+        return None
+    if crc32c(raw[4:], seed) != int.from_bytes(raw[:4], "little"):
+        return None
+    cursor = Cursor(raw[4:], "", at + 4)
+    body_crc, length, kind, version, mask = (
+        cursor.u32(),
+        cursor.u32(),
+        cursor.u8(),
+        cursor.u8(),
+        cursor.u8(),
+    )
+    cursor.u8()
+    return Head(body_crc, length, kind, version, mask, cursor.u32(), cursor.u32(), cursor.u64())
+
+
+def read_record(
+    data: bytes, at: int, head: Head, seed: int, file: str, segment: int
+) -> Record | None:
+    """Read the rest of a record after its head. Returns None if payload, padding, kind or version is wrong."""
+    start = at + HEAD_BYTES
+    payload, padding = (
+        data[start : start + head.length],
+        data[start + head.length : at + head.extent],
+    )
+    if len(payload) < head.length or len(padding) < head.extent - HEAD_BYTES - head.length:
+        return None
+    if padding.strip(bytes([PADDING])) or head.version != VERSION or head.kind not in _KINDS:
+        return None
+    if crc32c(payload, seed) != head.body_crc:
+        return None
+    if head.mask:
+        payload = payload.translate(bytes(byte ^ head.mask for byte in range(256)))
+    kind = Kind(head.kind)
+    value = _read_value(kind, Cursor(payload, file, start))
+    return Record(
+        segment, at, head.extent, head.sequence, head.batch_first, head.group, kind, value
+    )
+
+
+def _read_value(kind: Kind, cursor: Cursor) -> Value:
+    match kind:
+        case Kind.entry:
+            id, entry_kind = read_log_id(cursor), cursor.u8()
+            if entry_kind not in _ENTRY_KINDS:
+                raise cursor.damage(f"unknown kind of entry {entry_kind}")
+            return Entry(id, EntryKind(entry_kind), cursor.take(cursor.left))
+        case Kind.vote:
+            return Vote(read_leader(cursor), cursor.u8() != 0)
+        case Kind.purge | Kind.commit:
+            return read_log_id(cursor)
+        case Kind.truncation:
+            return read_log_id(cursor) if cursor.left else None
+        case Kind.state:
+            is_repeated = cursor.u8() != 0
+            return State(read_checkpoint(cursor), is_repeated)
+        case Kind.seal | Kind.forget:
+            return None
+
+
+def read_leader(cursor: Cursor) -> Leader:
+    return Leader(cursor.u64(), cursor.u64())
+
+
+def read_log_id(cursor: Cursor) -> LogId:
+    return LogId(read_leader(cursor), cursor.u64())
+
+
+def read_optional_id(cursor: Cursor) -> LogId | None:
+    return read_log_id(cursor) if cursor.u8() == 1 else None
+
+
+def read_checkpoint(cursor: Cursor) -> Checkpoint:
+    vote = Vote(read_leader(cursor), cursor.u8() == 1) if cursor.u8() == 1 else None
+    return Checkpoint(vote, *(read_optional_id(cursor) for _ in range(3)))

@@ -1,0 +1,14 @@
+"""Copies what can be saved of a damaged data directory into a new one: ``samyama log salvage``.
+
+The source is only read. ``docs/operations/damaged_log.md`` says when to use this, and decision 0364 why a member
+of a cluster can only be salvaged as a node of its own.
+
+- ``scan``: finds every readable record, and which entries of each Raft group follow each other.
+- ``write``: writes the files of the new directory.
+- ``system``: lists databases again that ``system`` has lost.
+- ``directory``: decides what each database keeps, and says what it loses.
+"""
+
+from samyama._ops.salvage.directory import Refused, Salvage, SalvagedDatabase, salvage
+
+__all__ = ["Refused", "Salvage", "SalvagedDatabase", "salvage"]

@@ -1,0 +1,304 @@
+"""Decides what each database of a damaged directory keeps, and builds the new directory."""
+
+from __future__ import annotations
+
+import fcntl
+import secrets
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+from itertools import chain
+from pathlib import Path
+
+import msgspec
+
+from samyama._base.directory import make_private_directory, sync_directory
+from samyama._ops.inspect import (
+    Damage,
+    Entry,
+    EntryKind,
+    Graph,
+    Identity,
+    Leader,
+    LogId,
+    Replay,
+    SnapshotHead,
+    open_snapshot,
+    read_identity,
+    read_log,
+    snapshot_files,
+)
+from samyama._ops.inspect.directory import Progress, groups_in, snapshots_of
+from samyama._ops.inspect.entry import Member, read_membership
+from samyama._ops.inspect.identity import read_replicas
+from samyama._ops.inspect.log import segment_files
+from samyama._ops.inspect.records import SYSTEM
+from samyama._ops.salvage import write
+from samyama._ops.salvage.scan import GroupRecords, scan_log
+from samyama._ops.salvage.system import description, initial_entries, listing_effects
+
+__all__ = ["Refused", "Salvage", "SalvagedDatabase", "salvage"]
+
+
+class Refused(Exception):
+    """The directory is not salvaged, and nothing was written. The message says what to do."""
+
+
+class SalvagedDatabase(msgspec.Struct, frozen=True, kw_only=True):
+    """What one database keeps and loses. Indexes are log indexes."""
+
+    #: None if both its name and its data are lost.
+    name: str | None
+    group: int
+    #: Whether ``system`` did not list it, so that it has got a new name.
+    is_renamed: bool = False
+    is_stopped: bool = False
+    #: The last entry that it keeps. None if the new directory has nothing of it.
+    kept_index: int | None
+    #: The number of later entries that it is known to have had.
+    lost_entries: int
+    #: Whether it may have had even more, in a part of the log that cannot be read.
+    may_lose_more: bool
+    #: The number of kept entries that are not known to be committed. Their clients may have been told of no success.
+    unconfirmed_entries: int = 0
+
+
+class Salvage(msgspec.Struct, frozen=True, kw_only=True):
+    """The result of :func:`salvage`."""
+
+    #: What was found to be wrong. Of the log this is only the first damaged place.
+    damages: list[str]
+    databases: list[SalvagedDatabase]
+    #: The id with which the new directory has to be started.
+    node: int
+    #: Whether the new directory is a cluster of its own, with a new cluster id.
+    is_new_cluster: bool
+
+
+@dataclass(slots=True)
+class _Kept:
+    """The newest snapshot of a group that is whole, and the entries that follow it."""
+
+    records: GroupRecords
+    snapshot: Path | None
+    head: SnapshotHead | None
+    entries: list[Entry]
+    #: The highest index that the group is known to have had, or -1.
+    index_max: int
+
+    @property
+    def base(self) -> LogId | None:
+        return None if self.head is None else self.head.last
+
+    @property
+    def last(self) -> LogId | None:
+        return self.entries[-1].id if self.entries else self.base
+
+    def next_id(self, node: int) -> LogId:
+        """Return the id of an entry that ``node`` appends in a new term."""
+        assert self.last is not None, "a group without entries is not saved"
+        term = max(self.records.term, self.last.leader.term) + 1
+        return LogId(Leader(term, node), self.last.index + 1)
+
+
+def salvage(
+    source: Path, target: Path, *, standalone: bool = False, progress: Progress | None = None
+) -> Salvage:
+    """Copy what can be saved of the data directory ``source`` into the new directory ``target``.
+
+    Each database keeps its newest snapshot that is whole, and its entries up to the first one that cannot be read.
+    That does not depend on what is left of ``system``. ``target`` appears only when it is complete.
+
+    Args:
+        standalone: Allows to salvage a member of a cluster, damaged or not. The result is a new cluster of one node.
+        progress: Called with the name of what is being read, how much of it was read, and the total.
+
+    Raises:
+        Refused: see its message.
+        Damage: the identity is damaged, or the entries that were saved do not fit the snapshot.
+        OSError: a file cannot be read or written.
+    """
+    _check(source, target)
+    note: Progress = progress or (lambda *_: None)
+    with _not_in_use(source):
+        identity = read_identity(source)
+        damage = read_log(source / "log", owner=identity.owner).damage
+        damages = [] if damage is None else [str(damage)]
+        scanned = scan_log(source / "log", identity.owner, damage is not None, partial(note, "log"))
+        groups = {SYSTEM, *scanned, *(int(one.name) for one in source.glob("groups/[0-9]*"))}
+        kept = {}
+        for group in sorted(groups):
+            records = scanned.get(group, GroupRecords(is_last_certain=damage is None))
+            kept[group] = _keep(snapshots_of(source, group), records, identity, damages, note)
+        try:
+            read_replicas(source)
+        except Damage as replicas:
+            damages.append(str(replicas))
+        # No single sign is enough: the log may be unreadable, and a member need not have the file PEERS.
+        knows_others = any(member.id != identity.node for member in _members(kept))
+        is_member = knows_others or not identity.initial_member or (source / "PEERS").exists()
+        if is_member and not standalone:
+            raise Refused(
+                f"{source} belongs to a member of a cluster. It has forgotten entries and votes, so it can never be"
+                " a member again. If other members have the data, use `samyama cluster replace`. If not,"
+                " --standalone makes a new cluster of one node from this directory, from which you can take backups"
+            )
+        if not damages and not is_member:
+            raise Refused(f"{source}: nothing is damaged that a node needs; start the node on it")
+        if all(one.last is None for one in kept.values()):
+            raise Refused(f"{source}: nothing is left of any database; restore a backup")
+        databases, last_group = _repair(kept, source, identity.node, is_member)
+        if is_member:
+            identity = Identity(secrets.token_bytes(16), identity.node, identity.incarnation, True)
+        _build(target, identity, kept, last_group)
+    return Salvage(
+        damages=damages, databases=databases, node=identity.node, is_new_cluster=is_member
+    )
+
+
+def _check(source: Path, target: Path) -> None:
+    if not (source / "log").is_dir() or not segment_files(source / "log"):
+        raise Refused(f"{source}: this is no data directory with a log in segment files")
+    if target.exists() or target.resolve().is_relative_to(source.resolve()):
+        raise Refused(f"{target}: give a directory that does not exist, outside of {source}")
+
+
+@contextmanager
+def _not_in_use(source: Path) -> Iterator[None]:
+    """Keep nodes from starting on the directory. Raises: Refused."""
+    if not (source / "LOCK").exists():
+        yield
+        return
+    with (source / "LOCK").open("rb") as lock:
+        try:
+            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)
+        except BlockingIOError:
+            raise Refused(f"{source}: a process uses this directory; stop it first") from None
+        yield
+
+
+def _keep(
+    snapshots: Path, records: GroupRecords, identity: Identity, damages: list[str], note: Progress
+) -> _Kept:
+    """Find what a group keeps, and add what is wrong with its snapshots to ``damages``."""
+    files = snapshot_files(snapshots)
+    index_max = max([records.index_max, *(int(file.name.split("-")[1], 16) for file in files)])
+    kept = _Kept(records, None, None, [], index_max)
+    for file in files:
+        try:
+            with open_snapshot(file) as snapshot:
+                if snapshot.head.cluster != identity.cluster:
+                    raise Damage(file, 17, "it belongs to another cluster")
+                snapshot.scan(partial(note, file.name))
+                kept.snapshot, kept.head = file, snapshot.head
+            break
+        except Damage as damage:
+            damages.append(str(damage))
+    kept.entries = records.entries_after(kept.base)
+    if (
+        not damages
+        and records.is_last_certain
+        and (-1 if kept.last is None else kept.last.index) < index_max
+    ):
+        damages.append(f"{snapshots}: no snapshot covers the entries that the log has purged")
+    return kept
+
+
+def _repair(
+    kept: dict[int, _Kept], source: Path, node: int, is_member: bool
+) -> tuple[list[SalvagedDatabase], int]:
+    """Append the entries with which the node opens all that is kept. Return the report, and the highest group ever."""
+    sole_voter = write.sole_voter(_own_member(kept, node))
+    system = kept[SYSTEM]
+    graph = _graph(system, source)
+    if is_system_lost := not graph.labelled("Cluster"):
+        kept[SYSTEM] = _Kept(system.records, None, None, [], system.index_max)
+        system = _Kept(system.records, None, None, initial_entries(), -1)
+        graph = _graph(system, source)
+    databases = list(_report(kept, graph))
+    kept[SYSTEM] = system
+    for group, one in kept.items():
+        if one.last is not None and (is_member or (is_system_lost and group == SYSTEM)):
+            one.entries.append(Entry(one.next_id(node), EntryKind.membership, sole_voter))
+    (cluster,) = graph.labelled("Cluster").values()
+    last_group = max(cluster["lastGroup"], *kept)
+    names = {one.group: one.name for one in databases if one.name and one.is_renamed}
+    id, effects = system.next_id(node), listing_effects(graph, names, last_group, node)
+    payload = write.proposal(id, graph.transaction_number + 1, effects, description(graph, effects))
+    system.entries.append(Entry(id, EntryKind.proposal, payload))
+    return databases, last_group
+
+
+def _graph(kept: _Kept, source: Path) -> Graph:
+    replay = Replay(Graph(), None) if kept.snapshot is None else Replay.of_snapshot(kept.snapshot)
+    for entry in kept.entries:
+        replay.apply(entry, source / "log")
+    return replay.graph
+
+
+def _report(kept: dict[int, _Kept], system: Graph) -> Iterator[SalvagedDatabase]:
+    names = {group: name for name, group in groups_in(system).items()}
+    listed = {
+        one["name"]: one
+        for one in (system.labelled("Database") | system.labelled("Alias")).values()
+    }
+    for group in sorted({*kept, *names}):
+        one = kept.get(group, _Kept(GroupRecords(), None, None, [], -1))
+        name, last = names.get(group), None if one.last is None else one.last.index
+        if name is None and one.index_max < 0:
+            continue  # It was dropped.
+        if is_renamed := name is None and last is not None:
+            name = f"salvaged{group}"
+            while name in listed:
+                name += "x"
+        committed = -1 if one.records.committed is None else one.records.committed.index
+        yield SalvagedDatabase(
+            name=name,
+            group=group,
+            is_renamed=is_renamed,
+            is_stopped=listed.get(name, {}).get("stopped", False),
+            kept_index=last,
+            lost_entries=max(0, one.index_max - (-1 if last is None else last)),
+            may_lose_more=not one.records.is_last_certain,
+            unconfirmed_entries=sum(entry.id.index > committed for entry in one.entries),
+        )
+
+
+def _members(kept: dict[int, _Kept]) -> list[Member]:
+    """Return the members in all memberships that are kept."""
+    known = []
+    # `system` has the newest addresses, so it comes last.
+    for _, one in sorted(kept.items(), reverse=True):
+        known += [] if one.head is None else [one.head.membership]
+        known += [read_membership(e.payload) for e in one.entries if e.kind is EntryKind.membership]
+    return [member for membership in known for member in membership.members]
+
+
+def _own_member(kept: dict[int, _Kept], node: int) -> Member:
+    """Return the node as the only member of a new cluster, with the addresses that it had last."""
+    own = [member for member in _members(kept) if member.id == node]
+    return msgspec.structs.replace(own[-1], incarnation=0) if own else Member(node, 0, "", "", "")
+
+
+def _build(target: Path, identity: Identity, groups: dict[int, _Kept], last_group: int) -> None:
+    records = []
+    saved = {group: kept for group, kept in groups.items() if kept.last is not None}
+    target.parent.mkdir(parents=True, exist_ok=True)
+    with tempfile.TemporaryDirectory(prefix=f".{target.name}-", dir=target.parent) as parent:
+        directory = Path(parent, "data")
+        make_private_directory(directory)
+        for group, kept in saved.items():
+            vote = kept.next_id(identity.node).leader
+            records.append(write.group_records(group, vote, kept.base, kept.entries))
+            if kept.snapshot is not None:
+                write.copy_snapshot(kept.snapshot, snapshots_of(directory, group), identity.cluster)
+        write.write_log(directory / "log", identity.owner, chain.from_iterable(records))
+        write.write_replicas(directory, last_group, saved.keys() - {SYSTEM})
+        write.write_identity(directory, identity)
+        for one in (*directory.rglob("*"), directory):
+            if one.is_dir():
+                sync_directory(one)
+        directory.rename(target)
+    sync_directory(target.parent)

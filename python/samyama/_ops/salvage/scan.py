@@ -1,0 +1,162 @@
+"""Reads every record of a damaged log that has the right checksums, also behind the damage."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from samyama._ops.inspect import Damage, Entry, Kind, LogId, Record, Vote, crc32c
+from samyama._ops.inspect.log import HEADER_BYTES, read_header, segment_files
+from samyama._ops.inspect.records import (
+    ALIGN_BYTES,
+    SYSTEM,
+    Checkpoint,
+    State,
+    read_head,
+    read_record,
+)
+
+__all__ = ["GroupRecords", "scan_log"]
+
+#: Bytes 12 to 15 of a record's head: its kind, the version, the mask, and zero.
+_HEAD = re.compile(rb"(?=[\x01-\x08]\x01.\x00)", re.DOTALL)
+_HEAD_PATTERN_OFFSET = 12
+
+
+@dataclass(slots=True)
+class GroupRecords:
+    """What the readable records say about one Raft group."""
+
+    #: Each entry by the id of the one before it, or by None if the log began with it. Purged entries are included.
+    following: dict[LogId | None, Entry] = field(default_factory=dict)
+    #: The last entry as far as the records so far tell.
+    last: LogId | None = None
+    #: False if records are missing that may have changed ``last``.
+    is_last_certain: bool = True
+    committed: LogId | None = None
+    purged: LogId | None = None
+    term: int = 0
+
+    def entries_after(self, base: LogId | None) -> list[Entry]:
+        """Return the entries that certainly follow ``base`` without a gap. None stands for the start of the log."""
+        due, entries = (0 if base is None else base.index + 1), []
+        entry = self.following.get(base) or self.following.get(None)
+        while entry is not None and entry.id.index == due:
+            entries.append(entry)
+            entry, due = self.following.get(entry.id), due + 1
+        return entries
+
+    def note_state(self, state: Checkpoint) -> None:
+        self._end_with(state.last)
+        self.committed = state.committed
+        self.term = max(self.term, state.vote.leader.term if state.vote else 0)
+
+    def _end_with(self, last: LogId | None) -> None:
+        self.following.pop(last, None)
+        self.last, self.is_last_certain = last, True
+
+    def note(self, record: Record) -> None:
+        match record.kind, record.value:
+            case Kind.entry, Entry(id=id) as entry:
+                # One leader never has two entries with the same index, whatever records are missing.
+                if id.index == 0:
+                    self.following[None] = entry
+                elif self.is_last_certain or self.last == LogId(id.leader, id.index - 1):
+                    self.following[self.last] = entry
+                elif self.purged is not None and id.index == self.purged.index + 1:
+                    # What a snapshot covers is committed, so no missing record has replaced it.
+                    self.following[self.purged] = entry
+                self.last, self.is_last_certain = id, True
+                self.term = max(self.term, id.leader.term)
+            case Kind.vote, Vote(leader=leader):
+                self.term = max(self.term, leader.term)
+            case Kind.truncation, (LogId() | None) as keep:
+                self._end_with(keep)
+            case Kind.purge, LogId() as id:
+                self.purged = id
+                if self.last is None or self.last.index < id.index:
+                    self.last = id
+            case Kind.commit, LogId() as id:
+                self.committed = id
+            case Kind.state, State(checkpoint=state, is_repeated=is_repeated):
+                self.note_state(state)
+                self.last = state.purged if is_repeated else state.last
+
+    @property
+    def index_max(self) -> int:
+        """The highest index that the group is known to have had, or -1."""
+        return max((id.index for id in (self.last, self.committed) if id is not None), default=-1)
+
+
+def scan_log(
+    directory: Path, owner: bytes, is_damaged: bool, progress: Callable[[int, int], None]
+) -> dict[int, GroupRecords]:
+    """Read the directory ``log/``, and return what it says about each group.
+
+    Args:
+        owner: The cluster id and the node id, with which the checksums begin.
+        is_damaged: Whether an unreadable end of the log may have been acknowledged.
+        progress: Called with the number of segments read so far, and the total.
+    """
+    scan, files = _Scan(owner), segment_files(directory)
+    for done, (number, file) in enumerate(files, 1):
+        scan.read_segment(file, number)
+        progress(done, len(files))
+    if is_damaged and not scan.is_end_readable:
+        scan.skip_records()
+    return scan.groups
+
+
+@dataclass(slots=True)
+class _Scan:
+    owner: bytes
+    groups: dict[int, GroupRecords] = field(default_factory=lambda: {SYSTEM: GroupRecords()})
+    is_end_readable: bool = True
+    #: The number that the next record should have.
+    due: int = 0
+
+    def skip_records(self) -> None:
+        for group in self.groups.values():
+            group.is_last_certain = False
+
+    def read_segment(self, file: Path, number: int) -> None:
+        data, end, is_whole, seen = file.read_bytes(), 0, True, {SYSTEM}
+        if number != self.due:
+            self.skip_records()
+        self.due, is_sealed = number, False
+        # The records can be read without the header.
+        with suppress(Damage):
+            self.groups[SYSTEM].note_state(read_header(file, number, data, self.owner).began_with)
+            end = HEADER_BYTES
+        for record in _records(data, crc32c(self.owner + number.to_bytes(8, "little")), number):
+            if record.sequence < self.due:
+                continue
+            if record.sequence > self.due:
+                self.skip_records()
+                is_whole = False
+            self.due, end = record.sequence + 1, record.offset + record.extent
+            is_sealed = record.kind is Kind.seal
+            # A segment begins with the state of every group that exists.
+            is_new = is_whole and record.group not in seen and record.kind is not Kind.state
+            if is_new or record.kind is Kind.forget:
+                self.groups[record.group] = GroupRecords()
+            seen.add(record.group)
+            self.groups.setdefault(record.group, GroupRecords(is_last_certain=False)).note(record)
+            if is_whole and is_sealed:
+                self.groups = {group: one for group, one in self.groups.items() if group in seen}
+        # A sealed segment may have had a successor that is lost.
+        self.is_end_readable = not is_sealed and end > 0 and len(data.rstrip(b"\0")) <= end
+
+
+def _records(data: bytes, seed: int, segment: int) -> Iterator[Record]:
+    """Yield the records of a segment that have the right checksums."""
+    at = HEADER_BYTES
+    while (found := _HEAD.search(data, at + _HEAD_PATTERN_OFFSET)) is not None:
+        at = found.start() - _HEAD_PATTERN_OFFSET
+        head = None if at % ALIGN_BYTES else read_head(data, at, seed)
+        if head is not None and (record := read_record(data, at, head, seed, "", segment)):
+            yield record
+        at += 1 if head is None else head.extent

@@ -1,0 +1,1 @@
+"""Moves whole graphs: backup, restore, archiving, import and migration."""

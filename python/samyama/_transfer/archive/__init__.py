@@ -1,0 +1,17 @@
+"""The continuous archive: snapshots and transactions of all databases, in a directory or in S3 (decision 0719).
+
+- ``store`` reads and writes objects.
+- ``layout`` names them, and tells from the names what can be restored (``docs/format/archive.md``).
+- ``sources`` asks the members of a cluster for their histories.
+- ``follower`` keeps the archive of one database up to date, and ``archiver`` does so for a cluster.
+- ``replay`` builds the graph of one database at a moment.
+- ``reader`` turns a moment into a cluster backup, lists transactions, and verifies an archive.
+"""
+
+from samyama._transfer.archive.archiver import Archiver
+from samyama._transfer.archive.follower import Policy
+from samyama._transfer.archive.reader import Archive
+from samyama._transfer.archive.replay import Until
+from samyama._transfer.archive.store import is_archive, open_store
+
+__all__ = ["Archive", "Archiver", "Policy", "Until", "is_archive", "open_store"]

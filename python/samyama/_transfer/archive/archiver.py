@@ -1,0 +1,362 @@
+"""Keeps the archive of a cluster up to date.
+
+Each round asks all members how far their histories reach, stores the new transactions, and then writes ``STATUS``.
+Snapshots and the lists of members and databases are fetched in the background, so that they delay no round. The
+archiver has no state but the archive: it can be killed at any time, and two can run at once.
+"""
+
+from __future__ import annotations
+
+import bisect
+import logging
+import tempfile
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import suppress
+from pathlib import Path
+from typing import TypeVar
+
+from samyama._ops.cluster.client import DatabaseGone, NodeUnreachable, NotNow, Refused
+from samyama._ops.cluster.remote import Member, RemoteCluster
+from samyama._ops.inspect.snapshot import GraphFile
+from samyama._transfer.archive import layout, retention
+from samyama._transfer.archive.follower import Diverged, Follower, Policy, check_snapshot
+from samyama._transfer.archive.layout import SYSTEM, Database, Progress, SnapshotFile, Timeline
+from samyama._transfer.archive.sources import Report, Source, ask
+from samyama._transfer.archive.store import Store
+from samyama._transfer.backup.cluster.download import Download, download_catalog
+from samyama._transfer.backup.file import BackupDamaged
+from samyama.errors import SamyamaError
+
+__all__ = ["Archiver"]
+
+T = TypeVar("T")
+
+#: How often the store is listed again, and what has expired is deleted.
+LIST_EVERY_S = 300
+#: How often the members are looked up.
+MEMBERS_EVERY_S = 10
+#: How often ``STATUS`` is written while nothing changes, and how often a problem is logged again.
+STATUS_EVERY_S, REPEAT_EVERY_S = 4, 60
+#: The least pause between two snapshots of one database, in rounds.
+SNAPSHOT_PAUSE_ROUNDS = 2
+
+_EXPECTED = (OSError, NodeUnreachable, NotNow, Refused, DatabaseGone, SamyamaError, BackupDamaged)
+
+log = logging.getLogger("samyama.archive")
+
+
+def _in_background(work: Callable[[], T]) -> Future[T]:
+    """Run ``work`` on a thread that does not keep the process from ending."""
+    future: Future[T] = Future()
+
+    def run() -> None:
+        try:
+            future.set_result(work())
+        except Exception as error:
+            future.set_exception(error)
+
+    threading.Thread(target=run, daemon=True).start()
+    return future
+
+
+class Archiver:
+    """Raises: NodeUnreachable, Refused, SamyamaError, BackupDamaged, OSError: it cannot begin.
+
+    Later failures are logged, and tried again in the next round.
+    """
+
+    def __init__(self, cluster: RemoteCluster, store: Store, policy: Policy) -> None:
+        self._cluster, self._store, self._policy = cluster, store, policy
+        self._members = self._look_up_members()
+        first = self._first_report()
+        #: The id of the cluster, and its clock when the archiver began.
+        self._id, self._began_us = first.cluster, first.now_us
+        layout.claim(store, self._id)
+        self._keep_s = retention.establish(store, policy.keep_s)
+        self._followers: dict[Database, Follower] = {}
+        self._list()
+        #: When each database was stopped, in microseconds, or None. It is as of this transaction of ``system``.
+        self._listed: dict[Database, int | None] = {}
+        self._listed_at = -1
+        self._catalog: tuple[int, Future[dict[Database, int | None]]] | None = None
+        self._lookup: Future[list[Member]] | None = None
+        self._snapshot: tuple[Database, Future[SnapshotFile]] | None = None
+        self._written: dict[Database, int] = {}
+        self._system_last = 0
+        #: When each periodic thing was last done, and when each present problem was last logged.
+        self._done_at: dict[object, float] = {"list": time.monotonic()}
+        self.problems: dict[str, tuple[str, float]] = {}
+        self._status_of_store: dict[Database, Progress] = {}
+
+    def _look_up_members(self) -> list[Member]:
+        members = self._cluster.members()
+        self._cluster.widen_to(members)
+        return members
+
+    def _first_report(self) -> Report:
+        for member in self._members[:-1]:
+            with suppress(NodeUnreachable, NotNow):
+                return ask(member, {})
+        return ask(self._members[-1], {})
+
+    def run(self, stop: threading.Event, until_complete_s: float | None = None) -> bool:
+        """Do rounds until ``stop`` is set, and one more. Returns whether everything from before the start is archived.
+
+        With ``until_complete_s``, it ends as soon as that is so, or after so many seconds of problems.
+        """
+        healthy_at = time.monotonic()
+        with ThreadPoolExecutor(8) as pool:
+            while True:
+                began, is_last = time.monotonic(), stop.is_set()
+                running = self._snapshot
+                self._round(pool)
+                # A snapshot may take long, and is never cut short. Trying a failed one again is no progress.
+                is_midway = running is not None and running is self._snapshot
+                is_first_try = running and f"the snapshot of {running[0].name}" not in self.problems
+                if not self.problems or is_first_try:
+                    healthy_at = began
+                is_over = until_complete_s is not None and (
+                    self._is_complete() or (began - healthy_at > until_complete_s and not is_midway)
+                )
+                if is_last or is_over:
+                    return self._is_complete()
+                pause_s = began + self._policy.interval_s - time.monotonic()
+                stop.wait(pause_s if self._is_complete() else min(pause_s, 0.1))
+
+    @property
+    def status(self) -> dict[Database, Progress]:
+        """What ``STATUS`` says about the databases that exist."""
+        return {
+            one: progress for one, progress in self._status_of_store.items() if one in self._listed
+        }
+
+    def _is_complete(self) -> bool:
+        status = self.status
+        return self._listed_at >= 0 and all(
+            one in status and status[one].complete_us >= self._began_us for one in self._listed
+        )
+
+    def _attempt(self, what: str, work: Callable[[], T]) -> T | None:
+        """Log a failure when it begins, from time to time, and when it is over."""
+        try:
+            result = work()
+        except _EXPECTED as error:
+            self._note_problem(what, str(error) or type(error).__name__)
+            return None
+        if self.problems.pop(what, None) is not None:
+            log.info("%s: works again", what)
+        return result
+
+    def _note_problem(self, what: str, why: str) -> None:
+        if what not in self.problems or time.monotonic() > self.problems[what][1] + REPEAT_EVERY_S:
+            self.problems[what] = (why, time.monotonic())
+            log.warning("%s: %s", what, why)
+
+    def _is_due(self, what: object, every_s: float) -> bool:
+        if is_due := time.monotonic() >= self._done_at.get(what, -every_s) + every_s:
+            self._done_at[what] = time.monotonic()
+        return is_due
+
+    def _round(self, pool: ThreadPoolExecutor) -> None:
+        self._collect()
+        archived = {
+            database: 0
+            if one.has_diverged or database not in self._written
+            else self._written[database]
+            for database, one in self._followers.items()
+        }
+        stopped = (one.name for one, stopped_us in self._listed.items() if stopped_us is not None)
+        if any(f"the snapshot of {name}" in self.problems for name in stopped):
+            # Nodes have no metrics for a stopped database, so `system`, which lists it, raises the alert.
+            archived[SYSTEM] = 0
+        reports = pool.map(
+            lambda one: self._attempt(f"node {one.id}", lambda: ask(one, archived)), self._members
+        )
+        own = [report for report in reports if report is not None and report.cluster == self._id]
+        sources: dict[Database, list[Source]] = defaultdict(list)
+        for database, source in (item for report in own for item in report.sources.items()):
+            sources[database].append(source)
+        steps = [(self._follower(database), found) for database, found in sources.items()]
+        list(
+            pool.map(
+                lambda step: self._attempt(
+                    step[0].timeline.database.name, lambda: step[0].step(step[1])
+                ),
+                steps,
+            )
+        )
+        self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
+        self._refresh()
+        if not own:
+            self._note_problem("the cluster", "no member of it answers")
+            return
+        self.problems.pop("the cluster", None)
+        now_us = min(report.now_us for report in own)
+        self._start_snapshot(now_us)
+        self._attempt("the store", lambda: self._maintain(now_us))
+
+    def _follower(self, database: Database) -> Follower:
+        return self._followers.setdefault(database, Follower(self._store, Timeline(database), None))
+
+    def _refresh(self) -> None:
+        """Begin to fetch the lists of members and of databases, if they may have changed."""
+        if self._lookup is None and self._is_due("members", MEMBERS_EVERY_S):
+            self._lookup = _in_background(self._look_up_members)
+        if self._catalog is None and self._listed_at < self._system_last:
+            self._done_at.pop("members", None)
+            self._catalog = (self._system_last, _in_background(self._databases))
+
+    def _databases(self) -> dict[Database, int | None]:
+        standard = download_catalog(self._cluster, self._members).standard.values()
+        stopped_us = {
+            Database(one.name, one.group or 0): one.changed_millis * 1_000 if one.stopped else None
+            for one in standard
+        }
+        return {SYSTEM: None} | stopped_us
+
+    def _collect(self) -> None:
+        """Take over what was finished in the background."""
+        if self._lookup is not None and self._lookup.done():
+            self._members = self._attempt("the members", self._lookup.result) or self._members
+            self._lookup = None
+            present = {f"node {member.id}" for member in self._members}
+            for what in [
+                one for one in self.problems if one.startswith("node ") and one not in present
+            ]:
+                del self.problems[what]
+        if self._catalog is not None and self._catalog[1].done():
+            if listed := self._attempt("the databases", self._catalog[1].result):
+                self._listed_at, self._listed = self._catalog[0], listed
+            self._catalog = None
+        if self._snapshot is not None and self._snapshot[1].done():
+            (database, future), self._snapshot = self._snapshot, None
+            self._done_at[database] = time.monotonic()
+            if isinstance(future.exception(), Diverged):
+                self._follower(database).has_diverged = True
+            if file := self._attempt(f"the snapshot of {database.name}", future.result):
+                bisect.insort(self._follower(database).timeline.snapshots, file)
+                log.info(
+                    "%s: snapshot at transaction %d, %s bytes",
+                    database.name,
+                    file.number,
+                    f"{file.size_bytes:,}",
+                )
+
+    def _start_snapshot(self, now_us: int) -> None:
+        system = self._follower(SYSTEM).progress
+        # A database is known to be still stopped as long as `system` is known to be unchanged.
+        known_us = system.complete_us if system and self._listed_at >= self._system_last else None
+        wanted = []
+        for database, stopped_us in self._listed.items():
+            follower = self._follower(database)
+            if stopped_us is None:
+                wanted += [database] * follower.needs_snapshot(self._policy, now_us)
+            elif known_us is not None and not follower.note_stopped(stopped_us, known_us):
+                wanted.append(database)
+        if self._snapshot is not None:
+            return
+        # One database that fails, or always needs one, must not keep the others waiting.
+        for database in sorted(wanted, key=lambda one: self._done_at.get(one, 0)):
+            pause_s = SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s
+            # Only an operator can help a database that was set back, and each try downloads all of it.
+            if self._is_due(
+                database, REPEAT_EVERY_S if self._follower(database).has_diverged else pause_s
+            ):
+                self._snapshot = (database, self._snapshot_in_background(database))
+                return
+
+    def _snapshot_in_background(self, database: Database) -> Future[SnapshotFile]:
+        """The follower is read here, because the next round changes it."""
+        follower, stopped_us = self._followers[database], self._listed[database]
+        try:
+            end = follower.committed_end()
+        except OSError as error:
+            failed: Future[SnapshotFile] = Future()
+            failed.set_exception(error)
+            return failed
+        return _in_background(lambda: self._take_snapshot(database, stopped_us, end))
+
+    def _take_snapshot(
+        self, database: Database, stopped_us: int | None, end: tuple[int, int] | None
+    ) -> SnapshotFile:
+        """Store a snapshot that continues the archive. ``end`` is :meth:`Follower.committed_end`."""
+        with tempfile.TemporaryDirectory(prefix="samyama-archive-") as directory:
+            download = Download(
+                *database,
+                Path(directory, "graph"),
+                self._cluster.timeout_s,
+                lambda _: None,
+                end and end[0],
+            )
+            # Later rounds try again, so that this database does not keep the others waiting.
+            download.run(self._members, retries=False)
+            if (
+                time_us := stopped_us if download.commit_us is None else download.commit_us
+            ) is None:
+                raise NotNow("it was stopped just now")
+            with GraphFile(download.path) as graph:
+                file = SnapshotFile(
+                    graph.header.transaction_number,
+                    time_us,
+                    layout.check_of(graph.header.fingerprint),
+                    download.commit_us is None,
+                    graph.bytes,
+                )
+                if end is not None:
+                    is_at_end = file.number == end[0]
+                    fingerprint = (
+                        graph.header.fingerprint if is_at_end else download.earlier_fingerprint
+                    )
+                    check_snapshot(end, file.number, fingerprint)
+            self._store.write(file.name(database), download.path)
+        return file
+
+    def _list(self) -> None:
+        """Take over what the store has, which another archiver or an operator may have changed."""
+        status: dict[Database, Progress] = {}
+        with suppress(FileNotFoundError, BackupDamaged):
+            status = layout.read_status(self._store)
+        timelines = layout.list_timelines(self._store)
+        for database in self._followers.keys() | timelines.keys():
+            timeline = timelines.get(database, Timeline(database))
+            new = Follower(self._store, timeline, status.get(database))
+            self._followers.setdefault(database, new).timeline = timeline
+
+    def _maintain(self, now_us: int) -> None:
+        """Write ``STATUS``. From time to time, delete what has expired."""
+        if (
+            self._is_due("list", min(LIST_EVERY_S, self._keep_s / 4))
+            or "expire" not in self._done_at
+        ):
+            self._done_at["expire"] = time.monotonic()
+            # Another archiver may have been given a new retention.
+            self._keep_s = retention.read(self._store)
+            self._expire(now_us - int(self._keep_s * 1e6))
+        status = {
+            database: one.progress for database, one in self._followers.items() if one.progress
+        }
+        written = {database: progress.last for database, progress in status.items()}
+        if (
+            self._is_due("status", STATUS_EVERY_S)
+            or written != self._written
+            or not self._is_complete()
+        ):
+            layout.write_status(self._store, status)
+            self._written, self._status_of_store = written, status
+
+    def _expire(self, before_us: int) -> None:
+        if layout.check_marker(self._store) != self._id:
+            raise Refused(f"{self._store} has become the archive of another cluster")
+        self._list()
+        self._store.remove_unfinished()
+        for database, follower in list(self._followers.items()):
+            is_dropped = self._listed_at >= self._system_last and database not in self._listed
+            if is_dropped and follower.progress and 0 < follower.progress.complete_us < before_us:
+                follower.delete_all()
+                del self._followers[database]
+            else:
+                follower.expire(before_us)

@@ -1,0 +1,199 @@
+"""Keeps the archive of one database up to date. One thread at a time uses a follower."""
+
+from __future__ import annotations
+
+import bisect
+import logging
+from contextlib import suppress
+from dataclasses import dataclass
+
+from samyama._ops.cluster.client import Refused
+from samyama._transfer.archive.layout import Progress, RunFile, SnapshotFile, Timeline, check_of
+from samyama._transfer.archive.sources import Source, fetch_run
+from samyama._transfer.archive.store import Store
+from samyama._transfer.backup.cluster.graphs import HistoryRun
+
+__all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
+
+#: Small runs become one object when there are this many, or when they have this size together.
+MERGED_RUNS_MAX, MERGED_BYTES_MAX = 256, 4 << 20
+#: Runs cause a new snapshot when they are larger than the last one, and than this.
+RUN_BYTES_MIN = 64 << 20
+
+log = logging.getLogger("samyama.archive")
+
+
+@dataclass(frozen=True)
+class Policy:
+    #: Every moment of this period can be restored. It is stored in the archive; None leaves that as it is.
+    keep_s: float | None = None
+    #: A database that changes gets a new snapshot at least this often.
+    snapshot_every_s: float = 86_400
+    #: The pause between two rounds.
+    interval_s: float = 1.0
+
+
+class Diverged(Refused):
+    """The cluster has other transactions than the archive under the same numbers."""
+
+    def __init__(self, why: str) -> None:
+        super().__init__(
+            f"{why}. If the disks of the cluster were set back, it needs a new archive"
+        )
+
+
+def _other_transaction(number: int) -> Diverged:
+    return Diverged(f"transaction {number} is another one than in the archive")
+
+
+def check_snapshot(end: tuple[int, int], number: int, fingerprint: int | None) -> None:
+    """Raise Diverged unless a snapshot at ``number`` continues the archive. ``fingerprint`` is its own at ``end``."""
+    if number < end[0] or (fingerprint is not None and check_of(fingerprint) != end[1]):
+        raise _other_transaction(end[0])
+
+
+class Follower:
+    """``progress`` is what the archive has said about the database before."""
+
+    def __init__(self, store: Store, timeline: Timeline, progress: Progress | None) -> None:
+        self._store, self.timeline, self.progress = store, timeline, progress
+        #: The transaction after which the next run begins, and the check of the fingerprint after it, if known.
+        self._end: tuple[int, int | None] | None = None
+        #: The newest runs, which are not merged yet.
+        self._small: list[tuple[RunFile, bytes]] = []
+        #: Whether the cluster has other transactions than the archive under the same numbers.
+        self.has_diverged = False
+
+    def step(self, sources: list[Source]) -> None:
+        """Archive the transactions that these members have reported. Raises: OSError, NotNow, Refused."""
+        try:
+            self._catch_up(sorted(sources, key=lambda source: -source.last))
+        except Diverged:
+            self.has_diverged = True
+            raise
+
+    def _catch_up(self, sources: list[Source]) -> None:
+        self._end = self._end or self._stored_end() or self._resumption(sources[0])
+        leader = max(sources, key=lambda source: source.complete_us or 0)
+        if sources[0].last < self._end[0]:
+            self._check_not_behind(leader)
+            return
+        while (end := self._end[0]) < sources[0].last:
+            if able := [source for source in sources if source.base <= end < source.last]:
+                self._store_run(*fetch_run(self.timeline.database, end, able))
+            else:
+                self._skip_gap(sources[0])
+        if end == sources[0].last and self._end[1] not in (None, sources[0].check):
+            raise _other_transaction(end)
+        self.has_diverged = False
+        self._note_complete(leader)
+
+    def committed_end(self) -> tuple[int, int] | None:
+        """Return the last archived transaction that is certainly committed, with its check."""
+        if self._end is not None and self._end[1] is not None and self.timeline.newest_base():
+            return self._end[0], self._end[1]
+        return self._stored_end()
+
+    def _stored_end(self) -> tuple[int, int] | None:
+        run = max(self.timeline.runs, key=lambda run: run.last, default=None)
+        base = self.timeline.newest_base()
+        if run is None or (base is not None and base.number > run.last):
+            return None if base is None else (base.number, base.check)
+        content = self._store.read(run.name(self.timeline.database))
+        with suppress(OSError):
+            return run.last, check_of(HistoryRun(content).last[2])
+        log.warning("%s is damaged, and is written again", run.name(self.timeline.database))
+        self._store.delete(run.name(self.timeline.database))
+        self.timeline.runs.remove(run)
+        return self._stored_end()
+
+    def _check_not_behind(self, leader: Source) -> None:
+        """A leader that was deposed a moment ago is behind, too. It says that it leads for less than a second."""
+        if (
+            self.progress is not None
+            and (leader.complete_us or 0) > self.progress.complete_us + 10_000_000
+        ):
+            raise Diverged(f"its leader is at transaction {leader.last}, before the archive")
+
+    def _resumption(self, newest: Source) -> tuple[int, int | None]:
+        """Return where runs can begin: at the oldest snapshot that the history still reaches, or else at its end."""
+        for one in self.timeline.snapshots:
+            if newest.base <= one.number <= newest.last:
+                return one.number, None if one.is_stopped else one.check
+        return newest.last, newest.check
+
+    def _skip_gap(self, newest: Source) -> None:
+        assert self._end is not None
+        log.warning(
+            "%s: transactions %d to %d have left the history before they were archived (history.bytes_max)."
+            " The moments up to the next snapshot cannot be restored",
+            *(self.timeline.database.name, self._end[0] + 1, newest.base),
+        )
+        self._end, self._small = self._resumption(newest), []
+
+    def _store_run(self, run: HistoryRun, content: bytes) -> None:
+        assert self._end is not None
+        (base, _, before), (last, time_us, fingerprint) = run.base, run.last
+        if self._end not in ((base, None), (base, check_of(before))):
+            raise _other_transaction(base)
+        file = RunFile(base + 1, last, time_us, max(run.without_effects, default=0), len(content))
+        self._add_run(file, content)
+        self._end = (last, check_of(fingerprint))
+        if file.too_large or len(content) >= MERGED_BYTES_MAX // 2:
+            self._small = []
+            return
+        self._small.append((file, content))
+        small_bytes = sum(one.size_bytes for one, _ in self._small)
+        if len(self._small) >= MERGED_RUNS_MAX or small_bytes >= MERGED_BYTES_MAX:
+            small, self._small = self._small, []
+            merged = file._replace(first=small[0][0].first, size_bytes=small_bytes)
+            self._add_run(merged, b"".join(content for _, content in small))
+            for part, _ in small:
+                self._delete(part)
+
+    def _add_run(self, file: RunFile, content: bytes) -> None:
+        self._store.write(file.name(self.timeline.database), content)
+        bisect.insort(self.timeline.runs, file)
+
+    def _delete(self, file: RunFile | SnapshotFile) -> None:
+        self._store.delete(file.name(self.timeline.database))
+        self.timeline.runs = [one for one in self.timeline.runs if one != file]
+        self.timeline.snapshots = [one for one in self.timeline.snapshots if one != file]
+
+    def _note_complete(self, leader: Source) -> None:
+        """Note how far the database can be restored."""
+        if (last := self.timeline.restorable()) is not None:
+            before = self.progress or Progress(0, 0)
+            complete_us = (leader.complete_us or 0) if leader.last <= last else 0
+            self.progress = Progress(last, max(complete_us, before.complete_us))
+
+    def note_stopped(self, stopped_us: int, now_us: int) -> bool:
+        """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""
+        is_there = any(
+            one.is_stopped and one.time_us == stopped_us for one in self.timeline.snapshots
+        )
+        if is_there:
+            numbers = [one.number for one in self.timeline.snapshots if one.time_us == stopped_us]
+            self.progress = Progress(max(*numbers, self.timeline.restorable() or 0), now_us)
+        return is_there
+
+    def needs_snapshot(self, policy: Policy, now_us: int) -> bool:
+        base, last = self.timeline.newest_base(), self.timeline.restorable()
+        if self._end is None or self.has_diverged:
+            return False
+        if base is None or last is None or last < self._end[0]:
+            return True
+        later = [run for run in self.timeline.runs if run.last > base.number]
+        is_old = bool(later) and later[0].time_us < now_us - policy.snapshot_every_s * 1e6
+        return is_old or sum(run.size_bytes for run in later) > max(base.size_bytes, RUN_BYTES_MIN)
+
+    def expire(self, before_us: int) -> None:
+        """Delete what no restore to ``before_us`` or later needs."""
+        for file in self.timeline.expired(before_us):
+            self._delete(file)
+
+    def delete_all(self) -> None:
+        for snapshot in self.timeline.snapshots:
+            self._delete(snapshot)
+        for run in self.timeline.runs:
+            self._delete(run)

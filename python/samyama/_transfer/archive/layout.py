@@ -1,0 +1,211 @@
+"""The objects of an archive and their names (``docs/format/archive.md``)."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from datetime import UTC, datetime, timedelta
+from typing import NamedTuple
+
+import msgspec
+
+from samyama._ops.cluster.client import SYSTEM_DATABASE, Refused
+from samyama._transfer.archive.store import MARKER, Store
+from samyama._transfer.backup.cluster.directory import open_sealed, sealed
+from samyama._transfer.backup.file import BackupDamaged
+
+__all__ = [
+    "STATUS",
+    "SYSTEM",
+    "Database",
+    "Progress",
+    "RunFile",
+    "SnapshotFile",
+    "Timeline",
+    "check_marker",
+    "check_of",
+    "claim",
+    "list_timelines",
+    "read_status",
+    "time_of",
+    "time_text",
+    "write_status",
+]
+
+STATUS = "STATUS"
+FORMAT, STATUS_FORMAT = ("samyama-archive", 1), ("samyama-archive-status", 1)
+EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
+
+_NAME = re.compile(
+    r"([a-z][a-z0-9.-]*)_(\d+)/(\d{1,20}(?:-\d{1,20})+)\.(graph|stopped|run)", re.ASCII
+)
+
+
+def check_of(fingerprint: int) -> int:
+    """Return the part of a fingerprint by which the archiver notices a cluster that was set back."""
+    return fingerprint & 0xFFFF_FFFF
+
+
+def time_of(time_us: int) -> datetime:
+    return EPOCH + timedelta(microseconds=min(time_us, 10**17))
+
+
+def time_text(time_us: int) -> str:
+    """Return microseconds since 1970 as ``--until`` takes them.
+
+    >>> time_text(1_798_552_920_000_001)
+    '2026-12-29T14:02:00.000001Z'
+    """
+    return f"{time_of(time_us):%Y-%m-%dT%H:%M:%S.%f}Z"
+
+
+class Database(NamedTuple):
+    """One database. A later one with its name has a higher Raft group."""
+
+    name: str
+    group: int
+
+    def __str__(self) -> str:
+        return f"{self.name}/{self.group}"
+
+    @classmethod
+    def parse(cls, text: str) -> Database:
+        name, _, group = text.rpartition("/")
+        return cls(name, int(group))
+
+    @property
+    def folder(self) -> str:
+        return f"{self.name}_{self.group}"
+
+
+SYSTEM = Database(SYSTEM_DATABASE, 0)
+
+
+class SnapshotFile(NamedTuple):
+    """The graph after transaction ``number``, which is the state from ``time_us`` on."""
+
+    number: int
+    time_us: int
+    #: See :func:`check_of`.
+    check: int
+    #: The copy of a stopped database may end with entries that are never committed, so the runs may not fit it.
+    is_stopped: bool
+    size_bytes: int
+
+    def name(self, database: Database) -> str:
+        kind = "stopped" if self.is_stopped else "graph"
+        return f"{database.folder}/{self.number:020}-{self.time_us}-{self.check}.{kind}"
+
+
+class RunFile(NamedTuple):
+    """The transactions from ``first`` to ``last``, which was committed at ``time_us``."""
+
+    first: int
+    last: int
+    time_us: int
+    #: The last of them that was too large for the history, and has no effects. 0 if there is none.
+    too_large: int
+    size_bytes: int
+
+    def name(self, database: Database) -> str:
+        return f"{database.folder}/{self.first:020}-{self.last:020}-{self.time_us}-{self.too_large}.run"
+
+
+@dataclass
+class Timeline:
+    """The objects of one database, each list in ascending order. Runs may overlap."""
+
+    database: Database
+    snapshots: list[SnapshotFile] = field(default_factory=list)
+    runs: list[RunFile] = field(default_factory=list)
+
+    def newest_base(self) -> SnapshotFile | None:
+        return next((one for one in reversed(self.snapshots) if not one.is_stopped), None)
+
+    def restorable(self) -> int | None:
+        """Return the last transaction to which the runs lead from the newest snapshot, or None if there is none."""
+        if (base := self.newest_base()) is None:
+            return None
+        number = base.number
+        for run in self.runs:
+            if run.first <= number + 1 <= run.last:
+                number = run.last if run.too_large <= number else number
+        return number
+
+    def expired(self, before_us: int) -> list[SnapshotFile | RunFile]:
+        """Return what no restore to ``before_us`` or later needs. Snapshots come first, so no gap arises."""
+        bases = [
+            one.number for one in self.snapshots if not one.is_stopped and one.time_us <= before_us
+        ]
+        number = max(bases, default=-1)
+        snapshots = [one for one in self.snapshots if one.number < number]
+        return [*snapshots, *(run for run in self.runs if run.last <= number)]
+
+
+def list_timelines(store: Store) -> dict[Database, Timeline]:
+    """List the objects. Those with other names are ignored."""
+    timelines: dict[Database, Timeline] = {}
+    for name, size in sorted(store.sizes().items()):
+        if match := _NAME.fullmatch(name):
+            database = Database(match[1], int(match[2]))
+            timeline = timelines.setdefault(database, Timeline(database))
+            match [int(number) for number in match[3].split("-")], match[4]:
+                case [first, last, time_us, too_large], "run":
+                    timeline.runs.append(RunFile(first, last, time_us, too_large, size))
+                case [number, time_us, check], ("graph" | "stopped") as kind:
+                    timeline.snapshots.append(
+                        SnapshotFile(number, time_us, check, kind == "stopped", size)
+                    )
+    return timelines
+
+
+class _Marker(msgspec.Struct, forbid_unknown_fields=True):
+    format: str
+    version: int
+    cluster: str
+
+
+def check_marker(store: Store) -> str:
+    """Return the id of the cluster to which an archive belongs. Raises: BackupDamaged, OSError."""
+    try:
+        return open_sealed(store.read(MARKER), _Marker, FORMAT, f"{store}/{MARKER}").cluster
+    except FileNotFoundError:
+        raise BackupDamaged(f"{store}/{MARKER} is missing, so this is no archive") from None
+
+
+def claim(store: Store, cluster: str) -> None:
+    """Make a store the archive of a cluster, if it is empty. Raises: Refused, BackupDamaged, OSError."""
+    if MARKER not in (names := store.sizes()):
+        if other := [name for name in names if not name.endswith(".part")]:
+            raise Refused(f"{store} is no archive, and has {other[0]}: give an empty place")
+        store.write_first(MARKER, sealed(_Marker(*FORMAT, cluster)))
+    if check_marker(store) != cluster:
+        raise Refused(
+            f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"
+            " so it needs an archive of its own: give an empty place"
+        )
+
+
+class Progress(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A database can be restored up to transaction ``last``. It had acknowledged no other by ``complete_us``."""
+
+    last: int
+    complete_us: int
+
+
+class _Status(msgspec.Struct, forbid_unknown_fields=True):
+    format: str
+    version: int
+    databases: dict[str, Progress]
+
+
+def read_status(store: Store) -> dict[Database, Progress]:
+    """Raises: BackupDamaged, FileNotFoundError, OSError."""
+    status = open_sealed(store.read(STATUS), _Status, STATUS_FORMAT, f"{store}/{STATUS}")
+    return {Database.parse(name): progress for name, progress in status.databases.items()}
+
+
+def write_status(store: Store, status: dict[Database, Progress]) -> None:
+    store.write(
+        STATUS, sealed(_Status(*STATUS_FORMAT, {str(one): status[one] for one in sorted(status)}))
+    )

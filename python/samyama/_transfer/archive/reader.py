@@ -1,0 +1,299 @@
+"""Reads an archive: as the cluster backup of a moment, as a list of transactions, or whole to verify it."""
+
+from __future__ import annotations
+
+import itertools
+import tempfile
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from samyama import __version__
+from samyama._base.directory import create_private
+from samyama._ops.cluster.client import Refused
+from samyama._transfer.archive import layout, retention
+from samyama._transfer.archive.layout import (
+    SYSTEM,
+    Database,
+    Progress,
+    Timeline,
+    time_of,
+    time_text,
+)
+from samyama._transfer.archive.replay import Replay, State, Until
+from samyama._transfer.archive.store import Store
+from samyama._transfer.backup.cluster.catalog import Catalog
+from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
+from samyama._transfer.backup.file import BackupDamaged
+
+__all__ = ["Archive", "Verdict"]
+
+#: A database that is this far behind ``system`` in the archive has a problem of its own.
+BEHIND_US = 30_000_000
+
+
+@dataclass
+class Verdict:
+    #: Sentences about what can be restored, and about what is missing or damaged.
+    ranges: list[str] = field(default_factory=list)
+    problems: list[str] = field(default_factory=list)
+
+
+def _listed(catalog: Catalog) -> dict[str, Database]:
+    return {name: Database(name, one.group or 0) for name, one in catalog.standard.items()}
+
+
+class Archive:
+    """An archive as it is when this is made. An archiver may go on writing to it.
+
+    The constructor and the methods raise BackupDamaged if something is missing or damaged, Refused if the archive
+    never had what is asked for, and OSError if the store fails.
+    """
+
+    def __init__(self, store: Store, tell: Callable[[str], None]) -> None:
+        self._store, self._tell = store, tell
+        layout.check_marker(store)
+        #: Sentences about damage that did not matter, and about what is left out.
+        self.notes: list[str] = []
+        self._status: dict[Database, Progress] = {}
+        # STATUS is written last, so it is read first.
+        try:
+            self._status = layout.read_status(store)
+        except FileNotFoundError:
+            self.notes.append(
+                f"{store}/{layout.STATUS} is missing, so the end of the archive is not known"
+            )
+        except BackupDamaged as damage:
+            self.notes.append(f"{damage}, so the end of the archive is not known")
+        self._timelines = {
+            one: Timeline(one) for one in (SYSTEM, *self._status)
+        } | layout.list_timelines(store)
+
+    def _replay(self, database: Database) -> Replay:
+        timeline = self._timelines.get(database, Timeline(database))
+        return Replay(self._store, timeline, self._status.get(database), self._tell)
+
+    def _named(self, name: str) -> Database:
+        """Return the newest database with a name."""
+        if not (found := [one for one in self._timelines if one.name == name]):
+            names = sorted({one.name for one in self._timelines})
+            raise Refused(f"the archive has no database `{name}`; it has {', '.join(names)}")
+        if len(found) > 1:
+            self.notes.append(
+                f"{len(found)} databases have had the name `{name}`."
+                " This is the newest one; a time chooses an earlier one."
+            )
+        return max(found)
+
+    def _shortfall(self, database: Database) -> str | None:
+        """Return what the archive lacks of a database that exists, beyond the lag of the whole."""
+        system, own = self._status.get(SYSTEM), self._status.get(database)
+        if own is None and not self._replay(database).timeline.snapshots:
+            return f"`{database.name}` is listed in `system`, and was never archived"
+        if system and own and own.complete_us < system.complete_us - BEHIND_US:
+            return (
+                f"`{database.name}` is only known to be complete until {time_text(own.complete_us)}"
+            )
+        return None
+
+    def _write(
+        self, database: Database, until: Until, directory: Path, stopped_us: int | None = None
+    ) -> int:
+        """Write the graph of a moment. Returns the time up to which it is known to be the state.
+
+        ``stopped_us`` is when the database was stopped, if it still was at that moment.
+        """
+        replay = self._replay(database)
+        try:
+            state = replay.state_at(until)
+        except (Refused, BackupDamaged):
+            # The runs cannot tell that a database did not change while it was stopped. `system` can.
+            copies = [
+                one
+                for one in replay.timeline.snapshots
+                if one.is_stopped and one.time_us == stopped_us
+            ]
+            if (copy := next(filter(None, map(replay.load, copies)), None)) is None:
+                raise
+            state = copy
+        self.notes += [f"Not needed, and damaged: {one}" for one in replay.damaged.values()]
+        create_private(path := graph_path(directory, database.name), may_exist=True).close()
+        state.graph.write(path)
+        return until.time_us or replay.known_until_us(state)
+
+    def _catalog(self, until: Until, directory: Path) -> tuple[Catalog, int]:
+        """Write ``system`` as :meth:`_write` does, and read it."""
+        time_us = self._write(SYSTEM, until, directory)
+        return Catalog.read(graph_path(directory, SYSTEM.name)), time_us
+
+    def as_backup(self, directory: Path, until: Until, name: str | None) -> BackupDirectory:
+        """Write the backup of a moment into an empty directory: of all databases, or of the one with this name."""
+        if name is not None and until.time_us is None:
+            return self._backup_of_one(directory, until, self._named(name))
+        catalog, time_us = self._catalog(until, directory)
+        listed = _listed(catalog)
+        if name is not None and name not in listed:
+            raise Refused(
+                f"there was no database `{name}` at {until}; there were {', '.join(listed)}"
+            )
+        wanted = [one for one in listed.values() if name in (None, one.name)]
+        if until.time_us is None:
+            self.notes += filter(None, map(self._shortfall, wanted))
+        if name is None:
+            # A database that lived only within the lag has no snapshot. The restore says that it is left out.
+            wanted = [
+                one for one in wanted if one in self._status or self._replay(one).timeline.snapshots
+            ]
+        stopped_us = {
+            name: one.changed_millis * 1_000
+            for name, one in catalog.standard.items()
+            if one.stopped and until.time_us
+        }
+        times_us = [self._write(one, until, directory, stopped_us.get(one.name)) for one in wanted]
+        backup = self._finish(directory, wanted, min(filter(None, [time_us, *times_us]), default=0))
+        if name is not None:
+            try:
+                with tempfile.TemporaryDirectory() as scratch:
+                    last = self._last_listing(listed[name], Path(scratch))
+                backup.other_catalogs = [last] if last else []
+            except BackupDamaged as damage:
+                self.notes.append(f"Later DENYs on `{name}` are not known: {damage}")
+        return backup
+
+    def _backup_of_one(self, directory: Path, until: Until, database: Database) -> BackupDirectory:
+        if database == SYSTEM:
+            raise Refused("`system` comes back only with the whole cluster")
+        time_us = self._write(database, until, directory)
+        if until == Until() and self._listing(database, [until], directory):
+            self.notes += filter(None, [self._shortfall(database)])
+        then = None
+        # A gap in `system` at that time must not prevent the restore of another database.
+        with suppress(BackupDamaged):
+            then = self._listing(database, [Until(time_us=time_us + 1)], directory)
+        if not self._last_listing(database, directory):
+            raise Refused(
+                f"the archive has no moment at which `system` lists `{database.name}`: give --until a time"
+            )
+        backup = self._finish(directory, [database], time_us)
+        backup.other_catalogs = [then] if then else []
+        return backup
+
+    def _listing(
+        self, database: Database, moments: Iterable[Until], directory: Path
+    ) -> Catalog | None:
+        """Write ``system`` at the first of these moments at which it lists a database. Returns that catalog, if any."""
+        for moment in moments:
+            with suppress(Refused):
+                catalog, _ = self._catalog(moment, directory)
+                if database in _listed(catalog).values():
+                    return catalog
+        return None
+
+    def _last_listing(self, database: Database, directory: Path) -> Catalog | None:
+        """The same for the newest such moment. It has the topology and the DENYs of a database that was dropped."""
+        progress = self._status.get(database, Progress(0, 0))
+        times_us = [one.time_us for one in self._replay(database).timeline.snapshots]
+        earlier = self._system_moments(max([progress.complete_us, *times_us]))
+        return self._listing(database, itertools.chain([Until()], earlier), directory)
+
+    def _system_moments(self, time_us: int) -> Iterator[Until]:
+        """Yield the moment of ``system`` at a time, and then each earlier one."""
+        yield (until := Until(time_us=time_us + 1))
+        for row in self.transactions(SYSTEM.name, None, until):
+            yield Until(row["txId"])
+
+    def _finish(self, directory: Path, databases: list[Database], time_us: int) -> BackupDirectory:
+        names = [one.name for one in (SYSTEM, *databases)]
+        write_manifest(directory, names, f"samyama {__version__}", time_of(time_us))
+        return BackupDirectory(directory)
+
+    def transactions(
+        self, name: str, since: Until | None, until: Until
+    ) -> Iterator[dict[str, Any]]:
+        """Yield the transactions of a database as ``samyama.history.transactions`` does, but the newest first."""
+        replay, below = self._replay(self._named(name)), until.number or 1 << 63
+        last = replay.last()
+        while runs := [run for run in replay.timeline.runs if run.first < below]:
+            if until.time_us is not None:
+                below = min(
+                    [below, *(run.last + 1 for run in runs if run.time_us >= until.time_us)]
+                )
+            file = max(
+                (run for run in runs if run.first < below),
+                key=lambda run: (min(run.last, below - 1), -run.first),
+            )
+            if (run := replay.read(file)) is None:
+                if replay.damaged:
+                    raise BackupDamaged("\n".join(replay.damaged.values()))
+                continue
+            if file.last + 1 < min(below, last + 1) and until.includes(file.last + 1, file.time_us):
+                self.notes.append(replay.what_lacks_after(file.last))
+            for row in reversed(run.transactions()):
+                if since is not None and since.includes(row["txId"], row["commitTime"]):
+                    return
+                if row["txId"] < below and until.includes(row["txId"], row["commitTime"]):
+                    yield row | {"commitTime": time_of(row["commitTime"])}
+            below = file.first
+
+    def verify(self) -> Verdict:
+        """Load every snapshot and apply every transaction. This needs the memory of the largest database, twice."""
+        verdict = Verdict(problems=list(self.notes))
+        try:
+            retention.read(self._store)
+        except BackupDamaged as damage:
+            verdict.problems.append(str(damage))
+        for database in sorted(self._timelines):
+            self._verify_one(self._replay(database), verdict)
+        # If `system` is damaged, that is among the problems already.
+        with tempfile.TemporaryDirectory() as directory, suppress(BackupDamaged):
+            catalog, _ = self._catalog(Until(), Path(directory))
+            verdict.problems += filter(None, map(self._shortfall, _listed(catalog).values()))
+        return verdict
+
+    def _verify_one(self, replay: Replay, verdict: Verdict) -> None:
+        database, progress = replay.timeline.database, self._status.get(replay.timeline.database)
+        state: State | None = None
+        first, problems, read = 0, [], replay.timeline.runs
+        for snapshot in replay.timeline.snapshots:
+            if (loaded := replay.load(snapshot)) is None or snapshot.is_stopped:
+                continue
+            if state is not None and not replay.advance(state, Until(snapshot.number + 1)):
+                verdict.ranges.append(f"{database.folder}: from transaction {first} to {state}")
+                lacking = replay.what_lacks_after(state.number)
+                if snapshot.number > state.number + 1 or not replay.is_next_too_large(state.number):
+                    problems.append(
+                        f"{lacking}. No moment after {state} and before transaction {snapshot.number} can be reached"
+                    )
+            elif state is not None and state.graph.fingerprint != loaded.graph.fingerprint:
+                problems.append(
+                    f"{self._store}/{snapshot.name(database)} differs from what the transactions give"
+                )
+            first = (
+                first if state is not None and state.number == snapshot.number else snapshot.number
+            )
+            state = loaded
+        if state is not None:
+            replay.advance(state, Until())
+            verdict.ranges.append(f"{database.folder}: from transaction {first} to {state}")
+        stopped = [
+            one
+            for one in replay.timeline.snapshots
+            if one.is_stopped and one.name(database) not in replay.damaged
+        ]
+        reached = max([-1 if state is None else state.number, *(one.number for one in stopped)])
+        if stopped and (state is None or reached > state.number):
+            verdict.ranges.append(f"{database.folder}: stopped at transaction {reached}")
+        if reached >= 0 and progress and progress.complete_us:
+            verdict.ranges[-1] += f", complete until {time_text(progress.complete_us)}"
+        if reached < 0 and (progress or database == SYSTEM):
+            problems.append(f"{self._store}/{database.folder} has no snapshot that can be used")
+        elif progress and reached < progress.last:
+            problems.append(
+                f"{replay.what_lacks_after(reached)}. The last point that can be reached is {state}"
+            )
+        for file in read:
+            if file.name(database) not in replay.was_read:
+                replay.read(file)
+        verdict.problems += [*replay.damaged.values(), *problems]

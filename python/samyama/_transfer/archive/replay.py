@@ -1,0 +1,301 @@
+"""Builds the graph that one database had at a moment, from a snapshot and the runs after it."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from pathlib import Path
+
+from samyama._ops.cluster.client import Refused
+from samyama._transfer.archive.layout import (
+    EPOCH,
+    SYSTEM,
+    Progress,
+    RunFile,
+    SnapshotFile,
+    Timeline,
+    list_timelines,
+    time_text,
+)
+from samyama._transfer.archive.store import Store
+from samyama._transfer.backup.cluster.graphs import HistoryRun, LoadedGraph, load_graph
+from samyama._transfer.backup.file import BackupDamaged
+
+__all__ = ["Replay", "State", "Until"]
+
+
+@dataclass(frozen=True)
+class Until:
+    """The moment just before a transaction, or a time in microseconds since 1970. With neither, the newest one."""
+
+    number: int | None = None
+    time_us: int | None = None
+
+    @classmethod
+    def parse(cls, text: str) -> Until:
+        """Raises: ValueError.
+
+        >>> Until.parse("17"), Until.parse("1970-01-01T01:00:01+01:00")
+        (Until(number=17, time_us=None), Until(number=None, time_us=1000000))
+        """
+        if text.isascii() and text.isdigit() and 0 < int(text) < 1 << 63:
+            return cls(number=int(text))
+        try:
+            return cls(time_us=(datetime.fromisoformat(text) - EPOCH) // timedelta(microseconds=1))
+        except (ValueError, TypeError):
+            raise ValueError(
+                f"`{text}` is neither the number of a transaction nor a time with its offset,"
+                " such as 2026-12-29T14:02:00Z"
+            ) from None
+
+    def includes(self, number: int, time_us: int) -> bool:
+        """Return whether a transaction is before this moment."""
+        return (self.number is None or number < self.number) and (
+            self.time_us is None or time_us < self.time_us
+        )
+
+    def __str__(self) -> str:
+        if self.number is not None:
+            return f"the moment before transaction {self.number}"
+        return "its newest moment" if self.time_us is None else time_text(self.time_us)
+
+
+@dataclass
+class State:
+    """A graph, and the time from which on the database had it. That is 0 for its first graph."""
+
+    graph: LoadedGraph
+    time_us: int
+
+    @property
+    def number(self) -> int:
+        return self.graph.transaction_number
+
+    def __str__(self) -> str:
+        since = f" of {time_text(self.time_us)}" if self.time_us else ""
+        return f"transaction {self.number}{since} (--until {self.number + 1})"
+
+
+class Replay:
+    """Checks the fingerprint of every snapshot and transaction. Methods raise OSError if the store fails."""
+
+    def __init__(
+        self,
+        store: Store,
+        timeline: Timeline,
+        progress: Progress | None,
+        tell: Callable[[str], None],
+    ) -> None:
+        self._store, self.timeline, self._progress, self._tell = store, timeline, progress, tell
+        self._database = timeline.database
+        #: What is wrong with each object that could not be used, by its name.
+        self.damaged: dict[str, str] = {}
+        #: The names of the runs that were read.
+        self.was_read: set[str] = set()
+
+    def state_at(self, until: Until) -> State:
+        """Raises: BackupDamaged: an object is missing or damaged. Refused: the archive never had that moment."""
+        snapshots = [
+            one
+            for one in reversed(self.timeline.snapshots)
+            if until.includes(one.number, one.time_us)
+        ]
+        state = next(
+            filter(None, (self.load(one) for one in snapshots if not one.is_stopped)), None
+        )
+        if state is not None and self.advance(state, until):
+            return state
+        stopped = [
+            one
+            for one in snapshots
+            if one.is_stopped and (state is None or one.number > state.number)
+        ]
+        if (copy := next(filter(None, map(self.load, stopped)), None)) is not None:
+            state = copy
+            if self._is_continued(state) and self.advance(state, until):
+                return state
+        if state is None:
+            raise self._before_first(until)
+        if (why := self._why_not_reached(state, until)) is not None:
+            kind = BackupDamaged if self.damaged or state.number < self.last() else Refused
+            lines = [
+                f"`{self._database.name}` cannot be brought to {until}: {why}.",
+                *self.damaged.values(),
+            ]
+            raise kind(
+                "\n".join([*lines, f"The last point that can be reached is {self._point(state)}."])
+            )
+        return state
+
+    def _is_continued(self, state: State) -> bool:
+        """Return whether the runs go on from the copy of a stopped database, which may have uncommitted entries."""
+        if (found := self.run_with(state.number + 1)) is None:
+            return False
+        known = (
+            (number, fingerprint)
+            for number, _, fingerprint in (found[1].base, *found[1].positions())
+        )
+        return (state.number, state.graph.fingerprint) in known
+
+    def _point(self, state: State) -> str:
+        """``--until`` never takes a transaction of ``system``."""
+        if self._database != SYSTEM:
+            return str(state)
+        return f"--until {time_text(max(state.time_us + 1, self.known_until_us(state)))}"
+
+    def known_until_us(self, state: State) -> int:
+        """Return the time up to which the database is known to have had this state."""
+        if self._progress is None or state.number < self._progress.last:
+            return state.time_us
+        return max(state.time_us, self._progress.complete_us)
+
+    def last(self) -> int:
+        """Return the last transaction that the archive should have."""
+        if self._progress is not None:
+            return self._progress.last
+        return max(
+            [run.last for run in self.timeline.runs]
+            + [one.number for one in self.timeline.snapshots],
+            default=0,
+        )
+
+    def _why_not_reached(self, state: State, until: Until) -> str | None:
+        if until.number == state.number + 1:
+            return None
+        if until.time_us is not None and self._is_unchanged_until(state, until.time_us):
+            return None
+        if state.number < self.last():
+            return self.what_lacks_after(state.number)
+        if until.number is not None:
+            return f"the archive ends with transaction {state.number}"
+        complete_us = self.known_until_us(state)
+        if until.time_us is not None and until.time_us > complete_us + 1:
+            return f"the archive is only known to be complete until {time_text(complete_us)}"
+        return None
+
+    def _is_unchanged_until(self, state: State, time_us: int) -> bool:
+        """Return whether a snapshot shows that the transaction after ``state`` is not before a time."""
+        later = [
+            one
+            for one in self.timeline.snapshots
+            if not one.is_stopped and one.number == state.number + 1
+        ]
+        return any(one.time_us >= time_us for one in later)
+
+    def _runs_with(self, number: int) -> list[RunFile]:
+        return [run for run in self.timeline.runs if run.first <= number <= run.last]
+
+    def _undamaged_runs_with(self, number: int) -> list[RunFile]:
+        return [
+            run for run in self._runs_with(number) if run.name(self._database) not in self.damaged
+        ]
+
+    def is_next_too_large(self, number: int) -> bool:
+        """Return whether :meth:`advance` has stopped at ``number`` although a run has the next transaction."""
+        return bool(self._undamaged_runs_with(number + 1))
+
+    def what_lacks_after(self, number: int) -> str:
+        """Say why :meth:`advance` has stopped at ``number``."""
+        if self.is_next_too_large(number):
+            return f"transaction {number + 1} was too large for the history, and is only in the next snapshot"
+        if self._runs_with(number + 1):
+            return f"the run with transaction {number + 1} cannot be used"
+        last = min(
+            (run.first - 1 for run in self.timeline.runs if run.first > number),
+            default=self.last(),
+        )
+        return f"{self._store}/{self._database.folder} has no run with the transactions {number + 1} to {last}"
+
+    def _before_first(self, until: Until) -> Exception:
+        name, first = self._database.name, next(iter(self.timeline.snapshots), None)
+        if self.damaged or first is None:
+            lines = [
+                f"{self._store}/{self._database.folder} has no snapshot that can be used.",
+                *self.damaged.values(),
+            ]
+            return BackupDamaged("\n".join(lines))
+        since = f" of {time_text(first.time_us)}" if first.time_us else ""
+        return Refused(
+            f"`{name}` cannot be brought to {until}: its archive begins after transaction {first.number}{since}"
+        )
+
+    def load(self, snapshot: SnapshotFile) -> State | None:
+        """Return None if the snapshot is damaged."""
+        name = snapshot.name(self._database)
+        self._tell(f"{self._database.name}: loading the snapshot of transaction {snapshot.number}")
+        with tempfile.TemporaryDirectory(prefix="samyama-archive-") as directory:
+            try:
+                self._store.download(name, Path(directory, "graph"))
+            except FileNotFoundError:
+                self._note_damage(name, "it is missing")
+                return None
+            try:
+                graph = load_graph(Path(directory, "graph"))
+            except OSError as error:
+                self._note_damage(name, str(error))
+                return None
+        if graph.transaction_number != snapshot.number:
+            self._note_damage(name, f"it is the graph of transaction {graph.transaction_number}")
+            return None
+        return State(graph, snapshot.time_us)
+
+    def advance(self, state: State, until: Until) -> bool:
+        """Apply runs as far as possible. Returns whether the next transaction is known not to be before the moment."""
+        while until.number != state.number + 1:
+            if (found := self.run_with(state.number + 1)) is None:
+                return False
+            file, run = found
+            later = [one for one in run.positions() if one[0] > state.number]
+            wanted = [
+                (number, time_us) for number, time_us, _ in later if until.includes(number, time_us)
+            ]
+            too_large = min(
+                (one for one in run.without_effects if one > state.number), default=file.last + 1
+            )
+            if possible := [one for one in wanted if one[0] < too_large]:
+                self._tell(
+                    f"{self._database.name}: transaction {possible[-1][0]:,} of {self.last():,}"
+                )
+                try:
+                    state.graph, state.time_us = (
+                        state.graph.after(run, possible[-1][0]),
+                        possible[-1][1],
+                    )
+                except OSError as error:
+                    self._note_damage(file.name(self._database), str(error))
+                    continue
+            if len(possible) < len(later):
+                return len(possible) == len(wanted)
+        return True
+
+    def run_with(self, number: int) -> tuple[RunFile, HistoryRun] | None:
+        """Return the run that has a transaction and reaches furthest, or None if none can be used."""
+        while usable := self._undamaged_runs_with(number):
+            file = max(usable, key=lambda run: run.last)
+            if (run := self.read(file)) is not None:
+                return file, run
+        return None
+
+    def read(self, file: RunFile) -> HistoryRun | None:
+        """Return None if the run is damaged, or if an archiver has merged it into another one since the listing."""
+        self.was_read.add(name := file.name(self._database))
+        try:
+            content = self._store.read(name)
+        except FileNotFoundError:
+            listed = list_timelines(self._store).get(self._database, Timeline(self._database))
+            self.timeline.runs = [run for run in listed.runs if run != file]
+            return None
+        try:
+            run = HistoryRun(content)
+        except OSError as error:
+            self._note_damage(name, str(error))
+            return None
+        if (run.base[0] + 1, run.last[0]) != (file.first, file.last):
+            self._note_damage(name, f"it has the transactions {run.base[0] + 1} to {run.last[0]}")
+            return None
+        return run
+
+    def _note_damage(self, name: str, why: str) -> None:
+        self.damaged[name] = f"{self._store}/{name}: {why}"

@@ -1,0 +1,87 @@
+"""What the members of a cluster say about their histories, and the transactions that they send."""
+
+from __future__ import annotations
+
+import threading
+from typing import NamedTuple
+
+import msgspec
+
+from samyama._ops.cluster.client import NodeUnreachable, NotNow, open_copy, report_archived
+from samyama._ops.cluster.remote import Member
+from samyama._transfer.archive.layout import Database
+from samyama._transfer.backup.cluster.graphs import HistoryRun
+
+__all__ = ["Report", "Source", "ask", "fetch_run"]
+
+#: A member that hangs delays each round by this.
+REPORT_TIMEOUT_S = 1.5
+RUN_TIMEOUT_S = 10
+
+#: A member sends four copies at a time. The others are for snapshots and backups.
+_DOWNLOADS = threading.Semaphore(2)
+
+
+class _Range(msgspec.Struct):
+    base: int
+    last: int
+    check: int
+    complete_us: int | None
+
+
+class Source(NamedTuple):
+    """A member has the transactions of a database after ``base``, up to ``last``."""
+
+    member: Member
+    base: int
+    last: int
+    #: Of the fingerprint after ``last``.
+    check: int
+    #: No later transaction had been acknowledged by this time. Only a leader knows that.
+    complete_us: int | None
+
+
+class Report(NamedTuple):
+    cluster: str
+    now_us: int
+    sources: dict[Database, Source]
+
+
+class _Answer(msgspec.Struct):
+    cluster: str
+    now_us: int
+    databases: dict[str, _Range]
+
+
+_DECODER = msgspec.json.Decoder(_Answer)
+
+
+def ask(member: Member, archived: dict[Database, int]) -> Report:
+    """Tell a member the last archived transaction of each database. Raises: Refused, NotNow, NodeUnreachable."""
+    told = {str(database): number for database, number in archived.items()}
+    try:
+        answer = _DECODER.decode(report_archived(member.http, told, REPORT_TIMEOUT_S))
+    except msgspec.DecodeError as error:
+        raise NodeUnreachable(f"{member.http}: its answer is no report: {error}") from None
+    sources = {
+        Database.parse(name): Source(member, one.base, one.last, one.check, one.complete_us)
+        for name, one in answer.databases.items()
+    }
+    return Report(answer.cluster, answer.now_us, sources)
+
+
+def fetch_run(database: Database, after: int, sources: list[Source]) -> tuple[HistoryRun, bytes]:
+    """Return some of the next transactions, from the first source that sends them. Raises: NotNow, Refused."""
+    problems = []
+    for http in (source.member.http for source in sources):
+        try:
+            with _DOWNLOADS, open_copy(http, *database, RUN_TIMEOUT_S, after) as copy:
+                if copy is None:
+                    raise NotNow(f"{http} no longer keeps them")
+                content = b"".join(copy.pieces)
+            return HistoryRun(content), content
+        except (NotNow, NodeUnreachable) as error:
+            problems.append(str(error))
+        except OSError as error:
+            problems.append(f"{http}: {error}")
+    raise NotNow(f"no member sends the transactions after {after}: {'; '.join(problems)}")

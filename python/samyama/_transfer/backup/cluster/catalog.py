@@ -1,0 +1,56 @@
+"""The content of a snapshot of ``system`` (``docs/format/system.md``)."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from samyama._engine.admin.cluster import DEFAULT_DATABASE, DatabaseNode
+from samyama._transfer.backup.cluster.graphs import load_graph
+
+__all__ = ["Catalog"]
+
+
+@dataclass(frozen=True)
+class Catalog:
+    """The nodes of ``system``. Users and privileges are their properties, with the names of their ``roles``."""
+
+    #: All but ``system``, by name.
+    databases: dict[str, DatabaseNode]
+    aliases: list[dict[str, Any]]
+    users: dict[str, dict[str, Any]]
+    #: The former names of each role, by its present name.
+    roles: dict[str, list[str]]
+    privileges: list[dict[str, Any]]
+
+    @classmethod
+    def read(cls, file: Path) -> Catalog:
+        """Read a graph in the format of ``docs/format/snapshot_content.md``. Raises: OSError: it is damaged."""
+        nodes = load_graph(file).system_nodes
+        databases = msgspec.convert(nodes("Database"), list[DatabaseNode])
+        return cls(
+            {one.name: one for one in sorted(databases, key=lambda one: one.name)},
+            nodes("Alias"),
+            {user["name"]: user for user in nodes("User")},
+            {role["name"]: role.get("formerNames", []) for role in nodes("Role")},
+            nodes("Privilege"),
+        )
+
+    @property
+    def standard(self) -> dict[str, DatabaseNode]:
+        """The databases that have a graph, which composite ones do not."""
+        return {name: one for name, one in self.databases.items() if one.group is not None}
+
+    @property
+    def homes(self) -> set[str]:
+        """The databases that ``HOME`` in a privilege stands for, for one user or another."""
+        return {self.home_of(user) for user in ({}, *self.users.values())}
+
+    def home_of(self, user: dict[str, Any]) -> str:
+        """Return the name of a user's home database, also if the user names it by an alias."""
+        name = user.get("home", "").lower() or DEFAULT_DATABASE
+        targets = (alias["database"] for alias in self.aliases if alias["name"] == name)
+        return str(next(targets, name))

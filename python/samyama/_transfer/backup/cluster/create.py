@@ -1,0 +1,89 @@
+"""Takes the backup of a running cluster."""
+
+from __future__ import annotations
+
+import tempfile
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from datetime import UTC, datetime
+from pathlib import Path
+
+from samyama import __version__
+from samyama._base.directory import make_private_directory, sync_directory
+from samyama._engine.admin.cluster import DatabaseNode
+from samyama._ops.cluster.client import SYSTEM_DATABASE, DatabaseGone, Refused
+from samyama._ops.cluster.remote import RemoteCluster
+from samyama._transfer.backup.cluster.catalog import Catalog
+from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
+from samyama._transfer.backup.cluster.download import Download
+
+__all__ = ["create_backup"]
+
+#: How often the backup goes on with the databases that were created while it copied the others.
+ROUNDS_MAX = 10
+
+
+def create_backup(
+    cluster: RemoteCluster, target: Path, names: Sequence[str], progress: Callable[[str], None]
+) -> BackupDirectory:
+    """Copy ``system``, and the databases with these names or else all, into a new directory.
+
+    The directory gets its name when it is complete and on the disk.
+
+    Raises: FileExistsError: ``target`` exists. Refused: a database cannot be copied. SamyamaError, OSError.
+    """
+    if target.exists() or target.is_symlink():
+        raise FileExistsError(f"{target} exists; give a directory to be made")
+    began = datetime.now(UTC)
+    with tempfile.TemporaryDirectory(".part", f"{target.name}.", target.parent) as parent:
+        directory = Path(parent, "backup")
+        make_private_directory(directory)
+        databases = _copy_all(cluster, directory, names, progress)
+        progress("syncing the files")
+        write_manifest(directory, [SYSTEM_DATABASE, *databases], f"samyama {__version__}", began)
+        directory.rename(target)
+    sync_directory(target.parent)
+    return BackupDirectory(target)
+
+
+def _copy_all(
+    cluster: RemoteCluster, directory: Path, names: Sequence[str], progress: Callable[[str], None]
+) -> list[str]:
+    """Copy the databases, and last a ``system`` that lists exactly these. Returns their names."""
+    system = graph_path(directory, SYSTEM_DATABASE)
+    # A database is copied again if it was replaced, started or stopped, because its copies may have moved meanwhile.
+    copied: dict[str, tuple[int | None, int]] = {}
+    for _ in range(ROUNDS_MAX):
+        members = cluster.members()
+        Download(SYSTEM_DATABASE, 0, system, cluster.timeout_s, progress).run(members)
+        wanted = _chosen(Catalog.read(system), names)
+        missing = [
+            one
+            for one in wanted.values()
+            if copied.get(one.name) != (one.group, one.changed_millis)
+        ]
+        if not missing:
+            for name in {path.stem for path in directory.iterdir()} - {SYSTEM_DATABASE, *wanted}:
+                graph_path(directory, name).unlink()
+            return list(wanted)
+        for one in missing:
+            if not {*one.primaries, *one.secondaries} <= {member.id for member in members}:
+                continue  # The members have changed, and the next round knows the new ones.
+            with suppress(DatabaseGone):
+                path = graph_path(directory, one.name)
+                Download(one.name, one.group or 0, path, cluster.timeout_s, progress).run(members)
+                copied[one.name] = (one.group, one.changed_millis)
+    raise Refused(
+        "databases or members change faster than they are copied: name some with --database"
+    )
+
+
+def _chosen(catalog: Catalog, names: Sequence[str]) -> dict[str, DatabaseNode]:
+    """Return the databases with these names, or all if there are no names."""
+    wanted = {name.lower() for name in names}
+    if unknown := wanted - {SYSTEM_DATABASE, *catalog.standard}:
+        raise Refused(
+            f"`{min(unknown)}` is no database with a graph of its own;"
+            f" there are {', '.join([SYSTEM_DATABASE, *catalog.standard])}"
+        )
+    return {name: one for name, one in catalog.standard.items() if name in wanted or not wanted}

@@ -1,0 +1,197 @@
+"""The directory of a cluster backup: a file ``NAME.graph`` for each database, and ``MANIFEST``, which lists them."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from pathlib import Path
+from typing import Annotated, TypeVar
+
+import msgspec
+
+from samyama._base.directory import create_private, sync_directory
+from samyama._ops.cluster.client import PIECE_BYTES, SYSTEM_DATABASE
+from samyama._ops.inspect import Damage
+from samyama._ops.inspect.snapshot import GraphFile
+from samyama._transfer.backup.cluster.catalog import Catalog
+from samyama._transfer.backup.cluster.graphs import load_graph
+from samyama._transfer.backup.file import BackupDamaged
+
+__all__ = ["BackupDirectory", "SavedGraph", "graph_path", "open_sealed", "sealed", "write_manifest"]
+
+MANIFEST = "MANIFEST"
+FORMAT, VERSION = "samyama-cluster-backup", 1
+
+T = TypeVar("T")
+
+
+class SavedGraph(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """What the manifest says about the file of one database."""
+
+    #: The pattern keeps a manifest from naming a file outside of its directory.
+    database: Annotated[str, msgspec.Meta(pattern=r"^[^/\x00]+$")]
+    transaction_number: int
+    nodes: int
+    relationships: int
+    fingerprint: str
+    size_bytes: int
+    sha256: str
+
+    @classmethod
+    def of(cls, database: str, path: Path) -> SavedGraph:
+        """Describe a file. Raises: Damage, OSError."""
+        with GraphFile(path) as graph, path.open("rb") as file:
+            return cls(
+                database=database,
+                transaction_number=graph.header.transaction_number,
+                nodes=graph.header.nodes,
+                relationships=graph.header.relationships,
+                fingerprint=f"{graph.header.fingerprint:032x}",
+                size_bytes=graph.bytes,
+                sha256=hashlib.file_digest(file, "sha256").hexdigest(),
+            )
+
+
+class _Head(msgspec.Struct, kw_only=True):
+    format: str
+    version: int
+
+
+class _Manifest(_Head, kw_only=True, forbid_unknown_fields=True):
+    program: str
+    #: When the backup began. It has every write that was acknowledged before.
+    began: datetime
+    graphs: list[SavedGraph]
+
+
+def graph_path(directory: Path, database: str) -> Path:
+    return directory / f"{database}.graph"
+
+
+def _with_checksum(text: bytes) -> bytes:
+    return text + f"\nsha256 {hashlib.sha256(text).hexdigest()}\n".encode()
+
+
+def sealed(content: msgspec.Struct) -> bytes:
+    """Return a struct with ``format`` and ``version`` as JSON, followed by a line with its checksum."""
+    return _with_checksum(msgspec.json.format(msgspec.json.encode(content)))
+
+
+def open_sealed(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
+    """Read what :func:`sealed` has made, if it has this format and version. Raises: BackupDamaged."""
+    text = content.rpartition(b"\nsha256 ")[0]
+    if _with_checksum(text) != content:
+        raise BackupDamaged(f"{name}: its checksum is wrong")
+    try:
+        head = msgspec.json.decode(text, type=_Head)
+        if (head.format, head.version) != expected:
+            raise BackupDamaged(
+                f"{name}: {head.format} {head.version}; this program reads {expected[0]} {expected[1]}"
+            )
+        return msgspec.json.decode(text, type=type)
+    except msgspec.DecodeError as error:
+        raise BackupDamaged(f"{name}: {error}") from None
+
+
+def write_manifest(directory: Path, databases: list[str], program: str, began: datetime) -> None:
+    """List the files of these databases, and make all of them durable."""
+    graphs = [SavedGraph.of(name, graph_path(directory, name)) for name in databases]
+    began = began.astimezone(UTC).replace(microsecond=0)
+    manifest = _Manifest(
+        format=FORMAT, version=VERSION, program=program, began=began, graphs=graphs
+    )
+    with create_private(directory / MANIFEST) as file:
+        file.write(sealed(manifest))
+    for path in directory.iterdir():
+        with path.open("r+b") as written:
+            os.fsync(written.fileno())
+    sync_directory(directory)
+
+
+def _read_manifest(path: Path) -> _Manifest:
+    try:
+        return open_sealed(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
+    except FileNotFoundError:
+        raise BackupDamaged(f"{path} is missing, so this is no complete backup") from None
+
+
+@dataclass(frozen=True)
+class GraphSeed:
+    """A file of a backup as a :class:`samyama._ops.cluster.seeding.Seed`."""
+
+    path: Path
+    fingerprint: str
+    size_bytes: int
+
+    def pieces(self) -> Iterator[bytes]:
+        with self.path.open("rb") as file:
+            while piece := file.read(PIECE_BYTES):
+                yield piece
+
+
+class BackupDirectory:
+    """A cluster backup on disk. Raises: BackupDamaged: its manifest is missing or damaged."""
+
+    def __init__(self, path: Path) -> None:
+        manifest = _read_manifest(path / MANIFEST)
+        self.path, self.began = path, manifest.began
+        #: Where it comes from, for messages.
+        self.location = str(path)
+        #: For one database of an archive: ``system`` at other times. A restore also copies their DENYs.
+        self.other_catalogs: list[Catalog] = []
+        #: By the names of their databases. ``system`` is among them.
+        self.graphs = {graph.database: graph for graph in manifest.graphs}
+        if SYSTEM_DATABASE not in self.graphs:
+            raise BackupDamaged(f"{path / MANIFEST} does not list `{SYSTEM_DATABASE}`")
+
+    @property
+    def databases(self) -> list[str]:
+        """The names of the databases with a graph in this backup, without ``system``."""
+        return [name for name in self.graphs if name != SYSTEM_DATABASE]
+
+    def seed(self, database: str) -> GraphSeed:
+        """Compare the file of a database with the manifest, and return it. Raises: BackupDamaged."""
+        path, listed = graph_path(self.path, database), self.graphs[database]
+        try:
+            found = SavedGraph.of(database, path)
+        except FileNotFoundError:
+            raise BackupDamaged(f"{path} is missing") from None
+        except Damage as damage:
+            raise BackupDamaged(str(damage)) from None
+        if found.size_bytes != listed.size_bytes:
+            raise BackupDamaged(
+                f"{path} has {found.size_bytes:,} bytes, and should have {listed.size_bytes:,}"
+            )
+        if found != listed:
+            raise BackupDamaged(f"{path} differs from what {MANIFEST} says about it")
+        return GraphSeed(path, found.fingerprint, found.size_bytes)
+
+    def catalog(self) -> Catalog:
+        """Read the copy of ``system``. Raises: BackupDamaged."""
+        path = self.seed(SYSTEM_DATABASE).path
+        try:
+            catalog = Catalog.read(path)
+        except (OSError, msgspec.ValidationError) as error:
+            raise BackupDamaged(f"{path}: {error}") from None
+        if unknown := set(self.databases) - catalog.standard.keys():
+            raise BackupDamaged(f"{path} does not list the database `{min(unknown)}`")
+        return catalog
+
+    def verify(self, progress: Callable[[str], None]) -> list[str]:
+        """Load each graph as a node would, and compute its fingerprint again. Returns what is damaged."""
+        problems = []
+        for name in self.graphs:
+            progress(f"loading {name}")
+            try:
+                if name == SYSTEM_DATABASE:
+                    self.catalog()
+                else:
+                    load_graph(self.seed(name).path)
+            except BackupDamaged as damage:
+                problems.append(str(damage))
+            except OSError as error:
+                problems.append(f"{graph_path(self.path, name)}: {error.strerror or error}")
+        return problems

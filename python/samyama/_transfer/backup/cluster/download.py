@@ -1,0 +1,118 @@
+"""Gets the graph of one database from the members of a cluster, with every write that was acknowledged before."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+
+from samyama._base.directory import create_private
+from samyama._ops.cluster.client import (
+    SYSTEM_DATABASE,
+    DatabaseCopy,
+    NodeUnreachable,
+    NotNow,
+    Refused,
+    open_copy,
+)
+from samyama._ops.cluster.remote import Member, RemoteCluster
+from samyama._transfer.backup.cluster.catalog import Catalog
+from samyama._transfer.backup.cluster.graphs import check_checksums, replay_in_place
+
+__all__ = ["Download", "download_catalog"]
+
+RETRY_PAUSE_S = 0.2
+#: One sync at the end would stall the commits of a node that shares the disk.
+UNSYNCED_BYTES_MAX = 4 << 20
+
+
+@dataclass
+class Download:
+    """Writes the graph of ``database``, whose Raft group is ``group``, to ``path``."""
+
+    database: str
+    group: int
+    path: Path
+    timeout_s: float
+    progress: Callable[[str], None]
+    #: A transaction, and afterwards the fingerprint after it, if the copy of a stopped database has that.
+    earlier: int | None = None
+    earlier_fingerprint: int | None = None
+    #: Afterwards: when its last transaction was committed, in microseconds. None if the database is stopped.
+    commit_us: int | None = None
+
+    def run(self, members: list[Member], *, retries: bool = True) -> None:
+        """Ask the members in turns, until one has sent the graph, or ``timeout_s`` have passed after the first turn.
+
+        Raises: Refused: it says what each member has answered. DatabaseGone. OSError: the file cannot be written.
+        """
+        deadline = None
+        while problems := self._ask_all(members):
+            deadline = deadline or time.monotonic() + self.timeout_s
+            if not retries or time.monotonic() > deadline:
+                raise Refused("\n  ".join([f"no member can send `{self.database}`:", *problems]))
+            self.progress(f"{self.database}: {problems[0]}")
+            time.sleep(RETRY_PAUSE_S)
+
+    def _ask_all(self, members: list[Member]) -> list[str]:
+        """Return nothing if the graph is in the file, and otherwise why it is not."""
+        problems: list[str] = []
+        stopped: dict[Member, tuple[int, ...]] = {}
+        for member in members:
+            try:
+                with open_copy(member.http, self.database, self.group, self.timeout_s) as copy:
+                    if copy is not None and copy.last_entry is not None:
+                        stopped[member] = copy.last_entry
+                    elif copy is not None:
+                        self._save(member, copy)
+                        return []
+            except (NotNow, NodeUnreachable) as error:
+                problems.append(str(error))
+        if stopped and problems:
+            advice = "It is stopped, so any member may have its last writes. START DATABASE needs only a majority."
+            return [*problems, advice]
+        return problems or self._take_newest(stopped)
+
+    def _take_newest(self, stopped: dict[Member, tuple[int, ...]]) -> list[str]:
+        """The log with the highest last entry has every committed entry (Raft's election restriction)."""
+        problems = []
+        for member in [member for member, last in stopped.items() if last == max(stopped.values())]:
+            try:
+                with open_copy(member.http, self.database, self.group, self.timeout_s) as copy:
+                    if copy is not None and copy.last_entry in (None, stopped[member]):
+                        self._save(member, copy)
+                        return []
+                problems.append(f"{member.http}: its copy has changed")
+            except (NotNow, NodeUnreachable) as error:
+                problems.append(str(error))
+        return problems or ["none of them has a copy"]
+
+    def _save(self, member: Member, copy: DatabaseCopy) -> None:
+        self.commit_us = copy.commit_us
+        with create_private(self.path, may_exist=True) as file:
+            unsynced_bytes = 0
+            for piece in copy.pieces:
+                unsynced_bytes += file.write(piece)
+                if unsynced_bytes >= UNSYNCED_BYTES_MAX:
+                    os.fsync(file.fileno())
+                    unsynced_bytes = 0
+                self.progress(f"{self.database}: {file.tell() / 1e6:,.0f} MB from {member.http}")
+        try:
+            if copy.last_entry is None:
+                check_checksums(self.path)
+            else:
+                self.progress(f"{self.database}: replaying its log")
+                self.earlier_fingerprint = replay_in_place(self.path, self.earlier)
+        except OSError as error:
+            raise NotNow(f"{member.http}: its copy cannot be used: {error}") from None
+
+
+def download_catalog(cluster: RemoteCluster, members: list[Member]) -> Catalog:
+    """Return the present catalog of a cluster. Raises: as :meth:`Download.run`."""
+    with tempfile.TemporaryDirectory() as directory:
+        path = Path(directory, SYSTEM_DATABASE)
+        Download(SYSTEM_DATABASE, 0, path, cluster.timeout_s, lambda _: None).run(members)
+        return Catalog.read(path)

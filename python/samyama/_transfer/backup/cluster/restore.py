@@ -1,0 +1,289 @@
+"""Brings back a whole cluster, or one database, from a backup.
+
+Each database begins with its file as a seed, and is read-only until the last step. So a restore that was interrupted
+has accepted no writes, and its repetition goes on with the databases that are missing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+
+from samyama._client.session import Transaction
+from samyama._engine.admin.cluster import DatabaseNode
+from samyama._engine.admin.placement import place
+from samyama._ops.cluster.client import DEFAULT_DATABASE, NodeUnreachable, Refused
+from samyama._ops.cluster.remote import RemoteCluster
+from samyama._ops.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
+from samyama._transfer.backup.cluster.catalog import Catalog
+from samyama._transfer.backup.cluster.commands import (
+    Command,
+    access_revocations,
+    catalog_commands,
+    denials,
+    expected_privileges,
+    has_built_in_roles,
+    nested_composites,
+    without,
+)
+from samyama._transfer.backup.cluster.directory import BackupDirectory
+from samyama._transfer.backup.cluster.download import download_catalog
+from samyama._transfer.backup.load import NotEmpty, require_empty
+from samyama.errors import SamyamaError
+
+__all__ = ["Restore"]
+
+
+class Restore:
+    """One restore into a running cluster, all of whose members have to answer.
+
+    The constructor and the methods raise BackupDamaged, Refused, NodeUnreachable, SamyamaError or OSError if nothing
+    was changed, and Unfinished otherwise.
+    """
+
+    def __init__(
+        self, backup: BackupDirectory, cluster: RemoteCluster, progress: Callable[[str], None]
+    ) -> None:
+        self._backup, self._cluster, self._progress = backup, cluster, progress
+        self._saved = backup.catalog()
+        self._seeder = Seeder(cluster)
+        self._has_changed = False
+        #: Sentences about what differs from the backup.
+        self.notes: list[str] = []
+
+    def whole_cluster(self) -> None:
+        """Give a new cluster the databases, aliases, users, roles and privileges of the backup."""
+        seeds = {name: self._checked_seed(name) for name in self._backup.databases}
+        absent = self._saved.standard.keys() - seeds.keys()
+        saved, present = without(self._saved, absent), self._present()
+        unfinished = self._check_new(saved, present, seeds)
+        self._try_last_step(saved, present, unfinished)
+        with self._changing():
+            if DEFAULT_DATABASE in present.databases.keys() - unfinished:
+                self._drop_default()
+            self._commit(access_revocations())
+            # The cluster spreads databases by their number, so the large ones only avoid each other if they come first.
+            for name, seed in sorted(seeds.items(), key=lambda item: -item[1].size_bytes):
+                if name not in unfinished:
+                    self._create(name, saved.databases[name], seed, keeps_uuid=True)
+                self._wait(name, seed)
+            self._progress("users, roles and privileges")
+            present = self._present()
+            self._check_new(saved, present, seeds)
+            # Afterwards the password of this user may be another one.
+            self._note_shortcomings(present, saved.databases)
+            self._commit(catalog_commands(saved, present), expected_privileges(saved, present))
+        for name in sorted(absent):
+            self.notes.append(
+                f"The backup has no graph of `{name}`, so its aliases and privileges are left out."
+            )
+        for alias in nested_composites(saved):
+            self.notes.append(
+                f"The alias `{alias['name']}` is left out, because it nests composite databases."
+            )
+        for name in present.users.keys() - saved.users.keys():
+            self.notes.append(
+                f"The backup has no user `{name}`. The user of the new cluster stays, with its roles."
+            )
+
+    def database(self, source: str, name: str) -> None:
+        """Create the database ``name`` with the graph that ``source`` has in the backup."""
+        check_database_name(name)
+        seed, saved = self._checked_seed(source), self._saved.databases[source]
+        present = self._present()
+        if any(alias["name"] == name for alias in present.aliases):
+            raise Refused(f"an alias has the name `{name}`: choose another one with --as")
+        if name in present.databases and not self._is_unfinished(present.databases[name], seed):
+            raise Refused(_exists(present.databases[name]))
+        # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
+        denied, left_out = denials(
+            [self._saved, *self._backup.other_catalogs], present, source, name
+        )
+        with self._changing():
+            if name not in present.databases:
+                is_free = all(one.uuid != saved.uuid for one in present.databases.values())
+                self._create(name, saved, seed, denied, keeps_uuid=is_free and name == source)
+            self._wait(name, seed)
+            self._note_shortcomings(self._present(), {name: saved})
+            access = "ONLY" if saved.read_only else "WRITE"
+            self._cluster.run(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
+        if denied:
+            self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
+        self.notes += [f"Left out, because there is no such role: {one}" for one in left_out]
+
+    def _checked_seed(self, name: str) -> Seed:
+        self._progress(f"checking the file of {name}")
+        return self._backup.seed(name)
+
+    def _present(self) -> Catalog:
+        return download_catalog(self._cluster, self._seeder.members)
+
+    def _is_unfinished(self, database: DatabaseNode, seed: Seed) -> bool:
+        """Return whether an earlier restore has created a database from this seed, and nobody has used it since."""
+        return bool(database.seeding) and self._seeder.has_copy(database.name, seed.fingerprint)
+
+    def _check_new(self, saved: Catalog, present: Catalog, seeds: dict[str, Seed]) -> set[str]:
+        """Refuse a cluster that has anything to lose. Returns the databases that this restore has created before."""
+        unfinished = set()
+        for name, one in present.databases.items():
+            if name in seeds and one.uuid == saved.databases[name].uuid and one.seeding:
+                if not self._is_unfinished(one, seeds[name]):
+                    raise Refused(_exists(one))
+                unfinished.add(name)
+            elif name == DEFAULT_DATABASE and one.group == 1 and not one.stopped:
+                self._check_default_is_empty()
+            else:
+                raise _not_new(f"it has the database `{name}`")
+        if len(present.users) > 1 or present.aliases or not has_built_in_roles(present):
+            raise _not_new("it has users, roles, privileges or aliases of its own")
+        for name in present.users:
+            if saved.users.get(name, {}).get("suspended"):
+                raise Refused(
+                    f"the user `{name}` is suspended in the backup, and nobody can suspend themselves:"
+                    " give the user of the new cluster another name with RENAME USER"
+                )
+        return unfinished
+
+    def _try_last_step(self, saved: Catalog, present: Catalog, unfinished: set[str]) -> None:
+        """Run the last transaction with empty databases and roll it back, so that it cannot fail hours later."""
+        self._progress("trying users, roles and privileges")
+        dropped, created = present.databases.keys() - unfinished, saved.standard.keys() - unfinished
+        commands: list[Command] = [("DROP DATABASE $name", {"name": name}) for name in dropped]
+        commands += [("CREATE DATABASE $name", {"name": name}) for name in created]
+        commands += catalog_commands(saved, present)
+        with self._cluster.session() as session, session.begin_transaction() as transaction:
+            _run(transaction, commands, expected_privileges(saved, present))
+            transaction.rollback()
+
+    def _check_default_is_empty(self) -> None:
+        try:
+            with self._cluster.session(DEFAULT_DATABASE) as session:
+                require_empty(session)
+        except (NotEmpty, ValueError) as error:
+            raise _not_new(f"`{DEFAULT_DATABASE}` is not empty: {error}") from None
+
+    def _drop_default(self) -> None:
+        """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
+        self._has_changed = True
+        self._cluster.run("ALTER DATABASE $name SET ACCESS READ ONLY WAIT", name=DEFAULT_DATABASE)
+        try:
+            self._check_default_is_empty()
+        except Refused:
+            self._cluster.run("ALTER DATABASE $name SET ACCESS READ WRITE", name=DEFAULT_DATABASE)
+            self._has_changed = False
+            raise
+        self._cluster.run("DROP DATABASE $name", name=DEFAULT_DATABASE)
+
+    def _create(
+        self,
+        name: str,
+        saved: DatabaseNode,
+        seed: Seed,
+        denied: Iterable[str] = (),
+        *,
+        keeps_uuid: bool,
+    ) -> None:
+        new = self._fitted(name, saved)
+        id = self._seeder.send(
+            seed, lambda text: self._progress(f"{name}: {text}"), self._keeper(new)
+        )
+        options = "seed: $seed, txLogEnrichment: $mode, defaultIsolation: $isolation"
+        options += ", uuid: $uuid" * keeps_uuid
+        language = "DEFAULT LANGUAGE CYPHER 25" * (saved.default_language == "CYPHER 25")
+        statement = f"CREATE DATABASE $name {language} {_topology(new)} OPTIONS {{{options}}}"
+        parameters = {
+            "name": name,
+            "seed": id,
+            "uuid": saved.uuid,
+            "mode": saved.tx_log_enrichment or "OFF",
+            "isolation": saved.default_isolation or "serializable",
+        }
+        self._commit([(statement, parameters), *((one, {}) for one in denied)])
+
+    def _fitted(self, name: str, saved: DatabaseNode) -> DatabaseNode:
+        """Return a new database with the saved topology, as far as this cluster has the members for it."""
+        if saved.primaries_count is None:
+            return DatabaseNode(name)
+        members = self._seeder.members
+        primaries = min(saved.primaries_count, sum(member.is_voter for member in members))
+        secondaries = min(saved.secondaries_count or 0, len(members) - primaries)
+        return DatabaseNode(name, primaries_count=primaries, secondaries_count=secondaries)
+
+    def _keeper(self, new: DatabaseNode) -> int | None:
+        """Return a member on which the cluster will place a new database, so that no other one needs room for it."""
+        by_age = sorted(self._present().standard.values(), key=lambda one: one.group or 0)
+        votes = {member.id: member.is_voter for member in self._seeder.members}
+        placed = place([one.demand() for one in (*by_age, new)], votes, set())[-1]
+        return next(iter(placed.primaries), None)
+
+    def _note_shortcomings(self, present: Catalog, saved: dict[str, DatabaseNode]) -> None:
+        """Note what the cluster lacks for the restored databases, which are given by their new names."""
+        for name, created in present.databases.items():
+            if name in saved and _topology(created) != _topology(saved[name]):
+                self.notes.append(
+                    f"`{name}` has {_topology(created)}, because this cluster was too small for its own."
+                )
+        self.notes += [
+            f"The memory of node {id} is full, so its databases refuse writes. Raise limits.memory_bytes_max."
+            for id in self._seeder.full_members()
+        ]
+
+    def _wait(self, name: str, seed: Seed) -> None:
+        self._has_changed = True
+        self._seeder.wait_for_copies(
+            name, seed.fingerprint, lambda text: self._progress(f"{name}: {text}")
+        )
+
+    def _commit(self, commands: Iterable[Command], privileges: set[str] | None = None) -> None:
+        with self._cluster.session() as session, session.begin_transaction() as transaction:
+            _run(transaction, commands, privileges)
+            self._has_changed = True
+            transaction.commit()
+
+    @contextmanager
+    def _changing(self) -> Iterator[None]:
+        """Turn a failure after the first change into Unfinished."""
+        try:
+            yield
+        except (Refused, NodeUnreachable, SamyamaError, OSError, KeyboardInterrupt) as error:
+            if not self._has_changed:
+                raise
+            raise Unfinished(
+                f"{str(error) or 'interrupted'}\nThe restore may be incomplete. Its databases are read-only until"
+                " its last step. The same command goes on where this one has ended."
+            ) from None
+
+
+def _topology(database: DatabaseNode) -> str:
+    """Return the clause of CREATE DATABASE, which is empty if all members keep the database."""
+    primaries, secondaries = database.primaries_count, database.secondaries_count
+    return "" if primaries is None else f"TOPOLOGY {primaries} PRIMARIES {secondaries} SECONDARIES"
+
+
+def _run(
+    transaction: Transaction, commands: Iterable[Command], privileges: set[str] | None
+) -> None:
+    """Run commands. If ``privileges`` are given, raise Refused unless the cluster then has exactly these."""
+    for statement, parameters in commands:
+        transaction.run(statement, parameters).consume()
+    if privileges is not None:
+        shown = transaction.run("SHOW PRIVILEGES AS COMMANDS YIELD command").value()
+        if different := privileges ^ set(shown):
+            raise Refused(f"this privilege cannot be brought back: {min(different)}")
+
+
+def _not_new(why: str) -> Refused:
+    return Refused(
+        f"the cluster is not new: {why}. A restore replaces nothing."
+        " Use a new cluster, or restore one database with --database and --as"
+    )
+
+
+def _exists(database: DatabaseNode) -> str:
+    if database.seeding:
+        return (
+            f"the database `{database.name}` is left from an unfinished restore or import, and no member has the"
+            " graph of this backup in it. It may come from another backup, be stopped, or still be opening."
+            f" If no other restore is running, run DROP DATABASE `{database.name}`"
+        )
+    return f"the database `{database.name}` exists, and a restore replaces nothing: choose another name with --as"

@@ -1,0 +1,172 @@
+"""Converts Arrow arrays to the three layouts that the engine reads: 64-bit numbers, texts, and lists of those."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Any
+from uuid import UUID
+
+import pyarrow as pa
+import pyarrow.compute as pc
+
+from samyama._transfer.importer.encoder import Buffers
+from samyama._transfer.importer.header import BadInput, Field
+
+__all__ = ["distinct_names", "key_buffers", "to_buffers", "trimmed"]
+
+_TICKS_PER_SECOND = {"s": 1, "ms": 10**3, "us": 10**6, "ns": 10**9}
+_STRINGS = (pa.string(), pa.large_string(), pa.string_view(), pa.null())
+_BINARIES = (pa.binary(), pa.large_binary(), pa.binary_view())
+_LISTS = (pa.ListType, pa.LargeListType, pa.FixedSizeListType)
+
+
+def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = False) -> Buffers:
+    """Return a copy of the array. With ``trims``, the items that a cell is split into lose their outer spaces.
+
+    Raises: BadInput: a property cannot have the array's type.
+    """
+    array, field = _prepared(array, field)
+    if field.is_list and array.type in _STRINGS + _BINARIES:
+        array = array.cast(pa.binary())
+        is_filled = pc.binary_length(array).cast(pa.bool_())
+        array = pc.if_else(is_filled, array, pa.nulls(len(array), pa.binary()))
+        array = pc.split_pattern(array, array_delimiter)
+        if trims:
+            array = pa.ListArray.from_arrays(
+                array.offsets, _trim(array.values), mask=array.is_null()
+            )
+    if not isinstance(array.type, _LISTS) or pa.types.is_map(array.type):
+        if field.is_list:
+            raise BadInput(f"`{field.text}`: the file has {array.type} there, which is no list")
+        return _simple(array, field)
+    array = _plain(array.cast(pa.list_(array.type.value_type)))
+    items = _simple(*_prepared(array.values, field))
+    kind = "bytes" if field.is_bytes else items.kind
+    return Buffers(
+        field.text,
+        kind,
+        _valid(array),
+        offsets=_buffer(array, 1),
+        items=(items,),
+        coordinate_type=field.coordinate_type,
+        dimensions=field.dimensions,
+    )
+
+
+def trimmed(array: Any, quote: str) -> Any:
+    """Return the cells of a CSV column without their outer spaces. A cell that has only spaces becomes null.
+
+    Raises: BadInput: a quote follows spaces, so that the reader did not take it for the start of a quoted field.
+    """
+    if pc.any(pc.match_substring_regex(array, rf"^[ \t]+\x{ord(quote):02x}")).as_py():
+        raise BadInput(
+            "a field has spaces before its quote; --trim-strings needs the quote right behind the delimiter"
+        )
+    short = _trim(array)
+    was_blank = pc.and_(pc.equal(short, b""), pc.not_equal(array, b""))
+    return pc.if_else(was_blank, pa.scalar(None, pa.binary()), short)
+
+
+def key_buffers(arrays: list[Any], fields: list[Field], separator: bytes) -> Buffers:
+    """Return the keys that several columns form together. A key is null if one of its parts is null or empty."""
+    parts = []
+    for array, field in zip(map(_plain, arrays), fields, strict=True):
+        if _kind(array.type) not in ("string", "bytes", "integer"):
+            raise BadInput(f"`{field.text}`: a key must be an integer or a text")
+        part = array if array.type in _BINARIES else array.cast(pa.string())
+        part = part.cast(pa.binary())
+        parts.append(pc.if_else(pc.equal(part, b""), pa.scalar(None, pa.binary()), part))
+    joined = pc.binary_join_element_wise(*parts, pa.scalar(separator, pa.binary()))
+    return _simple(joined, Field(",".join(field.text for field in fields), "", kind="string"))
+
+
+def distinct_names(
+    arrays: list[Any], field: Field, delimiter: str, *, trims: bool
+) -> tuple[list[list[str]], Buffers]:
+    """Return the distinct rows of the :LABEL or :TYPE columns as lists of names, and which each row has."""
+    cells = []
+    for array in map(_plain, arrays):
+        if field.role != "label":
+            cells.append(array.cast(pa.string()))
+        elif isinstance(array.type, _LISTS):
+            cells.append(pc.binary_join(array.cast(pa.list_(pa.string())), "\0"))
+        else:
+            cells.append(pc.replace_substring(array.cast(pa.string()), delimiter, "\0"))
+    filled = [column.fill_null("") for column in cells]
+    encoded = pc.binary_join_element_wise(*filled, "\0").dictionary_encode()
+    names = [
+        row.split("\0") if field.role == "label" else [row]
+        for row in encoded.dictionary.to_pylist()
+    ]
+    if trims:
+        names = [[name.strip(" \t") for name in some] for some in names]
+    return [list(filter(None, some)) for some in names], _simple(
+        encoded.indices, replace(field, kind=None)
+    )
+
+
+def _trim(array: Any) -> Any:
+    """The cells are bytes that may not be UTF-8, which a view does not check."""
+    return pc.ascii_trim(array.view(pa.string()), " \t").view(pa.binary())
+
+
+def _prepared(array: Any, field: Field) -> tuple[Any, Field]:
+    """Return a plain array. Arrow's UUIDs become strings of a column with the type uuid, unless they are keys."""
+    if getattr(array.type, "extension_name", "") != "arrow.uuid" or field.role != "property":
+        return _plain(array), field
+    texts = [cell and str(UUID(bytes=cell)) for cell in array.storage.to_pylist()]
+    return pa.array(texts, pa.string()), replace(field, kind=field.kind or "uuid")
+
+
+def _plain(array: Any) -> Any:
+    """Return the array without a dictionary, in buffers that hold only its own rows."""
+    if isinstance(array, pa.ExtensionArray):
+        array = array.storage
+    if isinstance(array, pa.DictionaryArray):
+        array = array.dictionary_decode()
+    return pa.concat_arrays([array]) if array.offset or isinstance(array.type, _LISTS) else array
+
+
+def _simple(array: Any, field: Field) -> Buffers:
+    own = _kind(array.type)
+    if own is None and not (field.kind and pa.types.is_decimal(array.type)):
+        advice = "float or string" if pa.types.is_decimal(array.type) else "IGNORE"
+        raise BadInput(
+            f"`{field.text}`: a property cannot be a {array.type}; give it the type {advice} in a header file"
+        )
+    kind = field.kind or own or "string"
+    if own in ("string", "bytes") or kind != own:
+        array = array.cast(pa.binary() if own == "bytes" else pa.string())
+        data, offsets = _buffer(array, 2), _buffer(array, 1)
+        return Buffers(field.text, kind, _valid(array), data, offsets, default=field.default)
+    ticks = _TICKS_PER_SECOND[getattr(array.type, "unit", "s")]
+    if kind == "date":
+        array = array.cast(pa.date32())
+    if kind == "date" or pa.types.is_time32(array.type):
+        array = array.cast(pa.int32())
+    array = array.cast(pa.float64() if kind == "float" else pa.int64())
+    return Buffers(field.text, kind, _valid(array), _buffer(array, 1), ticks_per_second=ticks)
+
+
+def _kind(type: Any) -> str | None:
+    if pa.types.is_timestamp(type):
+        return "datetime" if type.tz else "localdatetime"
+    kinds = {
+        "string": type in _STRINGS,
+        "bytes": type in _BINARIES or pa.types.is_fixed_size_binary(type),
+        "integer": pa.types.is_integer(type),
+        "float": pa.types.is_floating(type),
+        "boolean": pa.types.is_boolean(type),
+        "date": pa.types.is_date(type),
+        "localtime": pa.types.is_time(type),
+        "duration": pa.types.is_duration(type),
+    }
+    return next((kind for kind, fits in kinds.items() if fits), None)
+
+
+def _valid(array: Any) -> bytes | None:
+    return _buffer(array, 0) if array.null_count else None
+
+
+def _buffer(array: Any, number: int) -> bytes:
+    return bytes(array.buffers()[number] or b"")

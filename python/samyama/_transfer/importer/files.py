@@ -1,0 +1,241 @@
+"""Reads CSV, Parquet and Arrow files as batches of columns."""
+
+from __future__ import annotations
+
+import codecs
+import csv
+import io
+import shutil
+import tempfile
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, nullcontext
+from dataclasses import dataclass
+from itertools import chain
+from pathlib import Path
+from typing import Any
+
+import pyarrow as pa
+import pyarrow.csv
+import pyarrow.parquet
+
+from samyama._transfer.importer.header import BadInput
+from samyama._transfer.importer.quotes import check_quotes
+
+__all__ = [
+    "Dialect",
+    "about",
+    "first_lines",
+    "is_csv",
+    "read_batches",
+    "read_csv",
+    "read_header",
+    "split_line",
+]
+
+#: CSV is read in blocks of this size. A row must fit into one.
+BLOCK_BYTES = 4 << 20
+BATCH_ROWS = 1 << 16
+_PARQUET = (".parquet", ".pq")
+_ARROW = (".arrow", ".arrows", ".feather", ".ipc")
+#: A row with another number of fields: its number, and its text with the missing fields. None if it is rejected.
+_OddRow = tuple[int, str | None]
+
+
+@dataclass(frozen=True)
+class Dialect:
+    """How CSV files are written."""
+
+    delimiter: str = ","
+    array_delimiter: str = ";"
+    quote: str = '"'
+    multiline_fields: bool = False
+    #: ``string`` or ``integer``.
+    id_type: str = "string"
+    trim_strings: bool = False
+    #: Whether a row may end early. Its missing fields are then empty.
+    short_rows: bool = False
+
+
+def is_csv(path: Path) -> bool:
+    return path.suffix.lower() not in _PARQUET + _ARROW
+
+
+@contextmanager
+def about(path: Path) -> Iterator[None]:
+    """Turn the errors of reading into BadInput with the file's name."""
+    try:
+        yield
+    except (BadInput, pa.ArrowException, OSError, UnicodeError, csv.Error) as error:
+        raise BadInput(f"{path}: {error}") from None
+
+
+def read_header(path: Path, dialect: Dialect) -> list[str]:
+    """Return the first row of a CSV file, or the names of the columns of another file."""
+    if path.suffix.lower() in _PARQUET:
+        return list(pyarrow.parquet.read_schema(path).names)
+    if not is_csv(path):
+        with pa.input_stream(path) as stream:
+            return list(_open_arrow(stream)[0].names)
+    lines = first_lines(path)
+    if not lines or not lines[0]:
+        raise BadInput("the first line is empty, and must be the header")
+    return split_line(lines[0], 1, dialect)
+
+
+def first_lines(path: Path) -> list[bytes]:
+    """Return the lines in the first block of a CSV file."""
+    with pa.input_stream(path) as stream:
+        start: bytes = stream.read(BLOCK_BYTES)
+    return start.removeprefix(codecs.BOM_UTF8).splitlines()
+
+
+def split_line(line: bytes, number: int, dialect: Dialect) -> list[str]:
+    """Return the fields of a line of a header. Raises: BadInput: its quotes are wrong."""
+    options: dict[str, Any] = {"delimiter": dialect.delimiter, "quotechar": dialect.quote}
+    try:
+        return next(csv.reader([line.decode()], strict=True, **options))
+    except csv.Error as error:
+        raise BadInput(f"line {number}: the quotes of the header are wrong: {error}") from None
+
+
+def read_batches(path: Path, columns: int, names: list[str] | None) -> Iterator[Any]:
+    """Yield the record batches of a Parquet or Arrow file: the columns with these ``names``, or all of them."""
+    with pa.input_stream(path) as stream:
+        if path.suffix.lower() in _PARQUET:
+            batches = pyarrow.parquet.ParquetFile(stream).iter_batches(BATCH_ROWS)
+        else:
+            batches = _open_arrow(stream)[1]
+        for whole in batches:
+            batch = whole if names is None else whole.select(names)
+            if batch.num_columns != columns:
+                raise BadInput(f"it has {batch.num_columns} columns, and its header has {columns}")
+            batch.validate(full=True)
+            for first in range(0, len(batch), BATCH_ROWS):
+                yield batch.slice(first, BATCH_ROWS)
+
+
+def _open_arrow(stream: Any) -> tuple[Any, Iterator[Any]]:
+    is_file_format = stream.read(6) == b"ARROW1"
+    stream.seek(0)
+    if is_file_format:
+        file = pa.ipc.open_file(stream)
+        return file.schema, map(file.get_batch, range(file.num_record_batches))
+    reader = pa.ipc.open_stream(stream)
+    return reader.schema, iter(reader)
+
+
+def read_csv(
+    path: Path,
+    columns: int,
+    dialect: Dialect,
+    skipped: int,
+    reject: Callable[[int, str, str], bool],
+) -> Iterator[Any]:
+    """Yield the record batches of a CSV file, without its first ``skipped`` lines.
+
+    All cells stay bytes, because pyarrow would refuse a whole file for one cell that it cannot convert. A row with
+    another number of cells is left out: ``reject`` gets its number, the reason and its text, and says whether to go on.
+    If the dialect allows short rows, these are filled up with empty cells instead.
+    """
+    with pa.input_stream(path) as stream:
+        start = stream.read(BLOCK_BYTES)
+    if len(start) < BLOCK_BYTES and not any(
+        map(bytes.strip, start.replace(b"\r", b"\n").split(b"\n", skipped)[skipped:])
+    ):
+        return  # pyarrow refuses a file without rows.
+    with pa.input_stream(path) as stream:
+        ending = check_quotes(
+            stream,
+            dialect.delimiter,
+            dialect.quote,
+            multiline=dialect.multiline_fields,
+            block_bytes=BLOCK_BYTES,
+        )
+
+    odd_rows: deque[_OddRow] = deque()
+
+    def misshapen(row: Any) -> str:
+        missing = columns - row.actual_columns
+        is_filled = dialect.short_rows and missing > 0
+        if dialect.short_rows:
+            odd_rows.append(
+                (row.number, row.text + dialect.delimiter * missing if is_filled else None)
+            )
+        why = f"it has {row.actual_columns} fields, and the header has {columns}"
+        why += "; --short-rows allows that" if missing > 0 else ""
+        return "skip" if is_filled or reject(row.number, why, row.text) else "error"
+
+    names = [str(number) for number in range(columns)]
+    # With threads of its own, pyarrow would not know the numbers of rows.
+    reading = pyarrow.csv.ReadOptions(
+        use_threads=False, block_size=BLOCK_BYTES, skip_rows=skipped, column_names=names
+    )
+    parsing = pyarrow.csv.ParseOptions(
+        delimiter=dialect.delimiter,
+        quote_char=dialect.quote,
+        newlines_in_values=dialect.multiline_fields,
+        invalid_row_handler=misshapen,
+    )
+    converting = pyarrow.csv.ConvertOptions(
+        column_types=dict.fromkeys(names, pa.binary()),
+        null_values=[""],
+        strings_can_be_null=True,
+        quoted_strings_can_be_null=False,
+    )
+
+    def parse(rows: list[str]) -> Any:
+        text = io.BytesIO("".join(f"{row}\n" for row in rows).encode())
+        again = pyarrow.csv.ReadOptions(
+            use_threads=False, block_size=2 * BLOCK_BYTES, column_names=names
+        )
+        return pyarrow.csv.read_csv(text, again, parsing, converting)
+
+    # pyarrow takes an empty field at the very end of a file for a quoted one, if the field before it is quoted.
+    needs_newline = ending == (dialect.quote + dialect.delimiter).encode()
+    with (
+        _copy_with_newline(path) if needs_newline else nullcontext(path) as readable,
+        pyarrow.csv.open_csv(readable, reading, parsing, converting) as reader,
+    ):
+        if not dialect.short_rows:
+            yield from reader
+            return
+        # The last rows of a file may come after its last batch.
+        batches = chain(reader, [pa.RecordBatch.from_pylist([], reader.schema)])
+        yield from _with_short_rows(batches, odd_rows, skipped, parse)
+
+
+@contextmanager
+def _copy_with_newline(path: Path) -> Iterator[Path]:
+    with tempfile.NamedTemporaryFile() as copy:
+        with pa.input_stream(path) as stream:
+            shutil.copyfileobj(stream, copy)
+        copy.write(b"\n")
+        copy.flush()
+        yield Path(copy.name)
+
+
+def _with_short_rows(
+    batches: Iterator[Any], odd_rows: deque[_OddRow], last: int, parse: Callable[[list[str]], Any]
+) -> Iterator[Any]:
+    """Put the filled rows back at their places. ``last`` is the number of the row before the first batch.
+
+    The order matters, because the first of two nodes with one id is kept, and because rejects are named by number.
+    """
+    for batch in batches:
+        order: list[int] = []
+        filled: list[str] = []
+        taken = 0
+        while odd_rows and (before := odd_rows[0][0] - last - 1) <= len(batch) - taken:
+            last, text = odd_rows.popleft()
+            order += range(taken, taken + before)
+            taken += before
+            if text is not None:
+                order.append(len(batch) + len(filled))
+                filled.append(text)
+        last += len(batch) - taken
+        if not filled:
+            yield batch
+            continue
+        table = pa.concat_tables([pa.Table.from_batches([batch]), parse(filled)])
+        yield from table.take([*order, *range(taken, len(batch))]).to_batches(BATCH_ROWS)

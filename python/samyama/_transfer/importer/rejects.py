@@ -1,0 +1,63 @@
+"""Writes the rows that cannot be imported into a file, one JSON object a line."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections.abc import Collection
+from io import TextIOWrapper
+from pathlib import Path
+from typing import IO
+
+from samyama._base.directory import create_private
+from samyama._transfer.importer.header import BadInput
+
+__all__ = ["Rejects"]
+
+#: An import that will fail goes on for this many rejects, so that several mistakes can be corrected at once.
+EXCESS_MAX = 1000
+
+
+class Rejects:
+    """Counts rejected rows, for several threads. The file is only written if there is such a row.
+
+    Rows whose reason is of a kind in ``skipped_kinds`` are listed, but do not count against ``tolerated``.
+    """
+
+    def __init__(self, path: Path, tolerated: int, skipped_kinds: Collection[str] = ()) -> None:
+        self.path, self.tolerated, self._skipped_kinds = path, tolerated, skipped_kinds
+        #: All rows in the file, and those of them that count against ``tolerated``.
+        self.count = self._bad = 0
+        self._first = ""
+        self._file: IO[str] | None = None
+        self._lock = threading.Lock()
+
+    def add(self, path: Path, row: int, reason: str, content: object, kind: str = "other") -> bool:
+        """Note a row, and return whether it is worth going on."""
+        record = {"file": str(path), "row": row, "reason": reason, "content": content}
+        with self._lock:
+            if self._file is None:
+                self._file = TextIOWrapper(create_private(self.path, may_exist=True), "utf-8")
+            print(json.dumps(record, ensure_ascii=False, default=_text), file=self._file)
+            self.count += 1
+            if kind not in self._skipped_kinds:
+                self._bad += 1
+                self._first = self._first or f"{path}, row {row}: {reason}"
+            return self._bad < self.tolerated + EXCESS_MAX
+
+    def check(self) -> None:
+        """Raises: BadInput: more rows were rejected than are tolerated."""
+        if self._bad > self.tolerated:
+            more = " or more" if self._bad >= self.tolerated + EXCESS_MAX else ""
+            raise BadInput(
+                f"{self._first}\nRejected rows: {self._bad:,}{more}, listed in {self.path}."
+                f" --bad-tolerance allows {self.tolerated:,}"
+            )
+
+    def close(self) -> None:
+        if self._file is not None:
+            self._file.close()
+
+
+def _text(value: object) -> str:
+    return value.decode("utf-8", "backslashreplace") if isinstance(value, bytes) else str(value)

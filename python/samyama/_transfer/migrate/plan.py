@@ -1,0 +1,126 @@
+"""Finds out, before anything is copied, what the target will get and what will not work.
+
+Every statement for the target is first run in an empty database in memory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from samyama._base.escaping import quoted_name
+from samyama._client.database import Database
+from samyama._transfer.backup.visibility import sees_everything
+from samyama._transfer.migrate.endpoint import SYSTEM, Endpoint
+from samyama._transfer.migrate.findings import CannotMigrate, Finding, note, problem
+from samyama._transfer.migrate.privileges import read_roles
+from samyama._transfer.migrate.roles import RolePlan, plan_roles, read_scope
+from samyama._transfer.migrate.schema import Definition, read_schema, try_schema
+from samyama.errors import ClientError
+
+__all__ = [
+    "Choices",
+    "Plan",
+    "make_plan",
+    "require_complete_view",
+    "trial_database",
+]
+
+_FORBIDDEN = "Neo.ClientError.Security.Forbidden"
+
+
+@dataclass(frozen=True)
+class Choices:
+    """The options that say what is copied. ``skipped`` has names of indexes and constraints."""
+
+    skipped: tuple[str, ...] = ()
+    skips_roles: bool = False
+    role_prefix: str = ""
+
+
+@dataclass(frozen=True)
+class Plan:
+    """What the target gets apart from the graph."""
+
+    schema: list[Definition]
+    roles: RolePlan
+    findings: list[Finding]
+
+
+@contextmanager
+def trial_database() -> Iterator[Endpoint]:
+    with Database(None) as database:
+        yield Endpoint.embedded("a trial in memory", database)
+
+
+def require_complete_view(source: Endpoint) -> str:
+    """Return the name of the source's database. Raises: CannotMigrate: its graph cannot be read completely."""
+    name = source.name()
+    if name == SYSTEM:
+        raise CannotMigrate("`system` has no graph to copy; name another with --source-database")
+    if not sees_everything(source.read_system, name):
+        raise CannotMigrate(
+            f"the user's privileges hide a part of {source.title}. Use one who has"
+            " MATCH {*} on all of its graph, and no DENY of TRAVERSE, READ or MATCH"
+        )
+    return name
+
+
+def make_plan(
+    source: Endpoint, server: Endpoint | None, database: str | None, choices: Choices
+) -> Plan:
+    """Plan the migration into ``database`` of ``server``. None stands for a new server, and for the source's name.
+
+    Raises: CannotMigrate.
+    """
+    name = require_complete_view(source)
+    database = database or name
+    with trial_database() as trial:
+        schema, findings = try_schema(read_schema(source), choices.skipped, trial)
+        roles = RolePlan(findings=[note("roles", "they are left out, as --skip-roles says")])
+        if not choices.skips_roles:
+            roles = _plan_roles(source, server or trial, (name, database), choices.role_prefix)
+        findings += roles.findings
+        if roles.roles:
+            # A privilege can only name a database that exists.
+            trial.write([f"CREATE DATABASE {quoted_name(database)} IF NOT EXISTS"], in_system=True)
+            findings += filter(None, (_try_role(roles, role, trial) for role in roles.roles))
+    listed = source.read_system("SHOW DATABASES")
+    if others := sorted({row["name"] for row in listed} - {name, SYSTEM}):
+        findings.append(note("other databases", f"they are not copied: {', '.join(others)}"))
+    if aliases := sorted({one for row in listed if row["name"] == name for one in row["aliases"]}):
+        findings.append(note("aliases", f"they are not copied: {', '.join(aliases)}"))
+    findings.append(note("users", "they are not copied, because passwords cannot be read"))
+    findings.append(note("ids", "`id()` and `elementId()` will give other values"))
+    return Plan(schema, roles, findings)
+
+
+def _plan_roles(
+    source: Endpoint, server: Endpoint, names: tuple[str, str], prefix: str
+) -> RolePlan:
+    try:
+        if (roles := read_roles(source)) is None:
+            found = problem("--role-prefix", "the source has no roles") if prefix else None
+            return RolePlan(findings=[found or note("roles", "the source has none")])
+        present = read_roles(server)
+        assert present is not None, "Samyama has roles"
+        return plan_roles(roles, present, read_scope(source, server, *names), prefix)
+    except ClientError as error:
+        if error.code != _FORBIDDEN:
+            raise
+        advice = (
+            "Both users need SHOW ROLE, SHOW USER and SHOW PRIVILEGE, unless you give --skip-roles"
+        )
+        return RolePlan(findings=[problem("roles", f"{error.message} {advice}")])
+
+
+def _try_role(roles: RolePlan, role: str, trial: Endpoint) -> Finding | None:
+    try:
+        # The trial has all built-in roles, which the target may lack.
+        dropping = f"DROP ROLE {quoted_name(role)} IF EXISTS"
+        trial.write([dropping, *roles.statements(role)], in_system=True)
+    except ClientError as error:
+        advice = "Change it in the source, or migrate without roles (--skip-roles)"
+        return problem(f"role {quoted_name(role)}", f"{error.message} {advice}")
+    return None

@@ -1,0 +1,198 @@
+"""Finds the queries and procedures of an application that Samyama does not have. No query is run on any data."""
+
+from __future__ import annotations
+
+import json
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from fnmatch import fnmatchcase
+from pathlib import Path
+
+from samyama._cypher import CypherError, ast
+from samyama._cypher.compile import compile_plan
+from samyama._cypher.parser import parse
+from samyama._cypher.passwords import may_set_password
+from samyama._cypher.replacements import advice_for
+from samyama._cypher.semantic.signatures import BY_NAME
+from samyama._cypher.statements import Splitter
+from samyama._cypher.tree import walk
+from samyama._engine.procedures.defined import built_in
+from samyama._transfer.migrate.endpoint import Endpoint
+from samyama._transfer.migrate.findings import Finding, note, problem
+from samyama.errors import ClientError
+
+__all__ = ["check_queries", "missing_extensions", "queries_in", "recent_queries"]
+
+#: The suffixes of files with one JSON object in each line, as in Neo4j's query log.
+LOG_SUFFIXES = (".log", ".json", ".jsonl")
+EXCERPT_CHARACTERS = 100
+#: So many names of a namespace are listed.
+NAMES_SHOWN = 5
+#: Neo4j's own procedures begin like this. A missing one matters only if a query calls it.
+_OWN_NAMESPACES = ("db", "dbms", "tx", "cdc", "fleetManagement")
+#: Neo4j's record of recent queries cuts a text off at this length.
+_RECENT_CHARACTERS_MAX = 10_000
+#: The procedures and functions whose strings are queries, and the functions whose second argument is a pattern.
+_TAKE_QUERIES = (
+    "apoc.cypher.*",
+    "apoc.periodic.*",
+    "apoc.when",
+    "apoc.case",
+    "apoc.do.*",
+    "apoc.export.*.query",
+)
+_TAKE_PATTERNS = (
+    "apoc.text.replace",
+    "apoc.text.regreplace",
+    "apoc.text.split",
+    "apoc.text.regexgroups",
+)
+
+
+def queries_in(path: Path) -> Iterator[tuple[str, str]]:
+    """Yield the place and the text of each query in a script or a query log. Raises: ValueError: it is neither."""
+    try:
+        with path.open(encoding="utf-8-sig") as lines:
+            read = _logged if path.suffix in LOG_SUFFIXES else _scripted
+            yield from ((f"{path}:{line}", text) for line, text in read(lines))
+    except ValueError as error:
+        raise ValueError(f"{path}: {error}") from None
+
+
+def _scripted(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
+    splitter = Splitter()
+    statements = [one for line in lines for one in splitter.feed(line)]
+    for statement in filter(None, [*statements, splitter.finish()]):
+        if statement.text.startswith(":auto"):
+            yield statement.line, statement.text.removeprefix(":auto")
+        elif not statement.is_command:
+            yield statement.line, statement.text
+
+
+def _logged(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
+    for number, line in enumerate(lines, 1):
+        try:
+            entry = json.loads(line) if line.strip() else {}
+        except ValueError:
+            entry = None
+        if not isinstance(entry, dict):
+            raise ValueError(
+                f"line {number} is no JSON object; a query log must have the JSON format"
+            )
+        if isinstance(entry.get("query"), str):
+            yield number, entry["query"]
+
+
+def recent_queries(source: Endpoint) -> tuple[list[tuple[str, str]], list[Finding]]:
+    """Return the queries that Neo4j remembers, each with a description."""
+    try:
+        rows = source.read("CALL db.stats.retrieve('QUERIES') YIELD data RETURN data.query AS text")
+    except ClientError:
+        return [], [note("recent queries", "the source does not tell them; give files of queries")]
+    texts = sorted({row["text"] for row in rows if "db.stats.retrieve" not in row["text"]})
+    whole = [text for text in texts if len(text) < _RECENT_CHARACTERS_MAX]
+    cut = len(texts) - len(whole)
+    findings = [note("recent queries", f"{cut} are cut off, and were not checked")] if cut else []
+    return [(f"recent query {_excerpt(text)}", text) for text in whole], findings
+
+
+def _excerpt(text: str) -> str:
+    if may_set_password(text):
+        return "with a password"
+    line = " ".join(text.split())
+    return f'"{line[:EXCERPT_CHARACTERS]}{"..." * (len(line) > EXCERPT_CHARACTERS)}"'
+
+
+def check_queries(queries: Iterable[tuple[str, str]], trial: Endpoint) -> tuple[int, list[Finding]]:
+    """Return the number of different queries, and a problem for each that Samyama refuses."""
+    seen, findings = set(), []
+    for place, text in queries:
+        if text not in seen:
+            seen.add(text)
+            if (failure := _failure(text, trial)) is not None:
+                hidden = "it is refused, perhaps because its password is masked. The error could show a password"
+                findings.append(problem(place, hidden if may_set_password(text) else failure))
+    return len(seen), findings
+
+
+def _failure(text: str, trial: Endpoint) -> str | None:
+    try:
+        compile_plan(text, registry=built_in())
+        statement = parse(text)
+        if isinstance(statement.body, ast.CreateSchema) and statement.database is None:
+            # The options of an index are only checked when it is created.
+            trial.try_out(text)
+        return next(_failures_in_strings(statement, trial), None)
+    except CypherError as error:
+        return error.summary
+    except ClientError as error:
+        if not error.code.endswith(".ParameterMissing"):
+            return error.message.partition("\n")[0]
+    return None
+
+
+def _failures_in_strings(statement: ast.Statement, trial: Endpoint) -> Iterator[str]:
+    """Yield what is wrong with the queries and regular expressions that are literals in a statement."""
+    for node in walk(statement.body):
+        name = node.name.lower() if isinstance(node, ast.Call | ast.ProcedureCall) else ""
+        arguments = (node.arguments or []) if isinstance(node, ast.Call | ast.ProcedureCall) else []
+        patterns = arguments[1:2] if name in _TAKE_PATTERNS else []
+        if isinstance(node, ast.Binary) and node.operator == "=~":
+            patterns = [node.right]
+        for pattern in _strings(patterns):
+            trial.read("RETURN '' =~ $pattern", pattern=pattern)
+        if name.startswith("apoc.number.") and len(arguments) > 1:
+            pattern, language = (next(_strings(arguments[at : at + 1]), "") for at in (1, 2))
+            query = "RETURN apoc.number.format(0, $pattern, $language)"
+            trial.read(query, pattern=pattern, language=language)
+        elif fnmatchcase(name, "apoc.export.*") and any(_strings(_file_argument(name, arguments))):
+            yield f"{name} cannot write a file; pass null and `stream: true`"
+        elif any(fnmatchcase(name, one) for one in _TAKE_QUERIES):
+            for text in _strings(arguments):
+                yield from (f"in a query of {name}: {why}" for why in _inner_failures(text, trial))
+
+
+def _file_argument(name: str, arguments: list[ast.Expr]) -> list[ast.Expr]:
+    declared = procedure.arguments if (procedure := built_in().find(name)) else ()
+    return [given for one, given in zip(declared, arguments, strict=False) if one.name == "file"]
+
+
+def _strings(expressions: Iterable[ast.Expr]) -> Iterator[str]:
+    for expression in expressions:
+        if isinstance(expression, ast.ListLiteral):
+            yield from _strings(expression.items)
+        elif isinstance(expression, ast.Literal) and isinstance(expression.value, str):
+            yield from filter(str.strip, [expression.value])
+
+
+def _inner_failures(text: str, trial: Endpoint) -> Iterator[str]:
+    """Such a query gets its variables when it runs, so only its syntax and its names can be checked."""
+    try:
+        statement = parse(text)
+    except CypherError as error:
+        yield error.summary
+        return
+    for node in walk(statement.body):
+        if isinstance(node, ast.ProcedureCall) and built_in().find(node.name) is None:
+            yield f"there is no procedure {node.name}{advice_for(node.name)}"
+        elif isinstance(node, ast.Call) and "." in node.name and node.name.lower() not in BY_NAME:
+            yield f"there is no function {node.name}{advice_for(node.name)}"
+    yield from _failures_in_strings(statement, trial)
+
+
+def missing_extensions(source: Endpoint, trial: Endpoint) -> list[Finding]:
+    """Return a note for each namespace with procedures or functions that only the source has."""
+    missing = defaultdict(list)
+    for query in ("SHOW PROCEDURES YIELD name", "SHOW USER DEFINED FUNCTIONS YIELD name"):
+        present = {row["name"].lower() for row in trial.read(query.replace("USER DEFINED ", ""))}
+        for name in sorted({row["name"] for row in source.read(query)}):
+            if name.lower() not in present and name.partition(".")[0] not in _OWN_NAMESPACES:
+                missing[".".join(name.split(".")[:-1][:2])].append(name)
+    return [
+        note(
+            f"{namespace}.*" if namespace else "procedures and functions",
+            f"Samyama lacks {', '.join(names[:NAMES_SHOWN])}"
+            + (f" and {len(names) - NAMES_SHOWN} more" if len(names) > NAMES_SHOWN else ""),
+        )
+        for namespace, names in sorted(missing.items())
+    ]

@@ -1,0 +1,173 @@
+"""Decides which roles the target gets, so that no role allows more than it did in the source.
+
+- A privilege on the source's database, or on all databases, becomes one on the new database alone.
+- A GRANT on the whole server is left out, because the target has other databases and users. A DENY is kept.
+- Every role also gets what PUBLIC has in the source. No existing role is changed, and nobody is given a role.
+- A DENY that cannot be copied is a problem. It also limits the other roles of its users, so no role is safe without it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field, replace
+
+from samyama._base.escaping import quoted_name
+from samyama._engine.admin.bootstrap import BUILT_IN_ROLES
+from samyama._engine.admin.cluster import DEFAULT_DATABASE
+from samyama._engine.admin.roles import PUBLIC
+from samyama._transfer.migrate.endpoint import Endpoint
+from samyama._transfer.migrate.findings import Finding, note, problem
+from samyama._transfer.migrate.privileges import ALL, HOME, Privilege, Roles
+
+__all__ = ["RolePlan", "Scope", "plan_roles", "read_scope"]
+
+_WITHOUT_ROLES = "migrate without roles (--skip-roles)"
+
+
+@dataclass(frozen=True)
+class Scope:
+    """The name of the database on both sides, and for whom it is the home database."""
+
+    source: str
+    target: str
+    #: These two are about the users of the source.
+    is_home_of_all: bool
+    is_home_of_some: bool
+    is_home_in_target: bool
+
+    def covers(self, one: Privilege) -> bool:
+        """Return whether a privilege of the source can apply to the database."""
+        return one.graph in (ALL, self.source) or (one.graph == HOME and self.is_home_of_some)
+
+    def is_certain(self, one: Privilege) -> bool:
+        """Return false for a GRANT of the source that gives the database to only some of the role's users."""
+        return one.denied or one.graph != HOME or self.is_home_of_all
+
+    def counts_in_target(self, one: Privilege) -> bool:
+        """Return whether a GRANT of the target may apply to the new database, or a DENY always does."""
+        return one.graph == ALL or (one.graph == HOME and self.is_home_in_target and not one.denied)
+
+    def translated(self, one: Privilege) -> Privilege | None:
+        """Return the privilege for the target, or None if that might allow more."""
+        if one.is_global:
+            return one if one.denied else None
+        names_a_user = one.segment == "USER" and one.pattern != ALL
+        if not self.is_certain(one) or (names_a_user and not one.denied):
+            return None
+        return replace(one, graph=self.target)
+
+
+@dataclass
+class RolePlan:
+    """The commands of each new role, up to ``TO``."""
+
+    roles: dict[str, list[str]] = field(default_factory=dict)
+    findings: list[Finding] = field(default_factory=list)
+
+    def statements(self, role: str) -> list[str]:
+        name = quoted_name(role)
+        return [f"CREATE ROLE {name}", *(f"{command} TO {name}" for command in self.roles[role])]
+
+
+def read_scope(source: Endpoint, target: Endpoint, name: str, target_name: str) -> Scope:
+    own = [row for row in source.read_system("SHOW DATABASES") if row["name"] == name]
+    names: set[str | None] = {name, *(alias for row in own for alias in row["aliases"])}
+    names |= {None} if any(row["default"] for row in own) else set()
+    # A user of an identity provider is not listed, and has no home database of their own.
+    homes = {None, *(row["home"] for row in source.read_system("SHOW USERS"))}
+    are_here = [(home and home.lower()) in names for home in homes]
+    target_homes = {row["home"] for row in target.read_system("SHOW USERS")} | {DEFAULT_DATABASE}
+    return Scope(name, target_name, all(are_here), any(are_here), target_name in target_homes)
+
+
+def plan_roles(source: Roles, target: Roles, scope: Scope, prefix: str) -> RolePlan:
+    """Return the roles to be created, whose names begin with ``prefix``."""
+    plan = RolePlan(findings=_about_unsupported(source))
+    before = {role: set(filter(scope.covers, own)) for role, own in source.privileges.items()}
+    after = {
+        role: set(filter(scope.counts_in_target, own)) for role, own in target.privileges.items()
+    }
+    public_before, public_after = before.get(PUBLIC, set()), after.get(PUBLIC, set())
+    plan.findings += _about_public(set(filter(scope.is_certain, public_before)), public_after)
+    for role in sorted(before):
+        name, held = prefix + role, before[role] | public_before
+        subject = f"role {quoted_name(name)}"
+        if name not in after:
+            translated = {one: scope.translated(one) for one in held}
+            plan.roles[name] = _commands(filter(None, translated.values()))
+            lost = {one for one in held if translated[one] is None} - public_after
+        elif _can_stand_in(
+            role, name, set(filter(scope.is_certain, held)), after[name] | public_after
+        ):
+            lost = before[role] - after[name] - public_after
+        else:
+            advice = f"Give the copied roles other names (--role-prefix), or {_WITHOUT_ROLES}"
+            plan.findings.append(
+                problem(subject, f"the target has another role of this name. {advice}")
+            )
+            continue
+        if lost:
+            plan.findings.append(note(subject, f"it does not get {'; '.join(_commands(lost))}"))
+    plan.findings += _about_wide_roles(target)
+    return plan
+
+
+def _about_wide_roles(target: Roles) -> list[Finding]:
+    """Name the roles of the target that can give access to the new graph without naming it."""
+    findings = []
+    for graph, effect in [
+        (ALL, "apply to all databases, and so to the new one"),
+        (HOME, "apply to the new database for each user whose home it becomes"),
+    ]:
+        roles = [
+            role
+            for role, own in sorted(target.privileges.items())
+            if any(one.on == "GRAPH" and one.graph == graph and not one.denied for one in own)
+        ]
+        if roles:
+            findings.append(
+                note("roles", f"these roles of the target {effect}: {', '.join(roles)}")
+            )
+    return findings
+
+
+def _commands(privileges: Iterable[Privilege]) -> list[str]:
+    return sorted({one.command for one in privileges})
+
+
+def _can_stand_in(role: str, name: str, before: set[Privilege], after: set[Privilege]) -> bool:
+    """Return whether a built-in role of the target allows no more than the same one of the source."""
+    if role != name or role not in BUILT_IN_ROLES:
+        return False
+    gained = {one for one in after - before if not one.denied}
+    return not gained and not any(one.denied for one in before - after)
+
+
+def _about_public(before: set[Privilege], after: set[Privilege]) -> list[Finding]:
+    """Every user of the target has its role PUBLIC, whichever other roles they get."""
+    has_lost_denial = any(one.denied for one in before - after)
+    gained = [
+        one
+        for one in after
+        if not one.denied and (one not in before or (has_lost_denial and one.on == "GRAPH"))
+    ]
+    if not gained:
+        return []
+    message = f"it allows more in the target than in the source. Revoke this on a running target, or {_WITHOUT_ROLES}"
+    return [problem(f"role {quoted_name(PUBLIC)}", f"{message}: {'; '.join(_commands(gained))}")]
+
+
+def _about_unsupported(source: Roles) -> list[Finding]:
+    findings = [
+        note(command, "Samyama has no such privilege, so it is left out")
+        if command.startswith("GRANT ")
+        else problem(
+            command,
+            "Samyama has no such privilege, and without it the roles would allow more."
+            f" Replace it in the source, or {_WITHOUT_ROLES}",
+        )
+        for command in source.unsupported
+    ]
+    if source.has_immutable:
+        findings.append(note("roles", "IMMUTABLE privileges become ordinary ones"))
+    return findings

@@ -1,5 +1,0 @@
-"""The ``samyama`` command. Each subcommand is a module, which is imported only when it is used."""
-
-from samyama.cli.root import main
-
-__all__ = ["main"]

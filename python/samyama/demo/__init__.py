@@ -1,5 +1,0 @@
-"""``samyama demo``: shows on a real cluster of three processes what the database promises."""
-
-from samyama.demo.story import tell
-
-__all__ = ["tell"]

@@ -1,0 +1,341 @@
+"""Backups of a whole cluster, and restores from them, with real nodes on which users have to log on."""
+
+from __future__ import annotations
+
+import shutil
+import stat
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from tests.cluster.backup.graphs import fill
+from tests.cluster.security.tenants import (
+    PASSWORD,
+    administer,
+    audit,
+    connect,
+    create_user,
+    logon,
+    secured,
+)
+from tests.support.command import samyama_command
+
+import samyama
+from samyama._client import credentials as _credentials
+from samyama._ops.cluster.client import Refused, open_copy
+from samyama._ops.cluster.remote import RemoteCluster
+from samyama._ops.cluster.seeding import Unfinished
+from samyama._transfer.backup import BackupDamaged
+from samyama._transfer.backup.cluster import BackupDirectory, Restore, create_backup
+from samyama._transfer.backup.cluster.graphs import check_checksums
+from samyama.testing import Cluster, Node, wait_until
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+FIRST_PASSWORD = "that of the new cluster"
+CATALOG = f"""
+CREATE DATABASE films TOPOLOGY 2 PRIMARIES 1 SECONDARY WAIT
+CREATE DATABASE `old.books` TOPOLOGY 1 PRIMARY WAIT
+USE films CREATE (:Film {{title: 'Alien'}})-[:LIKE]->(:Secret {{code: 7}})
+USE `old.books` UNWIND range(1, 3) AS i CREATE (:Book {{i: i}})
+CREATE COMPOSITE DATABASE all
+CREATE ALIAS all.films FOR DATABASE films PROPERTIES {{since: 2020, land: 'SE'}}
+CREATE ALIAS everything FOR DATABASE all
+CREATE ROLE TO AS COPY OF reader
+DENY TRAVERSE ON GRAPH films NODES Secret TO TO
+DENY READ {{`odd ``key`}} ON HOME GRAPH NODES `TO` TO TO
+GRANT IMPERSONATE (`a.b@c`) ON DBMS TO TO
+GRANT EXECUTE BOOSTED FUNCTION apoc.te?t.* ON DBMS TO TO
+REVOKE LOAD ON ALL DATA FROM PUBLIC
+DROP ROLE architect
+RENAME ROLE admin TO root
+CREATE USER ada SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED SET HOME DATABASE films
+CREATE USER `Bob Smith` SET PASSWORD '{PASSWORD}' SET STATUS SUSPENDED
+CREATE USER `oidc:eve` SET PASSWORD '{PASSWORD}' SET STATUS SUSPENDED
+ALTER USER `oidc:eve` SET STATUS ACTIVE
+GRANT ROLE TO, editor TO ada
+ALTER DATABASE `old.books` SET ACCESS READ ONLY WAIT
+STOP DATABASE `old.books` WAIT
+"""
+LISTS = (
+    "SHOW USERS",
+    "SHOW ROLES WITH USERS",
+    "SHOW PRIVILEGES",
+    "SHOW ALIASES FOR DATABASE YIELD name, database, properties",
+    "SHOW DATABASES YIELD name, type, access, requestedStatus RETURN DISTINCT name, type, access, requestedStatus",
+)
+GRAPH = (
+    "MATCH (n) OPTIONAL MATCH (n)-[r]->() RETURN elementId(n) AS n, elementId(r) AS r ORDER BY n, r"
+)
+
+
+def run(
+    *arguments: object, user: str = "neo4j", password: str = PASSWORD
+) -> subprocess.CompletedProcess[str]:
+    return samyama_command(*map(str, arguments), SAMYAMA_USER=user, SAMYAMA_PASSWORD=password)
+
+
+def ask(node: Node, query: str, db: str = "system", user: str = "neo4j") -> list[list[Any]]:
+    """Run a statement. It is repeated while the database opens or has no leader."""
+
+    def answer() -> Any:
+        try:
+            with connect(node, user, timeout_s=120) as connection:
+                return connection.run(query, db=db)
+        except BoltFailure as failure:
+            if "Transient" not in failure.code and "NotALeader" not in failure.code:
+                raise
+
+    return wait_until(f"an answer to {query}", answer, 120).rows
+
+
+def remote(cluster: Cluster, timeout_s: float = 120) -> RemoteCluster:
+    return RemoteCluster(cluster.uri, "tests", timeout_s)
+
+
+@pytest.fixture(scope="module", autouse=True)
+def credentials() -> Iterator[None]:
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv(_credentials.PASSWORD_VARIABLE, PASSWORD)
+        yield
+
+
+@pytest.fixture(scope="module")
+def source() -> Iterator[Cluster]:
+    with secured(3, None, raft={"snapshot_log_entries": 20}) as cluster:
+        node = cluster.node(1)
+        with cluster.driver(auth=("neo4j", PASSWORD)) as driver, driver.session() as session:
+            fill(SimpleNamespace(execute=session.run))
+        ask(node, "MATCH (p:Person) WHERE p.id % 3 = 0 DETACH DELETE p", "neo4j")
+        for statement in CATALOG.strip().splitlines():
+            ask(node, statement)
+        yield cluster
+        assert not cluster.panics()
+
+
+@pytest.fixture(scope="module")
+def backup(source: Cluster, tmp_path_factory: pytest.TempPathFactory) -> SimpleNamespace:
+    """A backup, and what the cluster has answered at that time."""
+    path, node = tmp_path_factory.mktemp("backups") / "monday", source.node(1)
+    done = run("backup", source.followers()[0].bolt_uri, "--to", path)
+    assert done.returncode == 0, done.stderr
+    lists = [ask(node, query) for query in LISTS]
+    return SimpleNamespace(
+        path=path, lists=lists, graph=ask(node, GRAPH, "neo4j"), said=done.stdout
+    )
+
+
+def test_a_new_cluster_of_another_size_gets_everything(backup: SimpleNamespace) -> None:
+    assert "old.books: 3 nodes, 0 relationships" in backup.said
+    assert {
+        stat.S_IMODE(path.stat().st_mode) & 0o077 for path in (backup.path, *backup.path.iterdir())
+    } == {0}
+    cluster = secured(1, None)
+    node = cluster.node(1)
+    with cluster:
+        administer(node, f"ALTER USER neo4j SET PASSWORD '{FIRST_PASSWORD}' CHANGE NOT REQUIRED")
+        done = run("restore", backup.path, "--into", cluster.uri, password=FIRST_PASSWORD)
+        assert done.returncode == 0, done.stderr
+        assert "`films` has TOPOLOGY 1 PRIMARIES 0 SECONDARIES" in done.stdout
+        node.kill()
+        cluster.start()
+        assert [ask(node, query) for query in LISTS] == backup.lists
+        assert ask(node, GRAPH, "neo4j") == backup.graph
+        with pytest.raises(BoltFailure, match="Unauthorized"):
+            BoltConnection(node.bolt, auth=logon("neo4j", FIRST_PASSWORD))
+        assert ask(node, "USE all.films MATCH (n) RETURN labels(n)", "films") == [
+            [["Film"]],
+            [["Secret"]],
+        ]
+        assert ask(node, "MATCH (n) RETURN labels(n)", "films", "ada") == [[["Film"]]]
+        search = "CALL db.index.fulltext.queryNodes('words', '7') YIELD node RETURN node.id"
+        assert ask(node, search, "neo4j") == [[7]]
+        with pytest.raises(BoltFailure, match="Constraint"):
+            ask(node, "CREATE (:Person {id: 1})", "neo4j")
+        [[id]] = ask(node, "CREATE (n) RETURN elementId(n)", "neo4j")
+        assert id.rpartition(":")[2] == "54", "the id of a deleted node is not used again"
+        ask(node, "START DATABASE `old.books` WAIT")
+        assert ask(node, "MATCH (b:Book) RETURN sum(b.i)", "old.books") == [[6]]
+
+
+def test_a_restore_goes_on_after_an_interruption_and_replaces_nothing(
+    backup: SimpleNamespace,
+) -> None:
+    def interrupt_at(step: str) -> Any:
+        def progress(text: str) -> None:
+            if text.startswith(step):
+                raise KeyboardInterrupt
+
+        return progress
+
+    saved = BackupDirectory(backup.path)
+    with secured(1, None) as cluster:
+        node = cluster.node(1)
+        for change, undo in (
+            ("USE neo4j CREATE ()", "USE neo4j MATCH (n) DELETE n"),
+            ("USE neo4j CREATE INDEX mine FOR (n:N) ON (n.i)", "USE neo4j DROP INDEX mine"),
+            ("CREATE DATABASE films", "DROP DATABASE films"),
+            ("GRANT ACCESS ON DATABASE * TO PUBLIC", "REVOKE ACCESS ON DATABASE * FROM PUBLIC"),
+            (f"CREATE USER eve SET PASSWORD '{PASSWORD}'", "DROP USER eve"),
+        ):
+            ask(node, change)
+            with pytest.raises(Refused, match="the cluster is not new"):
+                Restore(saved, remote(cluster), print).whole_cluster()
+            ask(node, undo)
+        for step in ("films: ", "users"):
+            with pytest.raises(Unfinished, match="The same command goes on"):
+                Restore(saved, remote(cluster), interrupt_at(step)).whole_cluster()
+            with pytest.raises(BoltFailure, match="ReadOnly"):
+                ask(node, "CREATE ()", "neo4j")
+            assert [row[0] for row in ask(node, "SHOW USERS")] == ["neo4j"]
+            with_access = "SHOW PRIVILEGES YIELD action, role WHERE action = 'access' RETURN role"
+            assert ask(node, with_access) == [["admin"]], "a token could read what is denied later"
+        Restore(saved, remote(cluster), print).whole_cluster()
+        assert [ask(node, query) for query in LISTS] == backup.lists
+
+
+def test_a_database_is_restored_beside_the_present_one_and_hides_what_that_hides(
+    source: Cluster, backup: SimpleNamespace
+) -> None:
+    node, arguments = (
+        source.node(1),
+        ("restore", backup.path, "--into", source.uri, "--database", "Films"),
+    )
+    ask(node, "MATCH (n:Film) DETACH DELETE n", "films")
+    ask(node, "DENY READ {title} ON GRAPH films TO editor")
+    refused = run(*arguments)
+    assert (refused.returncode, "replaces nothing" in refused.stderr) == (4, True)
+    done = run(*arguments, "--as", "monday")
+    assert done.returncode == 0, done.stderr
+    query = "MATCH (n) RETURN labels(n), n.title"
+    assert ask(node, query, "monday") == [[["Film"], "Alien"], [["Secret"], None]]
+    assert ask(node, query, "monday", "ada") == [[["Film"], None]]
+    assert ask(node, "CREATE (n) RETURN id(n)", "monday") == [[2]]
+    assert ask(node, query, "films") == [[["Secret"], None]]
+    changes = [str(line.get("change")) for member in source for line in audit(member)]
+    assert any("deny" in change and "monday" in change for change in changes)
+    # The DENYs of a database are dropped with it, and come back with it, also to a role that has another name now.
+    ask(node, "DROP DATABASE films CASCADE ALIASES WAIT")
+    ask(node, "RENAME ROLE TO TO renamed")
+    Restore(BackupDirectory(backup.path), remote(source), print).database("films", "films")
+    assert ask(node, query, "films", "ada") == [[["Film"], "Alien"]]
+
+
+def test_a_graph_is_sent_to_the_member_that_will_keep_it(
+    source: Cluster, backup: SimpleNamespace
+) -> None:
+    for name in ("first", "second"):
+        said: list[str] = []
+        Restore(BackupDirectory(backup.path), remote(source), said.append).database(
+            "old.books", name
+        )
+        [[keeper]] = [one.primaries for one in source.node(1).status().listed if one.name == name]
+        assert f"{name}: 100% sent to {source.node(keeper).http}" in said
+
+
+def test_a_stopped_database_has_the_writes_that_one_member_missed(
+    source: Cluster, tmp_path: Path
+) -> None:
+    first, second = source.node(1), source.node(2)
+    ask(first, "CREATE DATABASE late WAIT")
+    ask(first, "CREATE (:N {i: 0})", "late")
+    first.kill()
+    # With these writes the others build a snapshot, and have entries after it.
+    for i in range(1, 31):
+        ask(second, f"CREATE (:N {{i: {i}}})", "late")
+    ask(second, "STOP DATABASE late WAIT")
+    with pytest.raises(Refused, match="any member may have its last writes"):
+        create_backup(
+            RemoteCluster(second.bolt_uri, "tests", 1), tmp_path / "early", ["late"], print
+        )
+    assert list(tmp_path.iterdir()) == []
+    source.start()
+
+    def last_entry(node: Node) -> Any:
+        [group] = [one.group for one in second.status().listed if one.name == "late"]
+        with open_copy(node.http, "late", group, 120) as copy:
+            return copy and copy.last_entry
+
+    saved = create_backup(
+        RemoteCluster(first.bolt_uri, "tests", 120), tmp_path / "b", ["late"], print
+    )
+    assert last_entry(first) < last_entry(second), "the member that is asked first is not behind"
+    assert (saved.databases, saved.graphs["late"].nodes) == (["late"], 31)
+    assert (
+        run("restore", saved.path, "--into", tmp_path / "copy", "--database", "late").returncode
+        == 0
+    )
+    with samyama.open(tmp_path / "copy") as db:
+        assert db.execute("MATCH (n:N) RETURN sum(n.i)").single(strict=True)[0] == 465
+
+
+def test_a_download_ends_when_its_user_loses_the_privilege(
+    source: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    node = source.node(1)
+    ask(node, "CREATE DATABASE large TOPOLOGY 1 PRIMARY WAIT")
+    [listed] = [one for one in node.status().listed if one.name == "large"]
+    keeper = source.node(listed.primaries[0])
+    # The graph has to be larger than the buffers of the sockets.
+    ask(
+        keeper,
+        "WITH reduce(s = 'x', i IN range(1, 20) | s + s) AS s UNWIND range(1, 40) AS i CREATE ({s: s + i})",
+        "large",
+    )
+    administer(node, "CREATE ROLE saver", "GRANT BACKUP ON DBMS TO saver")
+    create_user(node, "sam", "saver")
+    monkeypatch.setenv(_credentials.USER_VARIABLE, "sam")
+    administer(node, "GRANT CREATE DATABASE ON DBMS TO saver")
+    with pytest.raises(BoltFailure, match="Forbidden"):
+        ask(node, f"CREATE DATABASE never OPTIONS {{seed: '{'0' * 32}'}}", user="sam")
+    assert create_backup(remote(source), tmp_path / "b", ["films"], print).graphs["films"].nodes > 0
+    with open_copy(keeper.http, "large", listed.group, 120) as copy:
+        assert copy is not None
+        administer(node, "REVOKE BACKUP ON DBMS FROM saver")
+        (tmp_path / "part").write_bytes(b"".join(copy.pieces))
+    with pytest.raises(OSError, match="snapshot"):
+        check_checksums(tmp_path / "part")
+    with pytest.raises((Refused, samyama.SamyamaError)):
+        create_backup(remote(source), tmp_path / "c", [], print)
+    ask(node, "DROP DATABASE large")
+
+
+def test_each_missing_or_damaged_file_is_named(
+    source: Cluster, backup: SimpleNamespace, tmp_path: Path
+) -> None:
+    assert BackupDirectory(backup.path).verify(print) == []
+    copy = shutil.copytree(backup.path, tmp_path / "copy")
+    (copy / "films.graph").unlink()
+    content = bytearray((copy / "neo4j.graph").read_bytes())
+    content[len(content) // 2] ^= 1
+    (copy / "neo4j.graph").write_bytes(content)
+    shutil.copy(copy / "system.graph", copy / "old.books.graph")
+    done = run("backup", "verify", copy)
+    named = [
+        name for name in ("films", "neo4j", "old.books", "system") if f"{name}.graph" in done.stderr
+    ]
+    assert (done.returncode, named) == (1, ["films", "neo4j", "old.books"])
+    with pytest.raises(BackupDamaged, match=r"neo4j\.graph differs"):
+        Restore(BackupDirectory(copy), remote(source), print).database("neo4j", "other")
+    manifest = copy / "MANIFEST"
+    manifest.write_text(manifest.read_text().replace('"nodes": 3', '"nodes": 4'))
+    with pytest.raises(BackupDamaged, match="checksum is wrong"):
+        BackupDirectory(copy)
+
+
+def test_a_restore_that_would_leave_no_administrator_changes_nothing(tmp_path: Path) -> None:
+    with Cluster(1) as without_logon:
+        ask(
+            without_logon.node(1),
+            f"CREATE USER neo4j SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED",
+        )
+        saved = create_backup(remote(without_logon), tmp_path / "b", [], print)
+    with secured(1, None) as cluster:
+        before = ask(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access")
+        with pytest.raises(samyama.SamyamaError, match="no active user who may manage"):
+            Restore(saved, remote(cluster), print).whole_cluster()
+        assert ask(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access") == before

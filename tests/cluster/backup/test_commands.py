@@ -1,0 +1,248 @@
+"""Logical backups and ``samyama dump``, from and to directories and servers."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import threading
+from contextlib import closing
+from pathlib import Path
+
+import neo4j
+import pytest
+from tests.cluster.backup.graphs import fill, picture, picture_of
+from tests.support.command import samyama_command
+
+import samyama
+from samyama._client.credentials import Credentials
+from samyama._client.remote import Logon, Remote
+from samyama._transfer.backup.export import Export
+from samyama._transfer.backup.file import BackupFile, new_head
+from samyama.testing import Cluster
+
+
+def run(*arguments: str, stdin: str | None = None) -> subprocess.CompletedProcess[str]:
+    return samyama_command(*arguments, stdin=stdin, timeout_s=120)
+
+
+def ok(*arguments: str) -> str:
+    done = run(*arguments)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+@pytest.fixture
+def source(tmp_path: Path) -> Path:
+    with samyama.open(tmp_path / "source") as db:
+        fill(db)
+        db.execute("CREATE (:Bytes {raw: $raw})", raw=bytes(range(256))).consume()
+    return tmp_path / "source"
+
+
+def test_a_directory_goes_into_a_file_and_back(source: Path, tmp_path: Path) -> None:
+    file, copy = str(tmp_path / "graph.backup"), tmp_path / "copy"
+    said = ok("backup", "--path", str(source), "--to", file)
+    assert "55 nodes, 52 relationships, 9 indexes and constraints" in said
+    assert "whole; 55 nodes" in ok("backup", "verify", file)
+    ok("restore", file, "--into", str(copy))
+    assert picture_of(copy) == picture_of(source)
+    with samyama.open(copy) as db, pytest.raises(samyama.SamyamaError):
+        db.execute("CREATE (:Person {id: 1})")
+    assert [path.name for path in tmp_path.iterdir() if path.name.endswith(".part")] == []
+
+
+def test_a_backup_of_an_earlier_directory_format_restores(source: Path, tmp_path: Path) -> None:
+    """Commit 678a650 has written the file, from the same graph as ``source``."""
+    ok("restore", str(Path(__file__).with_name("678a650.backup")), "--into", str(tmp_path / "copy"))
+    assert picture_of(tmp_path / "copy") == picture_of(source)
+
+
+@pytest.mark.cluster
+def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
+    tmp_path: Path,
+) -> None:
+    file = str(tmp_path / "graph.backup")
+    with Cluster(3) as cluster, cluster.driver() as driver:
+        driver.execute_query("UNWIND range(1, 5000) AS i CREATE (:N {i: i})")
+        driver.execute_query("MATCH (a:N), (b:N {i: a.i + 1}) CREATE (a)-[:NEXT]->(b)")
+        stop = threading.Event()
+
+        def write() -> None:
+            # Pairs: a moment has both or neither.
+            while not stop.is_set():
+                driver.execute_query("CREATE (:Pair {side: 'left'}) CREATE (:Pair {side: 'right'})")
+
+        writer = threading.Thread(target=write)
+        writer.start()
+        try:
+            ok("backup", cluster.followers()[0].bolt_uri, "--logical", "--to", file)
+        finally:
+            stop.set()
+            writer.join()
+    with Cluster(1) as cluster, cluster.driver() as driver:
+        ok("restore", file, "--into", cluster.uri)
+        count = "MATCH (n:N) RETURN count(n) AS n"
+        assert driver.execute_query(count).records[0]["n"] == 5000
+        chain = "MATCH (a:N)-[:NEXT]->(b) WHERE a.i + 1 = b.i RETURN count(*) AS n"
+        assert driver.execute_query(chain).records[0]["n"] == 4999
+        sides = {
+            record["side"]: record["n"]
+            for record in driver.execute_query(
+                "MATCH (p:Pair) RETURN p.side AS side, count(*) AS n"
+            ).records
+        }
+        assert sides.get("left") == sides.get("right"), "half a transaction was kept"
+        again = run("restore", file, "--into", cluster.uri)
+        assert (again.returncode, "is not empty: there are" in again.stderr) == (4, True)
+
+        # A refusal behind the first commit must not say that nothing was changed.
+        driver.execute_query("MATCH (n) DETACH DELETE n")
+        refused = BackupFile(tmp_path / "refused.backup")
+        rule = {"constraint": "CREATE CONSTRAINT FOR (n:N) REQUIRE n.i IS NOT NULL"}
+        refused.write(new_head("test", 1, 1), [rule, {"n": 1, "l": ["N"], "p": {}}])
+        partly = run("restore", str(refused.path), "--into", cluster.uri)
+        assert (partly.returncode, "The restore is incomplete" in partly.stderr) == (5, True)
+
+
+@pytest.mark.cluster
+def test_the_directory_of_one_member_gives_what_it_knew_when_the_others_are_lost(
+    tmp_path: Path,
+) -> None:
+    file = str(tmp_path / "rescued")
+    with Cluster(3) as cluster:
+        with cluster.driver() as driver:
+            driver.execute_query("UNWIND range(1, 100) AS i CREATE (:N {i: i})")
+            cluster.wait_equal()
+            # The mark of what is committed goes to the disk with the next entry.
+            driver.execute_query("CREATE (:Last)")
+        survivor = cluster.followers()[0]
+        for node in cluster:
+            node.kill()
+        directory = str(survivor.directory / "data")
+        for command in (("backup", "--to", file), ("shell", "-c", "RETURN 1")):
+            refused = run(command[0], "--path", directory, *command[1:])
+            assert refused.returncode == 4
+            assert f"belongs to node {survivor.id} of a cluster of 3" in refused.stderr
+        ok("backup", "--path", directory, "--rescue", "--to", file)
+    ok("restore", file, "--into", str(tmp_path / "copy"))
+    with samyama.open(tmp_path / "copy") as db:
+        assert db.execute("MATCH (n:N) RETURN count(n), sum(n.i)").single(strict=True).values() == [
+            100,
+            5050,
+        ]
+
+
+def test_what_cannot_be_is_refused_with_a_code(source: Path, tmp_path: Path) -> None:
+    file = tmp_path / "graph.backup"
+    ok("backup", "--path", str(source), "--to", str(file))
+    twice = run("backup", "--path", str(source), "--to", str(file))
+    assert (twice.returncode, "does not replace a file" in twice.stderr) == (2, True)
+    assert run("restore", str(file), "--into", str(source)).returncode == 2
+    assert run("restore", str(file)).returncode == 2
+    assert run("backup", "bolt://127.0.0.1:1", "--to", str(tmp_path / "x")).returncode == 3
+    damaged = tmp_path / "damaged"
+    damaged.write_bytes(file.read_bytes()[:-30])
+    broken = run("restore", str(damaged), "--into", str(tmp_path / "target"))
+    assert (broken.returncode, "cut off" in broken.stderr) == (1, True)
+    assert not (tmp_path / "target").exists()
+    with samyama.open(source):
+        busy = run("backup", "--path", str(source), "--to", str(tmp_path / "y"))
+    assert (busy.returncode, str(source) in busy.stderr) == (4, True)
+
+
+def _assert_a_brief_deny_is_noticed(
+    uri: str, user: Credentials, admin: neo4j.Driver, hidden: str
+) -> None:
+    """The DENY holds for one statement of the transaction, and for none of the export's checks."""
+    with (
+        closing(Remote(uri, "a test", logon=Logon(user))) as remote,
+        remote.session(default_access_mode="READ") as session,
+        session.begin_transaction() as transaction,
+    ):
+        export = Export(transaction, "a test")
+        admin.execute_query(f"DENY {hidden} TO admin")
+        transaction.run("MATCH (n) RETURN properties(n)").consume()
+        admin.execute_query(f"REVOKE DENY {hidden} FROM admin")
+        with pytest.raises(ValueError, match="hide a part"):
+            list(export.records())
+
+
+@pytest.mark.cluster
+def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
+    file, password = tmp_path / "graph.backup", "a password"
+    with Cluster(1) as cluster:
+        uri = cluster.uri
+
+        def as_ada(*arguments: str) -> subprocess.CompletedProcess[str]:
+            return samyama_command(*arguments, "--user", "ada", SAMYAMA_PASSWORD=password)
+
+        with cluster.driver() as driver:
+            driver.execute_query("CREATE (:Open {a: 1})-[:R]->(:Secret)")
+            driver.execute_query(f"CREATE USER ada SET PASSWORD '{password}' CHANGE NOT REQUIRED")
+            driver.execute_query("GRANT ROLE admin TO ada")
+        refused = as_ada("backup", uri, "--logical", "--database", "System", "--to", str(file))
+        assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
+        with cluster.driver(auth=("ada", password)) as driver:
+            for hidden in ("TRAVERSE ON GRAPH * NODES Secret", "READ {a} ON GRAPH *"):
+                driver.execute_query(f"DENY {hidden} TO admin")
+                refused = as_ada("backup", uri, "--logical", "--to", str(file))
+                assert (refused.returncode, "hide a part" in refused.stderr) == (4, True)
+                driver.execute_query(f"REVOKE DENY {hidden} FROM admin")
+                _assert_a_brief_deny_is_noticed(uri, Credentials("ada", password), driver, hidden)
+            assert list(tmp_path.iterdir()) == []
+            driver.execute_query("DENY CREATE ON GRAPH * NODES Other TO admin")
+            done = as_ada("backup", uri, "--logical", "--to", str(file))
+            assert ("2 nodes" in done.stdout, "Users" in done.stderr) == (True, True)
+            driver.execute_query("DENY TRAVERSE ON GRAPH * TO admin")
+            refused = as_ada("restore", str(file), "--into", uri)
+            assert (refused.returncode, "may not be empty" in refused.stderr) == (4, True)
+        refused = as_ada("restore", str(file), "--into", uri, "--database", "system")
+        assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
+
+
+@pytest.mark.cluster
+def test_the_first_and_the_last_date_are_backed_up(tmp_path: Path) -> None:
+    create = (
+        "UNWIND ['-999999999-01-01T00:00Z', '+999999999-12-31T23:59Z'] AS text"
+        " WITH datetime(text) AS at CREATE ({at: at, day: date(at), local: localdatetime(at)})"
+    )
+    with Cluster(1) as cluster:
+        uri = cluster.nodes[0].bolt_uri
+        ok("shell", uri, "-c", create)
+        assert "2 nodes" in ok("backup", uri, "--logical", "--to", str(tmp_path / "dates"))
+
+
+def test_a_script_makes_the_graph_again(tmp_path: Path) -> None:
+    with samyama.open(tmp_path / "source") as db:
+        fill(db)
+        before = picture(db)
+    script, copy = tmp_path / "graph.cypher", tmp_path / "copy"
+    ok("dump", "--path", str(tmp_path / "source"), "--to", str(script))
+    ok("shell", "--path", str(copy), "-f", str(script))
+    assert picture_of(copy) == before
+
+
+def test_bytes_have_no_literal_and_lines_can_be_read(source: Path, tmp_path: Path) -> None:
+    refused = run("dump", "--path", str(source), "--to", str(tmp_path / "part"))
+    assert not (tmp_path / "part").exists()
+    assert (refused.returncode, "no literal in Cypher" in refused.stderr) == (4, True)
+    text = ok("dump", "--path", str(source), "--format", "jsonl")
+    # Not splitlines: a property holds U+2028.
+    lines = [json.loads(line) for line in text.rstrip("\n").split("\n")]
+    assert lines[0]["samyama_backup"] == 1
+    assert lines[-1]["end"] == {"schema": 9, "nodes": 55, "relationships": 52}
+    assert sum("n" in line for line in lines) == 55
+
+
+def test_a_large_graph_fits_in_batches(tmp_path: Path) -> None:
+    with samyama.open(tmp_path / "source") as db:
+        db.execute("CREATE INDEX FOR (n:N) ON (n.i)").consume()
+        db.execute("UNWIND range(1, 12000) AS i CREATE (:N {i: i, text: 'x' + i})").consume()
+        db.execute(
+            "MATCH (n:N) WITH n ORDER BY n.i MATCH (m:N) WHERE m.i = n.i % 100 CREATE (n)-[:R]->(m)"
+        ).consume()
+        db.execute("CREATE (:Big {text: $text})", text="y" * 5_000_000).consume()
+    file = str(tmp_path / "f")
+    ok("backup", "--path", str(tmp_path / "source"), "--to", file)
+    ok("restore", file, "--into", str(tmp_path / "copy"))
+    assert picture_of(tmp_path / "copy") == picture_of(tmp_path / "source")

@@ -1,0 +1,137 @@
+"""The measuring measures: counts add up, parameters arrive, a missed floor is seen. No figure is judged here."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from benchmarks.cpu import cpu_seconds
+from benchmarks.partitions import (
+    MACHINES,
+    Partitions,
+    chart,
+    measure_partitions,
+    seconds_on,
+)
+from benchmarks.release.disk import sync_floor
+from benchmarks.release.goals import FIGURES
+from benchmarks.release.suite import _judge
+from benchmarks.release.yardsticks import YARDSTICKS, echo_us, sqlite_read_us
+from click.testing import CliRunner
+
+import samyama
+from samyama._cli.bench import run
+from samyama._ops.load_generator import Load, Random, Sequence, TextBytes, run_load
+from samyama.testing import Cluster
+
+
+@pytest.mark.cluster
+def test_a_load_is_what_it_says() -> None:
+    with Cluster(1) as cluster:
+        leader = cluster.leader()
+        writes = Load(
+            addresses=[leader.bolt],
+            statement="CREATE (:U {id: $id, name: $name, age: $age})",
+            parameters={"id": Sequence(100), "name": TextBytes(10), "age": Random(18, 20)},
+            connections=4,
+            depth=8,
+            warmup_ms=0,
+            duration_ms=60_000,
+            requests_max=500,
+        )
+        report = run_load(writes)
+        assert (report.operations, report.errors, report.connections_lost) == (500, {}, 0)
+        query = (
+            "MATCH (n:U) RETURN count(DISTINCT n.id), min(n.id), max(n.id), "
+            "collect(DISTINCT size(n.name)), max(n.age)"
+        )
+        with cluster.driver() as driver:
+            (record,) = driver.execute_query(query).records
+        assert list(record)[:4] == [500, 100, 599, [10]], (
+            "each request is made once, with the next number"
+        )
+        assert record[4] == 19, "from 18 until before 20"
+        assert leader.pid is not None
+        assert sum(cpu_seconds(leader.pid).values()) > 0, (
+            "the threads of a process that lives are seen"
+        )
+
+        options = [
+            "--address",
+            leader.bolt,
+            "--seconds",
+            "0.2",
+            "--warm-up-seconds",
+            "0",
+            "--connections",
+            "2",
+        ]
+        done = CliRunner().invoke(
+            run,
+            ["MATCH (n:U {id: $id}) RETURN n.age", *options, "--parameter", "id=random:100:600"],
+        )
+        assert done.exit_code == 0, done.output
+        assert "operations per second" in done.output
+        failed = CliRunner().invoke(run, ["RETURN $missing", *options])
+        assert failed.exit_code == 1, "errors are no figures"
+        assert "ParameterMissing" in failed.output
+
+
+def test_a_plan_is_found_only_after_its_query_was_run() -> None:
+    with samyama.open() as db:
+        query = "RETURN $a + 1 AS b"
+        assert db._node.plan_hit_ns(query, {"a": 1}, 10) is None
+        db.execute(query, a=1).consume()
+        found = db._node.plan_hit_ns(query, {"a": 1}, 10)
+        assert found is not None
+        assert found > 0
+        assert db._node.plan_hit_ns(query, {"a": "x"}, 10) is None, "another type is another plan"
+        with samyama.open() as other:
+            assert other._node.plan_hit_ns(query, {"a": 1}, 10) is None, "a cache of its own"
+
+
+@pytest.mark.cluster
+def test_partitions_give_the_answer_of_the_whole_and_their_growth_is_worked_out(
+    tmp_path: Path,
+) -> None:
+    # It raises an error if the answers differ.
+    found = measure_partitions(tmp_path, 4_000, partitions=4, rounds=1, told=lambda _: None)
+    assert found.sales == 4_000
+    assert min(found.whole, found.joined, found.one, found.asking) > 0
+    steady = Partitions(
+        sales=4, partitions=4, processors=2, whole=1.0, joined=0.6, one=0.25, asking=0.01
+    )
+    assert seconds_on(steady, 4) == pytest.approx(0.25 * 4 / 8 + 0.02)
+    assert len(list(chart(steady))) == 1 + len(MACHINES)
+
+
+def test_a_wrong_load_is_refused_in_words(tmp_path: Path) -> None:
+    nobody = ["--address", "127.0.0.1:1", "--seconds", "0.1"]
+    assert CliRunner().invoke(run, ["RETURN 1", *nobody]).exit_code == 2
+    done = CliRunner().invoke(run, ["RETURN 1", "--parameter", "id"])
+    assert "NAME=VALUE" in done.output
+    floor = sync_floor(tmp_path, 0.05)
+    assert 0 < floor.p50_us <= floor.p99_us <= floor.max_us
+    assert list(tmp_path.iterdir()) == [], "nothing stays behind"
+
+
+def test_a_ratio_is_the_time_of_one_operation_over_its_yardstick() -> None:
+    assert FIGURES["writes_64x1"].ratio(20_000, {"flush": 128, "echo": 8}) == 50 / (2 + 8)
+    assert FIGURES["write_p50_1x1"].ratio(0.6, {"flush": 100, "echo": 10}) == 600 / (100 + 20)
+    assert FIGURES["relationship_bytes"].ratio(38, {}) == 38
+    for figure in FIGURES.values():
+        assert figure.goal <= figure.floor
+        assert figure.yardstick.keys() <= YARDSTICKS.keys()
+
+
+def test_a_slower_program_misses_its_floor_and_a_slower_machine_does_not() -> None:
+    enough_per_s = 1.01 * 1e6 / (10 * FIGURES["reads_64x1"].floor)
+    assert _judge("reads_64x1", enough_per_s, {"echo": 10}).reached
+    assert not _judge("reads_64x1", enough_per_s * 0.98, {"echo": 10}).reached
+    assert _judge("reads_64x1", enough_per_s / 4, {"echo": 40}).reached
+    assert not _judge("reads_64x1", 0, {"echo": 10}).reached
+
+
+def test_yardsticks_are_in_microseconds() -> None:
+    assert 0.1 < echo_us(rounds=200) < 10_000
+    assert 0.1 < sqlite_read_us(100, "a name", rounds=200) < 10_000

@@ -1,0 +1,205 @@
+"""The official drivers and Neo4j's shell in pinned versions, fetched once into ``target/drivers``."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from zipfile import ZipFile
+
+from tests.support.paths import ROOT
+
+__all__ = [
+    "CYPHER_SHELL",
+    "GDS_CLIENTS",
+    "GO",
+    "JAVA",
+    "JAVASCRIPT",
+    "NETWORKIT",
+    "PYTHON",
+    "NotFetched",
+    "browser",
+    "cypher_shell",
+    "go_program",
+    "java_command",
+    "javascript_driver",
+    "neo4j_browser",
+    "python_driver",
+    "python_packages",
+]
+
+CACHE = ROOT / "target/drivers"
+PYTHON = ("6.4.1", "5.28.8")
+JAVASCRIPT = "6.3.0"
+JAVA = "6.2.1"
+GO = "v5.28.4"
+CYPHER_SHELL = "5.26.30"
+#: Controls a browser, and what runs in it besides the driver.
+PLAYWRIGHT, NEOVIS = "1.66.1", "2.1.0"
+NEO4J_BROWSER = "5.24.0"
+GDS_CLIENTS = ("1.22", "2.2")
+NETWORKIT = "11.3"
+
+
+class NotFetched(RuntimeError):
+    """A driver could not be had: the tool is missing, or the registry does not answer. The message says which."""
+
+
+def run(*command: str, cwd: Path | None = None, timeout_s: float = 240.0) -> str:
+    """The standard output of a command. Raises: NotFetched: it is missing, took too long, or failed."""
+    if shutil.which(command[0]) is None:
+        raise NotFetched(f"{command[0]} is not installed")
+    try:
+        done = subprocess.run(
+            command, cwd=cwd, capture_output=True, text=True, timeout=timeout_s, check=False
+        )
+    except subprocess.TimeoutExpired:
+        raise NotFetched(f"{' '.join(command)}: no end after {timeout_s:g} s") from None
+    if done.returncode != 0:
+        raise NotFetched(f"{' '.join(command)}: {done.stdout[-1500:]}{done.stderr[-1500:]}")
+    return done.stdout
+
+
+def python_driver(version: str) -> dict[str, str]:
+    """The environment in which ``import neo4j`` gives this version.
+
+    Raises: NotFetched: it cannot be installed.
+    """
+    import neo4j
+
+    if neo4j.__version__ == version:
+        return dict(os.environ)
+    place = python_packages(f"python-{version}", f"neo4j=={version}")
+    return {**os.environ, "PYTHONPATH": str(place)}
+
+
+def python_packages(name: str, *packages: str) -> Path:
+    """The directory from which Python imports these packages. Raises: NotFetched."""
+    place = CACHE / name
+    if not place.is_dir():
+        fresh = workspace(f"{name}.new")
+        command = (sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check")
+        run(*command, "--target", str(fresh), *packages, timeout_s=900)
+        fresh.rename(place)
+    return place
+
+
+def workspace(name: str) -> Path:
+    """An empty directory in the cache."""
+    place = CACHE / name
+    shutil.rmtree(place, ignore_errors=True)
+    place.mkdir(parents=True)
+    return place
+
+
+def javascript_driver() -> Path:
+    """The directory from which Node finds ``neo4j-driver``. Raises: NotFetched."""
+    return node_packages(f"javascript-{JAVASCRIPT}", f"neo4j-driver@{JAVASCRIPT}")
+
+
+def browser() -> tuple[Path, dict[str, str]]:
+    """The directory from which Node controls a browser, and the environment that names the browser.
+
+    Raises: NotFetched: there is no browser, or a package cannot be had.
+    """
+    found = next(
+        filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None
+    )
+    if found is None:
+        raise NotFetched("chromium is not installed")
+    packages = (
+        f"neo4j-driver@{JAVASCRIPT}",
+        f"neovis.js@{NEOVIS}",
+        f"playwright-core@{PLAYWRIGHT}",
+    )
+    place = node_packages(f"browser-{JAVASCRIPT}-{NEOVIS}-{PLAYWRIGHT}", *packages)
+    return place, {**os.environ, "CHROMIUM": found}
+
+
+def node_packages(name: str, *packages: str) -> Path:
+    """The directory from which Node finds these packages. Raises: NotFetched."""
+    place = CACHE / name
+    if not (place / "package-lock.json").is_file():
+        fresh = workspace(f"{name}.new")
+        (fresh / "package.json").write_text('{"name": "drivers", "private": true}\n', "utf-8")
+        options = ("--no-audit", "--no-fund", "--save-exact", "--ignore-scripts")
+        run("npm", "install", *options, *packages, cwd=fresh)
+        shutil.rmtree(place, ignore_errors=True)
+        fresh.rename(place)
+    if shutil.which("node") is None:
+        raise NotFetched("node is not installed")
+    return place
+
+
+def go_program(source: Path) -> Path:
+    """The program built from ``source`` with the Go driver. Raises: NotFetched."""
+    place = CACHE / f"go-{GO}"
+    place.mkdir(parents=True, exist_ok=True)
+    (place / "main.go").write_text(source.read_text("utf-8"), "utf-8")
+    if not (place / "go.sum").exists():
+        (place / "go.mod").unlink(missing_ok=True)
+        run("go", "mod", "init", "ordinary_use", cwd=place)
+        run("go", "get", f"github.com/neo4j/neo4j-go-driver/v5@{GO}", cwd=place)
+    built = subprocess.run(
+        ["go", "build", "-o", "ordinary_use", "."],
+        cwd=place,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    assert built.returncode == 0, f"{source.name} does not compile: {built.stderr}"
+    return place / "ordinary_use"
+
+
+def java_command(source: Path) -> list[str]:
+    """What runs ``source`` with the Java driver. Raises: NotFetched."""
+    libraries = jars(f"java-{JAVA}", "org.neo4j.driver", "neo4j-java-driver", JAVA)
+    return ["java", "-cp", libraries, str(source)]
+
+
+def cypher_shell() -> list[str]:
+    """What runs Neo4j's own shell. Raises: NotFetched."""
+    place = f"cypher-shell-{CYPHER_SHELL}"
+    libraries = jars(place, "org.neo4j", "cypher-shell", CYPHER_SHELL)
+    return ["java", "-cp", libraries, "org.neo4j.shell.Main"]
+
+
+def neo4j_browser() -> str:
+    """The directory with the web page of Neo4j Browser. Raises: NotFetched."""
+    libraries = jars(
+        f"neo4j-browser-{NEO4J_BROWSER}", "org.neo4j.client", "neo4j-browser", NEO4J_BROWSER
+    )
+    place = Path(libraries).parent.parent / "page"
+    if not place.is_dir():
+        (jar,) = Path(libraries).parent.glob("neo4j-browser-*.jar")
+        with ZipFile(jar) as files:
+            files.extractall(place)
+    return str(place / "browser")
+
+
+def jars(name: str, group: str, artifact: str, version: str) -> str:
+    """The class path of a package from Maven Central with all that it needs. Raises: NotFetched."""
+    if shutil.which("java") is None:
+        raise NotFetched("java is not installed")
+    place = CACHE / name
+    if not (place / "jars").is_dir():
+        fresh = workspace(f"{name}.new")
+        pom = POM.format(group=group, artifact=artifact, version=version)
+        (fresh / "pom.xml").write_text(pom, "utf-8")
+        copy = ("dependency:copy-dependencies", "-DoutputDirectory=jars", "-DincludeScope=runtime")
+        run("mvn", "-q", *copy, cwd=fresh)
+        shutil.rmtree(place, ignore_errors=True)
+        fresh.rename(place)
+    return str(place / "jars/*")
+
+
+POM = """<project xmlns="http://maven.apache.org/POM/4.0.0">
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>samyama</groupId><artifactId>drivers</artifactId><version>1</version>
+  <dependencies><dependency>
+    <groupId>{group}</groupId><artifactId>{artifact}</artifactId><version>{version}</version>
+  </dependency></dependencies>
+</project>
+"""

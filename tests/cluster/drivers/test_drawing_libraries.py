@@ -1,0 +1,33 @@
+"""What draws graphs in a web page, unchanged. The driver itself is in ``test_ordinary_use.py``."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+from tests.cluster.drivers.installed import neo4j_browser
+from tests.cluster.drivers.scripts import fetched, in_browser
+
+from samyama.testing import Cluster
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_neovis_draws_a_graph(nodes: int) -> None:
+    command = fetched(in_browser, "neovis")
+    with Cluster(nodes) as cluster:
+        done = command((cluster.followers() or cluster.nodes)[0].bolt)
+    assert done.returncode == 0, done.stdout + done.stderr
+    # The messages of the browser's console can come before or after the result.
+    drawn = json.loads([line for line in done.stdout.splitlines() if line.startswith("{")][-1])
+    assert drawn == {"nodes": ["a", "b"], "relationships": 1}
+
+
+@pytest.mark.long  # needs Maven, and fetches 15 MB
+def test_neo4j_browser_connects_and_draws(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("NEO4J_BROWSER", fetched(neo4j_browser))
+    command = fetched(in_browser, "neo4j_browser")
+    with Cluster(3) as cluster:
+        done = command(cluster.followers()[0].bolt)
+    assert done.returncode == 0, done.stdout + done.stderr

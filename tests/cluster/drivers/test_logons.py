@@ -1,0 +1,27 @@
+"""Users, passwords and TLS with the official drivers, unchanged: every check of ``logons``."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from tests.cluster.drivers.scripts import DRIVERS, fetched, judge
+from tests.cluster.drivers.secured import PASSWORD, secured_cluster
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize(
+    "name", [name for name in DRIVERS if name.startswith(("python-", "javascript-"))]
+)
+def test_a_driver_logs_on_as_it_is_used_to(
+    name: str, nodes: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    command = fetched(DRIVERS[name], "logons")
+    monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
+    with secured_cluster(nodes, tmp_path) as cluster:
+        node = cluster.followers()[0] if nodes > 1 else cluster.nodes[0]
+        done = command(node.bolt, PASSWORD, str(tmp_path))
+        assert not cluster.panics()
+    judge(name, done)

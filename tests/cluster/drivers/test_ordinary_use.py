@@ -1,0 +1,34 @@
+"""The official drivers, unchanged, against one node and three: every check of ``ordinary_use``.
+
+Java, Go and the single node run in ``make long NAME=drivers``.
+"""
+
+from __future__ import annotations
+
+import pytest
+from tests.cluster.drivers.scripts import DRIVERS, fetched, judge
+
+from samyama.testing import Cluster
+
+pytestmark = pytest.mark.cluster
+LATER = pytest.mark.long  # compilers and many downloads
+
+
+@pytest.mark.parametrize("nodes", [pytest.param(1, marks=pytest.mark.long), 3])
+@pytest.mark.parametrize(
+    "name",
+    [
+        pytest.param(name, marks=LATER) if name.startswith(("java-", "go-")) else name
+        for name in DRIVERS
+    ],
+)
+def test_a_driver_finds_what_it_is_used_to(name: str, nodes: int) -> None:
+    command = fetched(DRIVERS[name], "ordinary_use")
+    with Cluster(nodes) as cluster:
+        # A follower, where there is one: routing and forwarding are part of it.
+        node = cluster.followers()[0] if nodes > 1 else cluster.nodes[0]
+        done = command(node.bolt)
+        if nodes > 1:
+            cluster.wait_equal()
+        assert not cluster.panics()
+    judge(name, done)

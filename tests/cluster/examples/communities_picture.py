@@ -1,0 +1,59 @@
+"""Takes the picture of the notebook ``communities.ipynb`` for the how-to, with the code that draws in a notebook.
+
+``python -m tests.cluster.examples.communities_picture`` is a part of ``make pictures``.
+"""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from IPython.core.interactiveshell import InteractiveShell
+from ipywidgets.widgets.widget import widget_serialization
+from tests.cluster.console.browser import open_page
+from tests.support.paths import ROOT
+
+NOTEBOOK = ROOT / "examples/notebook/communities.ipynb"
+PICTURE = ROOT / "docs/pictures/communities.png"
+ORIGIN = "http://localhost/"
+RENDER = """async ([source, drawn]) => {
+  const widget = await import(URL.createObjectURL(new Blob([source], { type: "text/javascript" })));
+  await widget.default.render({ model: { get: () => drawn }, el: document.body });
+  // A document cannot zoom in, so its picture is higher than that of a notebook.
+  document.body.lastElementChild.style.height = "680px";
+}"""
+#: The layout is done when the picture has not changed for so long.
+STILL_MS = 3_000
+IS_STILL = """() => {
+  const before = window.picture;
+  window.picture = document.querySelector("canvas").toDataURL();
+  return window.picture === before;
+}"""
+
+
+def widget_of_the_graph() -> Any:
+    """Run the cells, and return the widget that the cell ``graph`` shows."""
+    shell = InteractiveShell.instance()
+    for cell in json.loads(NOTEBOOK.read_text("utf-8"))["cells"]:
+        if cell["cell_type"] == "code":
+            done = shell.run_cell("".join(cell["source"]))
+            done.raise_error()
+            if cell["id"] == "graph":
+                view = done.result._repr_mimebundle_()["application/vnd.jupyter.widget-view+json"]
+    return widget_serialization["from_json"](f"IPY_MODEL_{view['model_id']}", None)
+
+
+def main() -> None:
+    widget = widget_of_the_graph()
+    with open_page() as page:
+        page.set_viewport_size({"width": 900, "height": 800})
+        # The layout runs in a worker, which a page without an origin cannot start.
+        page.route(ORIGIN, lambda route: route.fulfill(content_type="text/html", body="<body>"))
+        page.goto(ORIGIN)
+        page.evaluate(RENDER, [widget._esm, widget.drawn])
+        page.wait_for_function(IS_STILL, polling=STILL_MS)
+        page.locator("div:has(> canvas)").screenshot(path=PICTURE)
+
+
+if __name__ == "__main__":
+    main()

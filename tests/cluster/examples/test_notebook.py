@@ -1,0 +1,49 @@
+"""The notebooks of the examples run in a real Jupyter kernel."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+from tests.support.paths import ROOT
+
+WIDGET = "application/vnd.jupyter.widget-view+json"
+
+
+def execute(name: str, directory: Path) -> Any:
+    executed = directory / "executed.ipynb"
+    program = Path(sys.executable).with_name("jupyter-execute")
+    notebook = ROOT / "examples/notebook" / name
+    subprocess.run([program, notebook, f"--output={executed}", "--startup_timeout=300"], check=True)
+    return json.loads(executed.read_text("utf-8"))
+
+
+def outputs(notebook: Any) -> dict[str, Any]:
+    """Return what each cell shows last, by the id of the cell."""
+    cells = notebook["cells"]
+    return {cell["id"]: cell["outputs"][-1].get("data") for cell in cells if cell.get("outputs")}
+
+
+def test_the_notebook_draws_its_results_and_finds_the_medici(tmp_path: Path) -> None:
+    shown = outputs(execute("florence.ipynb", tmp_path))
+    for cell in ("graph", "path", "plan"):
+        assert WIDGET in shown[cell], f"{cell} is not drawn"
+    assert shown["table"]["text/plain"][1].split() == ["0", "Medici", "6"]
+    assert "('Medici', 0.52)" in shown["centrality"]["text/plain"][0]
+
+
+def test_the_notebook_draws_each_community_in_a_colour(tmp_path: Path) -> None:
+    notebook = execute("communities.ipynb", tmp_path)
+    shown = outputs(notebook)
+    assert float(shown["leiden"]["text/plain"][1].split()[-1]) > 0.56, "the modularity"
+    widgets = notebook["metadata"]["widgets"]["application/vnd.jupyter.widget-state+json"]["state"]
+    nodes = widgets[shown["graph"][WIDGET]["model_id"]]["state"]["drawn"]["graph"]["nodes"]
+    # The first label decides the colour.
+    colours = {node["properties"]["name"]: node["labels"][0] for node in nodes}
+    assert colours["Cosette"] == "AroundValjean"
+    assert colours["Gavroche"] == "AroundEnjolras"
+    pairs = {(node["properties"]["community"], node["labels"][0]) for node in nodes}
+    assert len(pairs) == len(dict(pairs)) == len(set(colours.values()))

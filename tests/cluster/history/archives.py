@@ -1,0 +1,36 @@
+"""What the tests of archives share: an archiver as a process, and the commands of an administrator."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import IO, Any
+
+from tests.cluster.security.tenants import PASSWORD
+from tests.support.command import samyama_command
+
+__all__ = ["background", "run"]
+
+
+def run(*arguments: object, code: int = 0, password: str = PASSWORD, user: str = "neo4j") -> str:
+    """Run a command, check its exit code, and return all that it has printed."""
+    done = samyama_command(*map(str, arguments), SAMYAMA_USER=user, SAMYAMA_PASSWORD=password)
+    assert done.returncode == code, f"{arguments}: {done.stdout}{done.stderr}"
+    return done.stdout + done.stderr
+
+
+@contextmanager
+def background(
+    *arguments: object, out: IO[Any] | None = None, password: str = PASSWORD
+) -> Iterator[subprocess.Popen[bytes]]:
+    """Run a command, and kill it at the end."""
+    command = [sys.executable, "-m", "samyama", *map(str, arguments)]
+    environment = os.environ | {"SAMYAMA_USER": "neo4j", "SAMYAMA_PASSWORD": password}
+    with subprocess.Popen(command, env=environment, stdout=out, stderr=out) as process:
+        try:
+            yield process
+        finally:
+            process.kill()

@@ -1,0 +1,514 @@
+"""An archive in a directory: its moments, its limits and its damage."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import threading
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tests.cluster.history.archives import run
+from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
+
+from samyama._client import credentials as _credentials
+from samyama._ops.cluster.client import Refused
+from samyama._ops.cluster.remote import RemoteCluster
+from samyama._transfer.archive import Archive, Archiver, Policy, Until, follower, open_store
+from samyama._transfer.archive.layout import (
+    Database,
+    Progress,
+    list_timelines,
+    read_status,
+    time_text,
+    write_status,
+)
+from samyama._transfer.backup import BackupDamaged
+from samyama.testing import Cluster, wait_until
+from samyama.testing.bolt import BoltFailure
+
+pytestmark = pytest.mark.cluster
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with (
+        pytest.MonkeyPatch.context() as patch,
+        secured(1, None, history={"bytes_max": 200_000}) as started,
+    ):
+        patch.setenv(_credentials.PASSWORD_VARIABLE, PASSWORD)
+        yield started
+
+
+class Source:
+    """A new database with its archive. ``fingerprints`` has what the node reported after each write."""
+
+    def __init__(self, cluster: Cluster, directory: Path) -> None:
+        self.cluster, self.node, self.name = cluster, cluster.node(1), "films"
+        self.directory, self.store = directory, open_store(str(directory / "archive"))
+        self.fingerprints: dict[int, str] = {}
+        administer(
+            self.node, "CREATE OR REPLACE DATABASE films OPTIONS {txLogEnrichment: 'FULL'} WAIT"
+        )
+
+    def write(self, query: str = "CREATE (n:Film {at: timestamp()})-[:R]->(n)") -> int:
+        [[number]] = administer(
+            self.node, query, "CALL samyama.history.range() YIELD latest", db=self.name
+        ).rows
+        self.fingerprints[number] = self.node.status(database=self.name).fingerprint
+        return int(number)
+
+    def archiver(self, **policy: float) -> Archiver:
+        return Archiver(
+            RemoteCluster(self.cluster.uri, "tests", 60),
+            self.store,
+            Policy(interval_s=0.02, **policy),
+        )
+
+    def archive(self, **policy: float) -> None:
+        assert self.archiver(**policy).run(threading.Event(), 60)
+
+    def fingerprint(self, until: Until) -> str:
+        shutil.rmtree(directory := self.directory / "moment", ignore_errors=True)
+        directory.mkdir()
+        return (
+            Archive(self.store, lambda _: None)
+            .as_backup(directory, until, self.name)
+            .graphs[self.name]
+            .fingerprint
+        )
+
+    def files(self, pattern: str) -> list[Path]:
+        return sorted(self.directory.glob(f"archive/films_*/*.{pattern}"))
+
+    def problems(self) -> str:
+        return "\n".join(Archive(self.store, lambda _: None).verify().problems)
+
+
+@pytest.fixture
+def source(cluster: Cluster, tmp_path: Path) -> Source:
+    return Source(cluster, tmp_path)
+
+
+def test_every_transaction_can_be_restored_and_damage_is_named(source: Source) -> None:
+    for _ in range(4):
+        source.archive()
+        last = [source.write(), source.write()][-1]
+    source.archive()
+    listed = [
+        json.loads(line)
+        for line in run("history", source.store, "--database", "films", "--json").splitlines()
+    ]
+    assert listed == [
+        json.loads(line)
+        for line in run("history", source.cluster.uri, "--database", "films", "--json").splitlines()
+    ]
+    times = {row["txId"]: Until.parse(row["commitTime"]).time_us or 0 for row in listed}
+    for number, fingerprint in source.fingerprints.items():
+        assert (
+            source.fingerprint(Until(number + 1))
+            == source.fingerprint(Until(time_us=times[number] + 1))
+            == fingerprint
+        )
+    assert source.fingerprint(Until(time_us=times[last])) == source.fingerprints[last - 1]
+    for until in (
+        Until(last + 2),
+        Until.parse("2999-01-01T00:00Z"),
+        Until.parse("2001-01-01T00:00Z"),
+    ):
+        with pytest.raises(Refused):
+            source.fingerprint(until)
+    assert "whole" in run("backup", "verify", source.store)
+
+    for file in (source.files("run")[1], source.files("run")[-1]):
+        whole, reached = file.read_bytes(), int(file.name.partition("-")[0]) - 1
+        for content in (
+            whole[:-1],
+            whole[:-9] + b"x" + whole[-8:],
+            source.files("run")[0].read_bytes(),
+            None,
+        ):
+            file.unlink() if content is None else file.write_bytes(content)
+            named = (
+                f"has no run with the transactions {reached + 1} to"
+                if content is None
+                else file.name
+            )
+            with pytest.raises(
+                BackupDamaged, match=f"(?s){named}.*can be reached is transaction {reached} "
+            ):
+                source.fingerprint(Until())
+            assert named in source.problems()
+            assert source.fingerprint(Until(reached + 1)) == source.fingerprints[reached]
+        file.write_bytes(whole)
+    source.files("graph")[0].write_bytes(b"")
+    assert source.files("graph")[0].name in run("backup", "verify", source.store, code=1)
+
+
+def test_a_gap_and_a_large_transaction_lead_to_a_new_snapshot(source: Source) -> None:
+    source.archive()
+    before = source.write()
+    large = source.write("UNWIND range(1, 20000) AS i CREATE ()")
+    source.archive()
+    lost = [source.write("UNWIND range(1, 500) AS i CREATE ({i: i})") for _ in range(12)]
+    source.archive()
+    for number in (before, large, lost[-1]):
+        assert source.fingerprint(Until(number + 1)) == source.fingerprints[number]
+    with pytest.raises(BackupDamaged, match=f"can be reached is transaction {large} "):
+        source.fingerprint(Until(lost[1]))
+    assert f"has no run with the transactions {large + 1} to {lost[-1]}" in source.problems()
+
+
+def test_it_outlasts_an_outage_merges_runs_and_expires_old_ones(
+    source: Source, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(follower, "MERGED_RUNS_MAX", 3)
+    stop, archiver, path = threading.Event(), source.archiver(), source.directory / "archive"
+    thread = threading.Thread(target=archiver.run, args=(stop,))
+
+    def lag() -> Any:
+        return administer(
+            source.node,
+            "CALL samyama.archive() YIELD database, archivedTxId, lagMillis"
+            " WHERE database = 'films' RETURN archivedTxId, lagMillis",
+        ).rows
+
+    def wait_for(number: int) -> None:
+        wait_until(f"transaction {number} in the archive", lambda: lag() == [[number, 0]], 60)
+
+    thread.start()
+    try:
+        for _ in range(8):
+            wait_for(source.write())
+        path.rename(path.with_name("away"))
+        number = source.write()
+        wait_until(
+            "the outage to be noticed", lambda: "films" in archiver.problems and lag()[0][1] > 0, 60
+        )
+        assert lag()[0][0] == number - 1
+        assert not path.exists()
+        path.with_name("away").rename(path)
+        wait_for(number)
+    finally:
+        stop.set()
+        thread.join()
+    assert len(source.files("run")) <= 4
+    assert source.fingerprint(Until(number)) == source.fingerprints[number - 1]
+    wait_until(
+        "a second snapshot",
+        lambda: source.archive(snapshot_every_s=0.001) or len(source.files("graph")) == 2,
+        60,
+    )
+    source.archive(keep_s=0.001)
+    assert (len(source.files("graph")), source.files("run"), source.problems()) == (1, [], "")
+    assert source.fingerprint(Until()) == source.fingerprints[number]
+
+
+def test_a_run_without_keep_has_the_retention_of_the_archive(source: Source) -> None:
+    once = ("archive", source.cluster.uri, "--to", source.store, "--once")
+    source.archive(keep_s=30 * 86_400)
+    source.write()
+    wait_until(
+        "a second snapshot",
+        lambda: source.archive(snapshot_every_s=0.001) or len(source.files("graph")) == 2,
+        60,
+    )
+    ten_days_us = 10 * 86_400 * 10**6
+    for file in source.files("graph"):
+        number, time_us, rest = file.name.split("-")
+        file.rename(file.with_name(f"{number}-{max(0, int(time_us) - ten_days_us)}-{rest}"))
+    oldest = source.files("graph")[0]
+    run(*once)
+    assert oldest.exists()
+
+    running = source.archiver(keep_s=86_400)
+    source.archive(keep_s=30 * 86_400)
+    assert running.run(threading.Event(), 60)
+    source.store.delete("RETENTION")
+    with pytest.raises(BackupDamaged, match=r"RETENTION is missing.*--keep"):
+        source.archive()
+    assert "RETENTION is missing" in source.problems()
+    assert oldest.exists()
+
+    run(*once, "--keep", "7d")
+    assert not oldest.exists()
+
+
+def test_stopped_and_dropped_databases_come_back(source: Source) -> None:
+    source.archive()
+    number = source.write()
+    administer(source.node, "STOP DATABASE films WAIT")
+    source.archive()
+    assert source.fingerprint(Until()) == source.fingerprints[number]
+    administer(source.node, "START DATABASE films WAIT")
+    number = source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    assert "films: 2 nodes" in run(
+        "restore", source.store, "--into", source.cluster.uri, "--database", "films"
+    )
+    assert source.node.status(database="films").fingerprint == source.fingerprints[number]
+    assert administer(source.node, "SHOW DATABASE films YIELD options").rows == [
+        [{"txLogEnrichment": "FULL"}]
+    ]
+    source.archive(keep_s=0.001)
+    wait_until(
+        "the dropped one to expire",
+        lambda: source.archive(keep_s=0.001) or len(source.files("graph")) == 1,
+        60,
+    )
+    assert set(read_status(source.store)) == set(list_timelines(source.store))
+    assert Database("system", 0) in read_status(source.store)
+
+
+def test_an_archive_that_begins_with_a_stopped_database_goes_on_after_its_start(
+    source: Source,
+) -> None:
+    numbers = [source.write()]
+    administer(source.node, "STOP DATABASE films WAIT")
+    source.archive()
+    stopped_us = time.time_ns() // 1_000
+    administer(source.node, "START DATABASE films WAIT")
+    numbers += [source.write(), source.write()]
+    source.archive()
+    assert source.fingerprint(Until(time_us=stopped_us)) == source.fingerprints[numbers[0]]
+    assert source.fingerprint(Until(numbers[2])) == source.fingerprints[numbers[1]]
+    assert source.problems() == ""
+
+
+@pytest.mark.parametrize("command", ["DROP", "STOP"])
+def test_the_last_writes_before_a_database_closes_are_archived(
+    source: Source, command: str
+) -> None:
+    source.archive()
+    administer(source.node, "STOP DATABASE films WAIT", "START DATABASE films WAIT")
+    numbers = [source.write(), source.write()]
+    before_us = time.time_ns() // 1_000
+    administer(source.node, f"{command} DATABASE films WAIT")
+    source.archive()
+    assert source.fingerprint(Until(numbers[1])) == source.fingerprints[numbers[0]]
+    assert source.fingerprint(Until(time_us=before_us)) == source.fingerprints[numbers[1]]
+
+
+def test_a_stopped_database_can_be_restored_up_to_its_drop(source: Source) -> None:
+    number = source.write()
+    administer(source.node, "STOP DATABASE films WAIT")
+    source.archive()
+    before_us = time.time_ns() // 1_000
+    administer(source.node, "DROP DATABASE films WAIT")
+    source.archive()
+    assert source.fingerprint(Until(time_us=before_us)) == source.fingerprints[number]
+
+
+@pytest.mark.parametrize("by_time", [False, True])
+def test_a_dropped_database_comes_back_with_its_earlier_and_later_denials(
+    source: Source, by_time: bool
+) -> None:
+    source.archive()
+    administer(source.node, "DENY READ {early} ON GRAPH films NODES * TO reader")
+    number = source.write()
+    until = time_text(time.time_ns() // 1_000) if by_time else number + 1
+    source.write()
+    administer(
+        source.node,
+        "REVOKE DENY READ {early} ON GRAPH films NODES * FROM reader",
+        "DENY READ {late} ON GRAPH films NODES * TO reader",
+        "DROP DATABASE films WAIT",
+    )
+    source.archive()
+    run(
+        "restore",
+        source.store,
+        "--into",
+        source.cluster.uri,
+        "--database",
+        "films",
+        "--until",
+        until,
+    )
+    denied = "SHOW PRIVILEGES YIELD access, graph, resource WHERE access = 'DENIED' AND graph = 'films' RETURN resource"
+    assert sorted(administer(source.node, denied).rows) == [["property(early)"], ["property(late)"]]
+
+
+def test_a_database_that_is_no_longer_a_home_comes_back_with_the_denials_on_home(
+    source: Source,
+) -> None:
+    administer(
+        source.node,
+        "CREATE ROLE moved",
+        "DENY READ {hidden} ON HOME GRAPH NODES * TO moved",
+        f"CREATE USER mover SET PASSWORD '{PASSWORD}' SET HOME DATABASE films",
+    )
+    source.write()
+    source.archive()
+    administer(source.node, "DROP DATABASE films WAIT", "ALTER USER mover REMOVE HOME DATABASE")
+    run("restore", source.store, "--into", source.cluster.uri, "--database", "films")
+    denied = "SHOW ROLE moved PRIVILEGES YIELD graph WHERE graph = 'films'"
+    assert administer(source.node, denied).rows == [["films"]]
+    administer(source.node, "DROP USER mover", "DROP ROLE moved")
+
+
+def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> None:
+    def denied_on_copy() -> list[list[Any]]:
+        source.archive()
+        run(
+            "restore",
+            source.store,
+            "--into",
+            source.cluster.uri,
+            "--database",
+            "films",
+            "--as",
+            "copy",
+        )
+        rows = administer(
+            source.node, "SHOW PRIVILEGES YIELD graph, resource WHERE graph = 'copy'"
+        ).rows
+        administer(source.node, "DROP DATABASE copy WAIT")
+        return rows
+
+    administer(
+        source.node,
+        "CREATE ROLE homebound",
+        "DENY READ {secret} ON HOME GRAPH NODES * TO homebound",
+    )
+    assert denied_on_copy() == []
+    administer(
+        source.node,
+        "CREATE ALIAS movies FOR DATABASE films",
+        f"CREATE USER fan SET PASSWORD '{PASSWORD}' SET HOME DATABASE movies",
+    )
+    assert denied_on_copy() == [["copy", "property(secret)"]]
+    administer(
+        source.node, "DROP USER fan", "DROP ALIAS movies FOR DATABASE", "DROP ROLE homebound"
+    )
+
+
+def test_a_database_that_the_archive_lacks_is_named(source: Source) -> None:
+    source.archive()
+    status = read_status(source.store)
+    films = max(one for one in status if one.name == "films")
+    write_status(source.store, status | {films: Progress(status[films].last, 1)})
+    assert "`films` is only known to be complete until 1970" in source.problems()
+    write_status(source.store, {one: done for one, done in status.items() if one != films})
+    shutil.rmtree(source.directory / "archive" / films.folder)
+    assert "`films` is listed in `system`, and was never archived" in source.problems()
+
+
+@pytest.mark.parametrize(("has_run", "stops"), [(False, False), (True, False), (True, True)])
+def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
+    tmp_path: Path, has_run: bool, stops: bool
+) -> None:
+    with Cluster(1) as cluster:
+        node, store = cluster.node(1), open_store(str(tmp_path / "archive"))
+
+        def archive() -> Archiver:
+            archiver = Archiver(
+                RemoteCluster(cluster.uri, "tests", 60), store, Policy(interval_s=0.02)
+            )
+            archiver.run(threading.Event(), 1)
+            return archiver
+
+        node.kill()
+        shutil.copytree(node.directory / "data", tmp_path / "old")
+        for value in (1, 2):
+            node.kill()
+            shutil.rmtree(node.directory / "data")
+            shutil.copytree(tmp_path / "old", node.directory / "data")
+            node.restart()
+            if has_run and value == 1:
+                wait_until("the first snapshot", lambda: len(archive().status) == 2, 60)
+            with cluster.driver() as driver:
+                driver.execute_query("CREATE ()" if value == 1 else "CREATE (), ()")
+            if value == 1:
+                wait_until(
+                    "the write",
+                    lambda: archive().status.get(Database("neo4j", 1), Progress(0, 0)).last,
+                    60,
+                )
+        if stops:
+            with cluster.driver() as driver:
+                driver.execute_query("CREATE ()")
+                driver.execute_query("STOP DATABASE neo4j WAIT", database_="system")
+        problem = wait_until(
+            "a refusal", lambda: archive().problems.get("the snapshot of " * stops + "neo4j"), 60
+        )
+        assert "is another one than in the archive" in problem[0]
+        assert not list(tmp_path.glob("archive/*/*.stopped"))
+        # A stopped database has no metrics, so `system` raises its alert.
+        name = "system" if stops else "neo4j"
+        wait_until("a lag", lambda: archive() and node.metrics(name)["samyama_archive_lag_ms"], 60)
+
+
+def test_an_archive_takes_no_other_place_and_no_other_cluster(source: Source) -> None:
+    (source.directory / "notes.txt").write_text("mine")
+    assert "give an empty place" in run(
+        "archive", source.cluster.uri, "--to", source.directory, "--once", code=4
+    )
+    source.archive()
+    with Cluster(1) as other, pytest.raises(Refused, match="archive of another cluster"):
+        Archiver(RemoteCluster(other.uri, "tests", 60), source.store, Policy())
+
+
+def test_the_past_and_the_feed_obey_the_privileges_of_today(source: Source) -> None:
+    number = source.write("CREATE (:Secret {code: 7}), (:Film)")
+    source.write("MATCH (n) DELETE n")
+    create_user(source.node, "ada", "admin")
+    administer(
+        source.node,
+        "CREATE OR REPLACE ROLE blind",
+        "DENY TRAVERSE ON GRAPH films NODES Secret TO blind",
+        "GRANT ROLE blind TO ada",
+    )
+    with connect(source.node, "ada") as connection:
+        past = {"db": "films", "mode": "r", "tx_metadata": {"samyama.as_of": number}}
+        assert connection.run("MATCH (n) RETURN labels(n)", **past).rows == [[["Film"]]]
+        connection.run("CREATE (:Film)", db="films", imp_user="neo4j")
+    for call in (
+        "db.cdc.query()",
+        "samyama.history.transactions()",
+        f"samyama.history.changes({number})",
+    ):
+        with (
+            connect(source.node, "ada") as connection,
+            pytest.raises(BoltFailure, match="whole graph"),
+        ):
+            connection.run(f"CALL {call}", db="films")
+    administer(
+        source.node,
+        "CREATE OR REPLACE ROLE blind",
+        "DENY EXECUTE BOOSTED PROCEDURE db.cdc.* ON DBMS TO blind",
+        "GRANT ROLE blind TO ada",
+    )
+    with (
+        connect(source.node, "ada") as connection,
+        pytest.raises(BoltFailure, match="execute_boosted"),
+    ):
+        connection.run("CALL db.cdc.query()", db="films")
+    position = source.directory / "position"
+    arguments = (
+        "changes",
+        source.cluster.uri,
+        "--database",
+        "films",
+        "--from",
+        "earliest",
+        "--once",
+        "--position-file",
+        position,
+    )
+    last = json.loads(run(*arguments).splitlines()[-1])["metadata"]
+    assert (last["executingUser"], last["authenticatedUser"], last["connectionType"]) == (
+        "neo4j",
+        "ada",
+        "bolt",
+    )
+    source.write()
+    assert [json.loads(line)["event"]["eventType"] for line in run(*arguments).splitlines()] == [
+        "n",
+        "r",
+    ]

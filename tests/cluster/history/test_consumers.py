@@ -1,0 +1,124 @@
+"""Consumers of the change feed that are not ours: Kafka, and ``@neo4j/graphql``."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import pytest
+from tests.cluster.drivers import installed
+from tests.cluster.history.archives import background, run
+from tests.cluster.history.services import Kafka
+from tests.support.mirror import GRAPH, Mirror, entities
+
+from samyama.testing import Cluster, wait_until
+
+pytestmark = [pytest.mark.cluster, pytest.mark.long]
+
+GRAPHQL = ("@neo4j/graphql@7.6.8", "graphql@16.15.0", f"neo4j-driver@{installed.JAVASCRIPT}")
+CHURN = """MATCH (n:N) WITH n ORDER BY rand() LIMIT 300 WITH collect(n) AS some
+    FOREACH (n IN some[..100] | DETACH DELETE n)
+    FOREACH (n IN some[100..] | SET n.v = n.v + 1 CREATE (n)-[:R {v: n.v}]->(:N {v: 0}))"""
+
+
+@pytest.fixture
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3) as started:
+        with started.driver() as driver:
+            driver.execute_query("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
+        yield started
+
+
+def test_graphql_delivers_subscriptions(cluster: Cluster) -> None:
+    place, script = (
+        installed.node_packages("graphql-7.6.8", *GRAPHQL),
+        Path(__file__).with_name("subscriptions.mjs"),
+    )
+    printed = installed.run("node", str(script), cluster.node(1).neo4j_uri, cwd=place)
+    assert [json.loads(line)["data"] for line in printed.splitlines()] == [
+        {"filmCreated": {"createdFilm": {"title": "Metropolis"}}},
+        {"filmUpdated": {"previousState": {"year": None}, "updatedFilm": {"year": 1927}}},
+        {"filmDeleted": {"deletedFilm": {"title": "Metropolis", "year": 1927}}},
+    ]
+
+
+class Consumer:
+    """Builds a copy from a topic. :class:`Mirror` fails for a change that is missing or comes twice."""
+
+    def __init__(self, kafka: Kafka) -> None:
+        import confluent_kafka
+
+        options = {
+            "bootstrap.servers": kafka.address,
+            "group.id": "tests",
+            "isolation.level": "read_committed",
+        }
+        self._consumer = confluent_kafka.Consumer(options)
+        self._consumer.assign(
+            [confluent_kafka.TopicPartition("graph", 0, confluent_kafka.OFFSET_BEGINNING)]
+        )
+        self.mirror, self.count, self.deletions, self.tombstones = Mirror(), 0, 0, 0
+        self.close = self._consumer.close
+
+    def take(self) -> int:
+        """Apply what has arrived, and return the number of all messages so far."""
+        for message in self._consumer.consume(10_000, 0.05):
+            if message.error() is None and (value := message.value()) is not None:
+                self._apply(json.loads(value))
+            self.tombstones += message.error() is None and message.value() is None
+        return self.count
+
+    def _apply(self, envelope: dict[str, Any]) -> None:
+        state = {side: envelope[side] for side in ("before", "after")}
+        entity = envelope["after"] or envelope["before"]
+        self.mirror.apply(entity | {"eventType": envelope["source"]["entity"][0], "state": state})
+        self.count, self.deletions = self.count + 1, self.deletions + (envelope["op"] == "d")
+
+
+def test_kafka_gets_each_change_once_while_everything_is_killed(
+    cluster: Cluster, tmp_path: Path
+) -> None:
+    with (
+        Kafka(tmp_path / "kafka") as kafka,
+        cluster.driver() as driver,
+        closing(Consumer(kafka)) as consumer,
+    ):
+        driver.execute_query("UNWIND range(1, 10000) AS i CREATE (:N {v: 0})-[:R]->(:N {v: 1})")
+        command = (
+            "changes",
+            cluster.uri,
+            "--from",
+            "copy",
+            "--kafka",
+            kafka.address,
+            "--topic",
+            "graph",
+        )
+        for round in range(12):
+            with background(*command):
+                for _ in range(3):
+                    driver.execute_query(CHURN)
+                before = consumer.take()
+                wait_until("further messages", lambda before=before: consumer.take() > before, 300)
+                if round in (3, 9):
+                    (leader := cluster.leader()).kill()
+                    driver.execute_query(CHURN)
+                    leader.restart()
+                if round == 6:
+                    kafka.kill()
+                    kafka.start()
+        run(*command, "--once")
+        graph = entities(record.values() for record in driver.execute_query(GRAPH).records)
+        wait_until(
+            "the copy to equal the graph",
+            lambda: consumer.take() and consumer.mirror.entities == graph,
+            300,
+        )
+        wait_until(
+            "the tombstones",
+            lambda: consumer.take() and consumer.tombstones == consumer.deletions > 0,
+            60,
+        )

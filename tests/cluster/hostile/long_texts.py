@@ -1,0 +1,119 @@
+"""Texts that take long to compile: what do those notice who send short ones that nobody has sent before?
+
+    python -m tests.cluster.hostile.long_texts
+
+One client sends the three monsters again and again, 64 others a new short text every quarter of a second. What they
+wait is printed, without the monsters and with them. The clients share one process, so its own waiting is in both.
+"""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Iterator
+from itertools import count
+from multiprocessing import get_context
+from multiprocessing.queues import Queue
+
+import click
+from rich.console import Console
+
+from samyama.testing import Cluster, Node
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+__all__ = ["monsters", "short_text"]
+
+
+def monsters(number: int) -> list[str]:
+    """A long chain, a long OR, a long script; another ``number`` gives texts that share no plan with earlier ones."""
+    chain = "--".join(f"(a{i}_{number}:Z)" for i in range(100))
+    terms = " OR ".join(f"n.x{number} = {i}" for i in range(40_000))
+    script = " ".join(f"CREATE (a{i}_{number}:Y)" for i in range(1_500))
+    return [f"MATCH {chain} RETURN 1", f"MATCH (n:Z) WHERE {terms} RETURN n", script]
+
+
+def short_text(client: int, number: int) -> str:
+    """As people write them, and never sent before."""
+    name = f"n{client}_{number}"
+    return f"MATCH ({name}:Z)-[:R]->(m) WHERE m.x > 3 RETURN {name}.name AS name, count(m) AS c ORDER BY c"
+
+
+def _numbered(until: float) -> Iterator[int]:
+    for number in count():
+        if time.monotonic() >= until:
+            return
+        yield number
+
+
+def _send_short(node: Node, client: int, until: float, waited_ms: list[float]) -> None:
+    with BoltConnection(node.bolt) as connection:
+        for number in _numbered(until):
+            begin = time.monotonic()
+            connection.run(short_text(client, number))
+            waited_ms.append((time.monotonic() - begin) * 1e3)
+            time.sleep(0.25)
+
+
+def _send_monsters(address: str, seconds: float, ended: Queue[str | None]) -> None:
+    """Runs in a process of its own, so that making these texts does not delay the short ones."""
+    until = time.monotonic() + seconds
+    with BoltConnection(address, timeout_s=60.0) as connection:
+        for number in _numbered(until):
+            for text in monsters(number):
+                begin = time.monotonic()
+                try:
+                    connection.run(text)
+                    how = "answered"
+                except BoltFailure as error:
+                    how = str(error)[:80]
+                    connection.reset()
+                ended.put(f"{how} after {time.monotonic() - begin:.1f} s")
+    ended.put(None)
+
+
+def measure(
+    node: Node, seconds: float, clients: int, *, disturbed: bool
+) -> tuple[list[float], list[str]]:
+    """Milliseconds that short texts waited, in order; how each monster ended."""
+    first = time.monotonic_ns() % 10**12
+    until = time.monotonic() + seconds
+    waited_ms: list[float] = []
+    ended: Queue[str | None] = get_context("spawn").Queue()
+    threads = [
+        threading.Thread(target=_send_short, args=(node, first + client, until, waited_ms))
+        for client in range(clients)
+    ]
+    if disturbed:
+        sender = get_context("spawn").Process(
+            target=_send_monsters, args=(node.bolt, seconds, ended)
+        )
+        sender.start()
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    return sorted(waited_ms), list(iter(ended.get, None)) if disturbed else []
+
+
+@click.command()
+@click.option("--seconds", default=20.0, show_default=True)
+@click.option("--clients", default=64, show_default=True)
+def main(seconds: float, clients: int) -> None:
+    """Print what short texts wait without and with texts that take long to compile."""
+    console = Console()
+    with Cluster(1) as cluster:
+        (node,) = cluster
+        for disturbed in (False, True):
+            waited_ms, ended = measure(node, seconds, clients, disturbed=disturbed)
+            p50, p99 = (waited_ms[int(part * len(waited_ms))] for part in (0.5, 0.99))
+            console.print(
+                f"{'with' if disturbed else 'without'} monsters: {len(waited_ms)} short texts, "
+                f"p50 {p50:.1f} ms, p99 {p99:.1f} ms, worst {waited_ms[-1]:.0f} ms",
+                highlight=False,
+            )
+            for each in ended:
+                console.print(f"  a monster was {each}", highlight=False)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,180 @@
+"""``python -m tests.embedded.against_neo4j``: the same statements to Samyama and a real Neo4j, and where they differ.
+
+Exit code: 0 no difference that ``known.toml`` does not name, 1 differences, 2 Neo4j cannot run here.
+"""
+
+from __future__ import annotations
+
+import fnmatch
+import sys
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, nullcontext
+from functools import cache
+from pathlib import Path
+from typing import TypeVar
+
+import click
+from tests.embedded.against_neo4j import matrix, random_queries, stories
+from tests.embedded.against_neo4j.answers import EXPRESSIONS, read_answers, write_answers
+from tests.embedded.against_neo4j.bench import ComparedServer
+from tests.embedded.against_neo4j.cases import case_files
+from tests.embedded.against_neo4j.forms import Form, all_forms
+from tests.embedded.against_neo4j.known import Difference, KnownDifferences
+from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j, NotThere
+from tests.embedded.against_neo4j.report import DifferenceReport
+from tests.embedded.against_neo4j.sides import Combination, Side, empty, prepare
+from tests.embedded.features.scripts import SETTINGS, load_all
+from tests.support.paths import ROOT
+from tests.support.reports import write_report
+
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection
+
+#: Threads that ask; both databases have work while Python compares.
+JOBS = 2
+Asked = dict[Combination, str]
+Task, Sides, Result = TypeVar("Task"), TypeVar("Sides"), TypeVar("Result")
+PARTS = ("expressions", "queries", "queries25", "stories", "cases")
+_CLUSTER = {
+    "load": {"csv_directory": SETTINGS.load.csv_directory},
+    "procedures": {"file": SETTINGS.procedures.file},
+}
+
+
+@click.command()
+@click.option("--part", "parts", multiple=True, type=click.Choice(PARTS), help="Of all parts.")
+@click.option("--only", default="*", help="Expressions or files of cases: 'abs*', '*/apoc_*'.")
+@click.option("--queries", default=5_000, help="So many random queries.")
+@click.option("--seed", default=1, help="The same seed makes the same queries.")
+@click.option("--neo4j", "address", help="A Neo4j that runs already: host:port. It is emptied.")
+@click.option("--keep", is_flag=True, help="Write Neo4j's answers into the repository.")
+@click.option("--json", "path", type=click.Path(path_type=Path), help="Where the report goes.")
+def main(
+    parts: tuple[str, ...],
+    only: str,
+    queries: int,
+    seed: int,
+    address: str | None,
+    keep: bool,
+    path: Path | None,
+) -> None:
+    """Compare Samyama with Neo4j."""
+    parts = parts or (PARTS if only == "*" else ("cases" if "/" in only else "expressions",))
+    report = DifferenceReport(KnownDifferences())
+    with ExitStack() as stack:
+
+        @cache
+        def neo4j(version: str) -> str:
+            try:
+                return address or stack.enter_context(Neo4j(version=version)).address
+            except NotThere as error:
+                click.echo(str(error), err=True)
+                sys.exit(2)
+
+        ours = stack.enter_context(Cluster(1, settings=_CLUSTER)).nodes[0].bolt
+        if "expressions" in parts:
+            forms = [form for form in all_forms() if fnmatch.fnmatchcase(form.text, only)]
+            compare_expressions(forms, ours, neo4j(LTS), report, keep=keep)
+        if "queries" in parts:
+            compare_queries(seed, queries, ours, neo4j(LTS), report, 5)
+        if "queries25" in parts:
+            compare_queries(seed, queries, ours, neo4j(CURRENT), report, 25)
+        if "stories" in parts:
+            compare_stories(ours, neo4j(LTS), report)
+        if "cases" in parts:
+            compare_cases(only, ours, neo4j, report, keep=keep)
+    report.show(whole=set(parts) == set(PARTS) and only == "*")
+    path = path or ROOT / "reports" / "against_neo4j.json"
+    write_report(path, report.document())
+    click.echo(f"Report: {path}")
+    sys.exit(1 if report.unexplained else 0)
+
+
+def compare_expressions(
+    forms: list[Form], ours: str, theirs: str, report: DifferenceReport, *, keep: bool
+) -> None:
+    every = all_forms()
+    kept = read_answers(EXPRESSIONS.read_text("utf-8"), every)
+    prepare(ours)
+    prepare(theirs)
+
+    def ask(form: Form, sides: tuple[Side, Side]) -> tuple[Form, Asked, Asked]:
+        samyama, neo4j = sides
+        expected = kept[form.text]
+        combinations = matrix.worth_asking(form, {} if keep else expected)
+        answers = samyama.answers(form.text, combinations, expected)
+        return form, answers, neo4j.answers(form.text, combinations, expected or answers)
+
+    for form, answers, right in _side_by_side(ask, forms, lambda: (Side(ours), Side(theirs))):
+        kept[form.text] = right
+        found = list(matrix.differences(form, answers, right, report.known))
+        report.add("combinations", len(answers), found)
+    if keep:
+        every = [form for form in every if kept[form.text]]
+        EXPRESSIONS.write_text(write_answers(every, kept), "utf-8")
+
+
+def compare_queries(
+    seed: int, count: int, ours: str, theirs: str, report: DifferenceReport, cypher: int
+) -> None:
+    kind = f"queries in Cypher {cypher}"
+    empty(ours)
+    empty(theirs)
+
+    def ask(
+        graph: int, benches: tuple[ComparedServer, ComparedServer]
+    ) -> tuple[int, list[Difference]]:
+        if report.compared[kind] >= count:
+            return 0, []
+        return random_queries.compare_on_graph(seed, graph, *benches, report.known, cypher)
+
+    # Some queries end without a verdict, and others take their place.
+    graphs = range(2 * count // random_queries.QUERIES_PER_GRAPH + 1)
+    turns = threading.Lock()
+
+    def connect() -> tuple[ComparedServer, ComparedServer]:
+        return ComparedServer(ours, alone=turns), ComparedServer(theirs, alone=nullcontext())
+
+    for compared, found in _side_by_side(ask, graphs, connect):
+        report.add(kind, compared, found)
+
+
+def _side_by_side(
+    work: Callable[[Task, Sides], Result], tasks: Iterable[Task], connect: Callable[[], Sides]
+) -> Iterator[Result]:
+    """Results in the order of the tasks. Each thread has its own connections."""
+    connected = threading.local()
+
+    def run(task: Task) -> Result:
+        if not hasattr(connected, "sides"):
+            connected.sides = connect()
+        return work(task, connected.sides)
+
+    with ThreadPoolExecutor(JOBS) as pool:
+        yield from pool.map(run, tasks)
+
+
+def compare_stories(ours: str, theirs: str, report: DifferenceReport) -> None:
+    samyama, neo4j = (BoltConnection(address, timeout_s=120) for address in (ours, theirs))
+    for script in load_all():
+        for difference in stories.compare(script, samyama, neo4j, report.known):
+            report.add("statements of stories", 1, [difference] if difference else [])
+
+
+def compare_cases(
+    only: str, ours: str, neo4j: Callable[[str], str], report: DifferenceReport, *, keep: bool
+) -> None:
+    for file in (one for one in case_files() if fnmatch.fnmatchcase(str(one), only)):
+        with BoltConnection(neo4j(LTS if file.cypher == 5 else CURRENT), timeout_s=120) as theirs:
+            file.ask_neo4j(theirs)
+        if keep:
+            file.write()
+        with BoltConnection(ours, timeout_s=120) as samyama:
+            for difference in file.compare(samyama, report.known):
+                report.add("cases", 1, [difference] if difference else [])
+
+
+if __name__ == "__main__":
+    main()

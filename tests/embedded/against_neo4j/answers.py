@@ -1,0 +1,71 @@
+"""Neo4j's answers as they are kept in the repository, so that they can be compared without Java.
+
+For each expression the file says ``# left($a, $b) 1b2c3d4e``, where the number stands for the values that were tried in
+its places, and then, for each answer, the combinations that gave it, by their number: ``error TypeError<tab>4 7-19``.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Iterable, Iterator, Mapping
+from pathlib import Path
+
+from tests.embedded.against_neo4j.forms import Form
+from tests.embedded.against_neo4j.sides import Combination
+
+__all__ = ["EXPRESSIONS", "Answers", "read_answers", "write_answers"]
+
+EXPRESSIONS = Path(__file__).parent / "answers" / "expressions.txt"
+Answers = dict[str, dict[Combination, str]]
+
+
+def _header(form: Form) -> str:
+    return f"# {form.text} {zlib.crc32(repr(form.places).encode()):08x}"
+
+
+def write_answers(forms: Iterable[Form], answers: Mapping[str, Mapping[Combination, str]]) -> str:
+    lines = []
+    for form in forms:
+        numbers: dict[str, list[int]] = {}
+        for number, combination in enumerate(form.combinations()):
+            numbers.setdefault(answers[form.text][combination], []).append(number)
+        lines.append(_header(form))
+        lines += [f"{answer}\t{_ranges(found)}" for answer, found in numbers.items()]
+    return "".join(f"{line}\n" for line in lines)
+
+
+def read_answers(text: str, forms: Iterable[Form]) -> Answers:
+    """The answers of the expressions that are still tried with the same values."""
+    by_header: dict[str, list[str]] = {}
+    for line in text.splitlines():
+        if line.startswith("# "):
+            lines = by_header.setdefault(line, [])
+        else:
+            lines.append(line)
+    found: Answers = {}
+    for form in forms:
+        combinations = list(form.combinations())
+        found[form.text] = {
+            combinations[number]: answer
+            for answer, _, numbers in (
+                line.partition("\t") for line in by_header.get(_header(form), [])
+            )
+            for number in _numbers(numbers)
+        }
+    return found
+
+
+def _ranges(numbers: list[int]) -> str:
+    """``[1, 2, 3, 7]`` as ``1-3 7``."""
+    pieces, first = [], numbers[0]
+    for number, following in zip(numbers, [*numbers[1:], -1], strict=True):
+        if following != number + 1:
+            pieces.append(str(number) if first == number else f"{first}-{number}")
+            first = following
+    return " ".join(pieces)
+
+
+def _numbers(text: str) -> Iterator[int]:
+    for piece in text.split():
+        first, _, last = piece.partition("-")
+        yield from range(int(first), int(last or first) + 1)

@@ -1,0 +1,178 @@
+"""One generated graph in a database that is asked over Bolt; answers in the form of ``tests.embedded.differential``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager
+from datetime import UTC, datetime
+from typing import Any
+from zoneinfo import ZoneInfo
+
+from tests.embedded.against_neo4j.sides import error_text
+from tests.embedded.differential.answers import Answer, TooSlow, graph_form
+from tests.embedded.differential.canonical import Canonical
+
+from samyama.testing.bolt import BoltConnection, BoltFailure, Structure
+
+__all__ = ["ComparedServer", "canonical"]
+
+#: Entity id to its number in the generated graph, by "node" and "relationship".
+Numbers = Mapping[str, Mapping[int, int]]
+#: Past this there is no verdict.
+TIMEOUT_MS, ROWS_MAX = 2_000, 2_000
+_LIMITS = ("TransactionTimedOut", "TransactionTimedOutClientConfiguration", "OutOfMemoryError")
+_ALL_NODES = "MATCH (n) RETURN n"
+_ALL_RELATIONSHIPS = "MATCH (a)-[r]->(b) RETURN r, id(a), id(b)"
+
+
+class ComparedServer:
+    """A connection. The graph is made anew in each transaction, which nobody else sees, so many work side by side.
+
+    ``alone``: they take turns. Samyama finds conflicts between transactions that read and write everything.
+    """
+
+    def __init__(self, address: str, *, alone: AbstractContextManager[Any]) -> None:
+        self.connection = BoltConnection(address, timeout_s=120)
+        self._alone = alone
+        self.numbers: Numbers = {}
+        #: Makes the graph, and returns the ids.
+        self.create = ""
+
+    def ask(self, text: str, *, writes: bool) -> Answer:
+        """``writes``: the graph is looked at afterwards.
+
+        Raises: TooSlow: a limit was reached.
+        """
+        with self._alone:
+            return self._ask(text, writes=writes)
+
+    def _ask(self, text: str, *, writes: bool) -> Answer:
+        self.connection.begin(tx_timeout=TIMEOUT_MS)
+        try:
+            nodes, relationships = self.connection.run(self.create).rows[0]
+            self.numbers = {
+                "node": {id: at for at, id in enumerate(nodes)},
+                "relationship": {id: at for at, id in enumerate(relationships)},
+            }
+            reply = self.connection.run(text)
+            if len(reply.rows) > ROWS_MAX:
+                raise TooSlow
+            rows = [tuple(canonical(value, self.numbers) for value in row) for row in reply.rows]
+            answer = Answer(reply.fields, rows, counters=_counters(reply.summary))
+            if writes:
+                self._look_at_graph(answer)
+            return answer
+        except BoltFailure as failure:
+            if failure.code.endswith(_LIMITS):
+                raise TooSlow from None
+            return Answer(error=(error_text(failure), "", ""), message=failure.message)
+        finally:
+            # After a failure there is no transaction to roll back; this one ends it in any case.
+            self.connection.reset()
+
+    def _look_at_graph(self, answer: Answer) -> None:
+        """Put the graph into the answer.
+
+        Neo4j refuses a relationship that has lost a node when the transaction commits. This one never does, so the
+        relationship is found here.
+        """
+        nodes = [row[0] for row in self.connection.run(_ALL_NODES).rows]
+        forms = {node.fields[0]: canonical(node, self.numbers) for node in nodes}
+        relationships = self.connection.run(_ALL_RELATIONSHIPS).rows
+        if any(start not in forms or end not in forms for _, start, end in relationships):
+            answer.error = ("error ConstraintValidationFailed", "", "")
+            return
+        answer.graph = graph_form(
+            forms, [(start, end, canonical(r, self.numbers)) for r, start, end in relationships]
+        )
+
+
+def _counters(summary: Mapping[str, Any]) -> dict[str, int]:
+    """Those that are not zero.
+
+    The number of properties set is left out. It depends on the order in which rows and clauses are worked off, and
+    Neo4j counts ``SET n += {s: null}`` though there was no ``s``, but only if some other entity has one.
+    """
+    stats = summary.get("stats", {})
+    return {
+        name.replace("-", "_"): count
+        for name, count in stats.items()
+        if count and not isinstance(count, bool) and name != "properties-set"
+    }
+
+
+def canonical(value: Any, numbers: Numbers) -> Canonical:
+    """As ``tests.embedded.differential.canonical`` makes it of the values of an embedded database."""
+
+    def of(item: Any) -> Canonical:
+        return canonical(item, numbers)
+
+    match value:
+        case None:
+            return ("null",)
+        case bool():
+            return "boolean", value
+        case float():
+            return "float", ("NaN" if value != value else value + 0.0)
+        case int():
+            return "integer", value
+        case str():
+            return "string", value
+        case list():
+            return ("list", *map(of, value))
+        case dict():
+            return "map", _map(value, numbers)
+        case Structure():
+            return _STRUCTURES[value.tag](value.fields, numbers)
+    raise AssertionError(f"no value of Bolt: {value!r}")
+
+
+def _map(value: Mapping[str, Any], numbers: Numbers) -> Canonical:
+    return tuple(sorted((key, canonical(item, numbers)) for key, item in value.items()))
+
+
+def _node(fields: Sequence[Any], numbers: Numbers) -> Canonical:
+    id, labels, properties = fields[:3]
+    return "node", numbers["node"].get(id), tuple(sorted(labels)), _map(properties, numbers)
+
+
+def _relationship(fields: Sequence[Any], numbers: Numbers) -> Canonical:
+    id, name, properties = fields[0], *(fields[3:5] if len(fields) > 4 else fields[1:3])
+    return "relationship", numbers["relationship"].get(id), name, _map(properties, numbers)
+
+
+def _path(fields: Sequence[Any], numbers: Numbers) -> Canonical:
+    nodes, relationships, steps = fields
+    turns = [canonical(nodes[0], numbers)]
+    for step, node in zip(steps[::2], steps[1::2], strict=True):
+        turns.append(canonical(relationships[abs(step) - 1], numbers))
+        turns.append(canonical(nodes[node], numbers))
+    return ("path", *turns)
+
+
+def _zoned(fields: Sequence[Any], _: Numbers) -> Canonical:
+    seconds, nanoseconds, zone = fields
+    offset = datetime.fromtimestamp(seconds, UTC).astimezone(ZoneInfo(zone)).utcoffset()
+    assert offset is not None, "a zone has an offset"
+    return "datetime", seconds, nanoseconds, int(offset.total_seconds()), zone
+
+
+def _tagged(kind: str) -> Any:
+    return lambda fields, _: (kind, *fields)
+
+
+_STRUCTURES: dict[int, Any] = {
+    0x4E: _node,
+    0x52: _relationship,
+    0x72: _relationship,
+    0x50: _path,
+    0x44: _tagged("date"),
+    0x54: _tagged("time"),
+    0x74: _tagged("local_time"),
+    0x64: _tagged("local_datetime"),
+    0x49: lambda fields, _: ("datetime", *fields, None),
+    0x69: _zoned,
+    0x45: _tagged("duration"),
+    0x58: lambda fields, _: ("point", *fields, None),
+    0x59: _tagged("point"),
+}

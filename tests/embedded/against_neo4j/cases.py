@@ -1,0 +1,127 @@
+"""Statements that are kept with the answers of a real Neo4j, so that ``make test`` can compare them without Java.
+
+A file in ``cases/VERSION`` begins with an empty database. It has one statement a line; ``? x`` is short for
+``RETURN x``, and ``bytes«text»`` for a parameter with the bytes of a text, in which ``⏎`` is a line feed.
+The indented lines below a statement are Neo4j's answer, and are written by
+``make long NAME=against-neo4j ARGS=--keep``.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from tests.embedded.against_neo4j.known import Difference, KnownDifferences
+from tests.embedded.against_neo4j.matrix import alike
+from tests.embedded.against_neo4j.sides import error_text
+from tests.embedded.against_neo4j.stories import empty_with_schema
+from tests.embedded.against_neo4j.wire import text_of
+
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+__all__ = ["CaseFile", "case_files"]
+
+CASES = Path(__file__).parent / "cases"
+INDENT = "    "
+
+
+@dataclass
+class Case:
+    #: A statement, a comment or nothing.
+    line: str
+    answer: list[str] = field(default_factory=list)
+
+    @property
+    def is_statement(self) -> bool:
+        return bool(self.line) and not self.line.startswith("#")
+
+
+class CaseFile:
+    def __init__(self, path: Path) -> None:
+        self.path, self.cases = path, list[Case]()
+        #: The version of Cypher of its statements.
+        self.cypher = int(path.parent.name.removeprefix("cypher"))
+        for line in path.read_text("utf-8").removesuffix("\n").split("\n"):
+            if line.startswith(INDENT):
+                self.cases[-1].answer.append(line.removeprefix(INDENT))
+            else:
+                self.cases.append(Case(line))
+
+    def __str__(self) -> str:
+        return f"{self.path.parent.name}/{self.path.name}"
+
+    def _answers(self, connection: BoltConnection) -> Iterator[tuple[Case, list[str]]]:
+        empty_with_schema(connection)
+        for case in self.cases:
+            if case.is_statement:
+                yield case, _answer(connection, case.line, self.cypher)
+
+    def ask_neo4j(self, neo4j: BoltConnection) -> None:
+        for case, answer in self._answers(neo4j):
+            case.answer = answer
+
+    def write(self) -> None:
+        lines = (
+            line for one in self.cases for line in [one.line, *(INDENT + row for row in one.answer)]
+        )
+        self.path.write_text("".join(f"{line}\n" for line in lines), "utf-8")
+
+    def compare(
+        self, samyama: BoltConnection, known: KnownDifferences
+    ) -> Iterator[Difference | None]:
+        """Yield for each statement how the answer of Samyama differs, or None."""
+        for case, answer in self._answers(samyama):
+            ours, theirs, place = "\n".join(answer), "\n".join(case.answer), f"{self} {case.line}"
+            yield (
+                None
+                if alike(ours, theirs)
+                else Difference(place, place, ours, theirs, known.excuse((place,), ours, theirs))
+            )
+
+
+def case_files() -> list[CaseFile]:
+    return [CaseFile(path) for path in sorted(CASES.glob("*/*.txt"))]
+
+
+def _answer(connection: BoltConnection, line: str, cypher: int) -> list[str]:
+    """Return the columns, the rows and the summary. The order of the rows counts only with ORDER BY."""
+    is_expression = line.startswith("? ")
+    statement = f"RETURN {line[2:]} AS answer" if is_expression else line
+    prefix = "" if cypher == 5 or "CYPHER " in statement else f"CYPHER {cypher} "
+    parameters: dict[str, Any] = {}
+
+    def as_parameter(found: re.Match[str]) -> str:
+        name = f"bytes{len(parameters)}"
+        parameters[name] = found[1].replace("⏎", "\n").encode()
+        return f"${name}"
+
+    try:
+        reply = connection.run(prefix + re.sub("bytes«(.*?)»", as_parameter, statement), parameters)
+    except BoltFailure as failure:
+        return [error_text(failure)]
+    rows = [" | ".join(map(text_of, row)) for row in reply.rows]
+    head = [" | ".join(reply.fields)] if reply.fields and not is_expression else []
+    if "CALL apoc." in line:
+        # Neo4j does not count what a procedure changes.
+        reply.summary.pop("stats", None)
+    if "CALL apoc.schema." in line:
+        # APOC declares procedures as writers that only read the schema.
+        reply.summary["type"] = "r"
+    if "CALL apoc.import.csv" in line:
+        # APOC declares that it changes the schema.
+        reply.summary["type"] = "rw"
+    return [*head, *(rows if "ORDER BY" in line else sorted(rows)), *_summary(reply.summary)]
+
+
+def _summary(summary: dict[str, Any]) -> Iterator[str]:
+    counts = sorted(summary.get("stats", {}).items())
+    words = [f"{name} {count}" for name, count in counts if count and "contains" not in name]
+    if words or summary["type"] != "r":
+        yield ", ".join([f"type {summary['type']}", *words])
+    # The operators below the root are those of another planner.
+    if plan := summary.get("plan") or summary.get("profile"):
+        name = plan["operatorType"].partition("@")[0]
+        yield f"plan {name}, details {plan['args'].get('Details')!r}, identifiers {sorted(plan['identifiers'])}"

@@ -1,0 +1,66 @@
+"""Every function and operator with the values of the matrix: where the answers of both databases differ."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator, Mapping
+
+from tests.embedded.against_neo4j.forms import Form
+from tests.embedded.against_neo4j.known import Difference, KnownDifferences
+from tests.embedded.against_neo4j.sides import Combination
+from tests.embedded.against_neo4j.values import TYPES
+
+__all__ = ["alike", "differences", "worth_asking", "written"]
+
+_FLOAT = re.compile(r"-?\d+\.\d+(?:e[+-]?\d+)?")
+
+
+def written(form: Form, combination: Combination, *, typed: bool = False) -> str:
+    """The expression with its values, ``abs(1)``, or with their types, ``abs(INTEGER)``."""
+    text = form.text
+    for letter, value in zip("abcd", combination, strict=False):
+        text = text.replace(f"${letter}", _type_of(value) if typed else value)
+    return text
+
+
+def _type_of(value: str) -> str:
+    return TYPES.get(value) or ("STRING" if value.startswith("'") else "MAP")
+
+
+def worth_asking(form: Form, kept: Mapping[Combination, str]) -> list[Combination]:
+    """All combinations, but of those that Neo4j refuses for one reason only the first of the same types.
+
+    A statement that fails ends its transaction, so such answers cost far more than others, and tell less.
+    """
+    found: dict[object, Combination] = {}
+    for one in form.combinations():
+        answer = kept.get(one, "")
+        types = tuple(TYPES.get(value, value) for value in one)
+        found.setdefault((answer, types) if answer.startswith("error") else one, one)
+    return list(found.values())
+
+
+def alike(ours: str, theirs: str) -> bool:
+    """Equal but for the last digit of floats: libraries of mathematics round differently there."""
+    if ours == theirs:
+        return True
+    if _FLOAT.sub("#", ours) != _FLOAT.sub("#", theirs):
+        return False
+    pairs = zip(_FLOAT.findall(ours), _FLOAT.findall(theirs), strict=True)
+    return all(math.isclose(float(a), float(b), rel_tol=1e-14) for a, b in pairs)
+
+
+def differences(
+    form: Form,
+    ours: Mapping[Combination, str],
+    theirs: Mapping[Combination, str],
+    known: KnownDifferences,
+) -> Iterator[Difference]:
+    for combination, answer in ours.items():
+        right = theirs[combination]
+        if not alike(answer, right):
+            statement = written(form, combination)
+            typed = written(form, combination, typed=True)
+            excuse = known.excuse((statement, typed), answer, right)
+            yield Difference(statement, typed, answer, right, excuse)

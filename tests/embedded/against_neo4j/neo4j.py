@@ -1,0 +1,217 @@
+"""A real Neo4j Community beside the tests: fetched by Maven, compiled, started on a free port, ended with the tests."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+from tests.support.paths import ROOT
+
+from samyama.testing.ports import PortBlock
+
+__all__ = ["CURRENT", "LTS", "Neo4j", "NotThere", "bulk_import"]
+
+HERE = Path(__file__).parent
+#: Nothing of Neo4j is kept in the repository: ``make clean`` removes it.
+TARGET = ROOT / "target" / "neo4j"
+#: The release with long-term support judges Cypher 5 and APOC, and the current one Cypher 25, speed and search.
+LTS, CURRENT = "5.26.30", "2026.08.1"
+_JAVA_MIN = {LTS: 17, CURRENT: 21}
+#: Maven Central has no APOC for the current release.
+_APOC = {LTS: "5.26.19"}
+_OPTIONS = (
+    "-Xmx1g",
+    "-XX:+UseSerialGC",
+    # The second compiler of Java costs more than it gives in a run of minutes.
+    "-XX:TieredStopAtLevel=1",
+)
+_OPENS = (
+    "--add-opens=java.base/java.nio=ALL-UNNAMED",
+    "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED",
+    "--add-opens=java.base/java.lang=ALL-UNNAMED",
+)
+
+
+class NotThere(Exception):
+    """Neo4j cannot be run here; the message says what is missing."""
+
+
+class Neo4j:
+    """A context manager; ``address`` is where it speaks Bolt.
+
+    ``home`` holds the store and is kept; None means an empty, temporary one. ``options`` are for Java.
+    Without a ``port``, a free one is taken. With a ``password``, clients have to log on as ``neo4j``.
+    ``has_gds`` adds the Graph Data Science library to the release with long-term support.
+    """
+
+    def __init__(
+        self,
+        home: Path | None = None,
+        options: Sequence[str] = _OPTIONS,
+        version: str = LTS,
+        *,
+        port: int | None = None,
+        password: str | None = None,
+        has_gds: bool = False,
+    ) -> None:
+        self._ports = PortBlock(1)
+        port = port or self._ports.ports[0]
+        if password is not None:
+            options = [*options, f"-Dpassword={password}"]
+        self.address = f"127.0.0.1:{port}"
+        self._data = Path(tempfile.mkdtemp(prefix="neo4j-"))
+        self._process: subprocess.Popen[str] | None = None
+        try:
+            self._process = _start(
+                _java(options, version, has_gds=has_gds), home or self._data, port
+            )
+            self.pid = self._process.pid
+        except BaseException:
+            self.close()
+            raise
+
+    def __enter__(self) -> Neo4j:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def stop(self) -> None:
+        """Let the server write its store and end."""
+        if self._process is not None:
+            self._process.communicate()
+            self._process = None
+
+    def close(self) -> None:
+        if self._process is not None:
+            # The server ends when its standard input does; one that hangs is killed.
+            self._process.kill()
+            self._process.communicate()
+        self._ports.close()
+        shutil.rmtree(self._data, ignore_errors=True)
+
+
+def bulk_import(home: Path, arguments: Sequence[str], version: str = CURRENT) -> None:
+    """Make a store in ``home`` with ``neo4j-admin database import full``."""
+    (home / "conf").mkdir()
+    (home / "conf" / "neo4j.conf").write_text("db.tx_log.preallocate=false\n")
+    command = [
+        *_java(["-Xmx2g", "-XX:+UseParallelGC", "-XX:TieredStopAtLevel=1"], version),
+        "org.neo4j.cli.AdminTool",
+    ]
+    done = subprocess.run(
+        [*command, "database", "import", "full", "neo4j", *arguments],
+        env=os.environ | {"NEO4J_HOME": str(home), "NEO4J_CONF": str(home / "conf")},
+        cwd=home,
+        capture_output=True,
+        text=True,
+        check=False,
+    )
+    if done.returncode != 0:
+        raise NotThere(f"Neo4j's import has failed:\n{done.stdout[-2000:]}{done.stderr}")
+
+
+def _jdk(release_min: int) -> Path:
+    """Return the folder with the programs of the first JDK that is new enough."""
+    homes = [Path(home) for home in [os.environ.get("JAVA_HOME")] if home]
+    homes += [Path(javac).resolve().parents[1] for javac in [shutil.which("javac")] if javac]
+    for home in [*homes, *sorted(Path("/usr/lib/jvm").glob("*"))]:
+        if (home / "bin" / "javac").exists() and (home / "release").exists():
+            found = re.search(r'JAVA_VERSION="(\d+)', (home / "release").read_text())
+            if found and int(found[1]) >= release_min:
+                return home / "bin"
+    raise NotThere(f"Install a JDK of version {release_min} or newer, and set JAVA_HOME to it")
+
+
+def _java(options: Sequence[str], version: str, *, has_gds: bool = False) -> list[str]:
+    if shutil.which("mvn") is None:
+        raise NotThere("`mvn` is missing: install Maven")
+    jdk, libraries = _jdk(_JAVA_MIN[version]), _fetched(version)
+    classes = _compiled(libraries, jdk)
+    plugins = libraries.parent / "plugins"
+    path = f"{classes}:{libraries}/*:{plugins}/*"
+    if has_gds:
+        gds = _fetched_gds()
+        plugins, path = gds / "plugins", f"{classes}:{libraries}/*:{gds}/lib/*"
+    return [str(jdk / "java"), *options, *_OPENS, f"-Dplugins={plugins}", "-cp", path]
+
+
+def _start(java: list[str], data: Path, port: int) -> subprocess.Popen[str]:
+    command = [*java, "ComparisonServer"]
+    log = (data.parent / f"{data.name}.log").open("w+")
+    process = subprocess.Popen(
+        [*command, str(data), str(port)],
+        stdin=subprocess.PIPE,
+        stdout=subprocess.PIPE,
+        stderr=log,
+        # Linux shares the processors between sessions, and each node of Samyama has its own, too.
+        start_new_session=True,
+        text=True,
+    )
+    assert process.stdout is not None, "it was asked for"
+    for line in process.stdout:
+        if line.strip() == "ready":
+            Path(log.name).unlink()
+            return process
+    process.wait()
+    raise NotThere(f"Neo4j has ended before it was ready: {log.name} says why")
+
+
+def _fetched(version: str) -> Path:
+    """The folder with Neo4j's jars. They are fetched anew when pom.xml has changed."""
+    target = TARGET / version
+    pom, libraries, stamp = HERE / "server" / "pom.xml", target / "lib", target / "pom.xml"
+    if not stamp.exists() or stamp.read_bytes() != pom.read_bytes():
+        shutil.rmtree(target, ignore_errors=True)
+        target.mkdir(parents=True)
+        command = ["mvn", "--quiet", "--batch-mode", "-f", str(pom), "dependency:copy-dependencies"]
+        command += [f"-Dapoc.version={_APOC[version]}"] if version in _APOC else []
+        done = subprocess.run(
+            [*command, f"-Dneo4j.version={version}", f"-DoutputDirectory={libraries}"], check=False
+        )
+        if done.returncode != 0:
+            raise NotThere("Maven could not fetch Neo4j: it needs Maven Central")
+        (target / "plugins").mkdir()
+        for jar in libraries.glob("apoc-*.jar"):
+            jar.rename(target / "plugins" / jar.name)
+        stamp.write_bytes(pom.read_bytes())
+    return libraries
+
+
+def _fetched_gds() -> Path:
+    """The folder with the jars of GDS in ``lib``. Neo4j looks for procedures only in those in ``plugins``."""
+    target = TARGET / "gds"
+    pom, stamp = HERE / "server" / "gds.xml", target / "pom.xml"
+    if not stamp.exists() or stamp.read_bytes() != pom.read_bytes():
+        shutil.rmtree(target, ignore_errors=True)
+        (target / "plugins").mkdir(parents=True)
+        command = ["mvn", "--quiet", "--batch-mode", "-f", str(pom), "dependency:copy-dependencies"]
+        if subprocess.run([*command, f"-DoutputDirectory={target}/lib"], check=False).returncode:
+            raise NotThere("Maven could not fetch GDS: it needs Maven Central")
+        for jar in [*target.glob("lib/proc-*.jar"), *target.glob("lib/alpha-proc-*.jar")]:
+            (target / "plugins" / jar.name).symlink_to(jar)
+        stamp.write_bytes(pom.read_bytes())
+    return target
+
+
+def _compiled(libraries: Path, jdk: Path) -> Path:
+    classes = libraries.parent / "classes"
+    source = HERE / "server" / "ComparisonServer.java"
+    built = classes / "ComparisonServer.class"
+    if not built.exists() or built.stat().st_mtime < source.stat().st_mtime:
+        command = [
+            str(jdk / "javac"),
+            "-proc:none",
+            "-cp",
+            f"{libraries}/*",
+            "-d",
+            str(classes),
+            str(source),
+        ]
+        subprocess.run(command, check=True)
+    return classes

@@ -1,0 +1,117 @@
+"""Random queries on random graphs, in both databases: rows, counters, the graph afterwards."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections import Counter
+
+from tests.embedded.against_neo4j.bench import ComparedServer
+from tests.embedded.against_neo4j.dialect import rewritten
+from tests.embedded.against_neo4j.known import Difference, KnownDifferences
+from tests.embedded.differential.answers import Answer, TooSlow
+from tests.embedded.differential.compare import compare
+from tests.embedded.differential.render import table
+from tests.support.generators.choices import Choices, Seeded
+from tests.support.generators.cypher25 import generate_cypher25
+from tests.support.generators.graphs import generate_graph
+from tests.support.generators.queries import Query, generate_query
+from tests.support.generators.writes import generate_write
+
+__all__ = ["QUERIES_PER_GRAPH", "compare_on_graph"]
+
+QUERIES_PER_GRAPH = 50
+#: On larger graphs Neo4j takes seconds for some queries, and finds nothing that it does not find on these.
+NODES_MAX = 6
+#: Errors that say nothing of the answer: a limit was reached.
+_NO_VERDICT = (
+    "error TransactionTimedOut",
+    "error TransactionOutOfMemoryError",
+    "error MemoryPoolOutOfMemoryError",
+)
+#: Expressions on which Neo4j is wrong, and harmless ones in their place. The allow-list has a minimal case of each;
+#: accepting every query that contains one would hide other differences.
+_DEFECT_TRIGGERS = {
+    "(0.0 / 0.0)": "0.25",
+    "rtrim(": "rtrim('x' + ",
+    **{f"range({start}, {start - 1}, 2)": f"range({start}, {start - 2}, 2)" for start in range(3)},
+}
+
+
+def compare_on_graph(
+    seed: int,
+    graph: int,
+    samyama: ComparedServer,
+    neo4j: ComparedServer,
+    known: KnownDifferences,
+    cypher: int,
+) -> tuple[int, list[Difference]]:
+    """One graph, and queries on it: how many there was a verdict on, and where the answers differ."""
+    first = seed * 1_000_003 + graph * (QUERIES_PER_GRAPH + 1)
+    spec = generate_graph(Choices(Seeded(first)), NODES_MAX)
+    samyama.create = neo4j.create = _without_defects(spec.create(ids=True))
+    compared, differences = 0, []
+    for number in range(1, QUERIES_PER_GRAPH + 1):
+        query = _query(Choices(Seeded(first + number)), cypher)
+        try:
+            found = _difference(query, samyama, neo4j)
+        except TooSlow:
+            continue
+        compared += 1
+        if found is not None:
+            what, ours, theirs = found
+            excuse = known.excuse((" ".join(query.text.split()),), ours, theirs)
+            statement = f"{spec.create()}\n{query.text}"
+            # Wrong rows have a reason of their own each; errors of one message have one.
+            kind = theirs[:60] if what == "error" else f"{what} of query {first + number}"
+            differences.append(Difference(statement, kind, ours, theirs, excuse))
+    return compared, differences
+
+
+def _query(choices: Choices, cypher: int) -> Query:
+    if cypher == 25:
+        query = generate_cypher25(choices)
+        query.clauses.insert(0, "CYPHER 25")
+    elif choices.chance(35):
+        query = generate_write(choices)
+    else:
+        query = generate_query(choices, risky=choices.chance(10))
+    return dataclasses.replace(query, clauses=[_without_defects(query.text)])
+
+
+def _without_defects(text: str) -> str:
+    for trigger, replacement in _DEFECT_TRIGGERS.items():
+        text = text.replace(trigger, replacement)
+    return text
+
+
+def _difference(
+    query: Query, samyama: ComparedServer, neo4j: ComparedServer
+) -> tuple[str, str, str] | None:
+    """What differs, and both answers.
+
+    Raises: TooSlow: a limit was reached; there is no verdict.
+    """
+    theirs = neo4j.ask(query.text, writes=query.writes)
+    while (text := rewritten(query.text, theirs.message)) is not None:
+        query = dataclasses.replace(query, clauses=[text])
+        theirs = neo4j.ask(text, writes=query.writes)
+    ours = samyama.ask(query.text, writes=query.writes)
+    if ours.error is not None or theirs.error is not None:
+        # A query that may fail is not told which row it meets first.
+        what = None if query.risky or ours.error == theirs.error else "error"
+    else:
+        found = compare(query, ours, theirs)
+        what = None if found is None else found.what
+    return None if what is None else (what, _shown(ours, theirs), _shown(theirs, ours))
+
+
+def _shown(answer: Answer, other: Answer) -> str:
+    """The error, or the counters and the rows that differ from the other answer."""
+    if answer.error is not None:
+        return f"{answer.error[0]}: {answer.message}"
+    own = list((Counter(answer.rows) - Counter(other.rows)).elements())
+    # If the rows differ only in their order, all of them are shown.
+    if own or answer.counters != other.counters:
+        answer = dataclasses.replace(answer, rows=own)
+    counters = (f"{name}: {count}" for name, count in sorted(answer.counters.items()))
+    return table(answer) + " ".join(counters)

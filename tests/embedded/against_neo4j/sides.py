@@ -1,0 +1,106 @@
+"""Both databases, asked over Bolt by the same client: what each answers to a statement."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from tests.embedded.against_neo4j.values import ENTITIES
+from tests.embedded.against_neo4j.wire import text_of
+
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+__all__ = ["Combination", "Side", "empty", "error_text", "prepare"]
+
+#: A value for each place of an expression.
+Combination = tuple[str, ...]
+
+#: So many values are asked for in one statement, if none of them is expected to fail.
+BATCH_ROWS_MAX = 400
+_ENTITIES = "MATCH p = (n:From {k: 1})-[r:LINK {k: 2}]->(:To)"
+_LETTERS = "abcd"
+
+
+def error_text(failure: BoltFailure) -> str:
+    """The last part of the code: ``error TypeError``."""
+    return f"error {failure.code.rpartition('.')[2]}"
+
+
+def empty(address: str) -> None:
+    """Delete the whole graph."""
+    with BoltConnection(address, timeout_s=120) as connection:
+        connection.run("MATCH (n) DETACH DELETE n")
+
+
+def prepare(address: str) -> None:
+    """Make a graph of only the node, relationship and path that are among the values."""
+    empty(address)
+    with BoltConnection(address, timeout_s=120) as connection:
+        connection.run("CREATE (:From {k: 1})-[:LINK {k: 2}]->(:To)")
+
+
+class Side:
+    """A connection to one of the two databases, which has been prepared."""
+
+    def __init__(self, address: str) -> None:
+        self.connection = BoltConnection(address, timeout_s=120)
+        self._parameters: dict[str, Any] = {}
+
+    def answers(
+        self, form: str, combinations: Sequence[Combination], expected: Mapping[Combination, str]
+    ) -> dict[Combination, str]:
+        """The value of an expression for each combination of values in its places, or ``error`` and its code.
+
+        A statement that fails tells of one combination only, so those that are expected to fail are asked one by one,
+        and the others many at a time.
+        """
+        found: dict[Combination, str] = {}
+        together = []
+        for one in combinations:
+            if expected.get(one, "error").startswith("error"):
+                found |= self._ask(form, [one])
+            else:
+                together.append(one)
+        for first in range(0, len(together), BATCH_ROWS_MAX):
+            found |= self._ask(form, together[first : first + BATCH_ROWS_MAX])
+        return found
+
+    def _ask(self, form: str, combinations: Sequence[Combination]) -> dict[Combination, str]:
+        """All in one statement; if it fails, in halves."""
+        text, parameters = self._statement(form, combinations)
+        try:
+            rows = self.connection.run(text, parameters).rows
+        except BoltFailure as failure:
+            if len(combinations) == 1:
+                return {combinations[0]: error_text(failure)}
+            half = len(combinations) // 2
+            return self._ask(form, combinations[:half]) | self._ask(form, combinations[half:])
+        return {
+            combination: text_of(row[0])
+            for combination, row in zip(combinations, rows, strict=True)
+        }
+
+    def _statement(
+        self, form: str, combinations: Sequence[Combination]
+    ) -> tuple[str, dict[str, Any]]:
+        """The values come out of a list of mixed types, so that no type is known before the statement runs."""
+        values = list(dict.fromkeys(value for one in combinations for value in one))
+        sent = [1, "a", *(self._parameter(value) for value in values if value not in ENTITIES)]
+        places = {value: at for at, value in enumerate(ENTITIES)}
+        for value in values:
+            places.setdefault(value, len(places) + 2)
+        arguments = [_LETTERS[at] for at in range(len(combinations[0]))]
+        named = ", ".join(f"v[row[{at}]] AS {letter}" for at, letter in enumerate(arguments))
+        for letter in arguments:
+            form = form.replace(f"${letter}", letter)
+        asked = form if form.startswith("CREATE") else f"RETURN {form}"
+        named = named or "row"
+        text = f"{_ENTITIES} WITH [n, r, p] + $v AS v UNWIND $rows AS row WITH {named} {asked} AS answer"
+        rows = [[places[value] for value in one] for one in combinations]
+        return text, {"v": sent, "rows": rows}
+
+    def _parameter(self, text: str) -> Any:
+        """A value as this database makes it, to be sent back."""
+        if text not in self._parameters:
+            self._parameters[text] = self.connection.run(f"RETURN {text}").value
+        return self._parameters[text]

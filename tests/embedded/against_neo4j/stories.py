@@ -1,0 +1,90 @@
+"""The statements of ``tests/embedded/features/*.md``, one script after the other, in both databases."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from tests.embedded.against_neo4j.known import Difference, KnownDifferences
+from tests.embedded.against_neo4j.matrix import alike
+from tests.embedded.against_neo4j.sides import error_text
+from tests.embedded.against_neo4j.wire import text_of
+from tests.embedded.features.scripts import Script, parameters_of
+from tests.support.markdown import blocks, statements
+
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+__all__ = ["compare", "empty_with_schema"]
+
+#: Some statements would take Neo4j hours.
+TIMEOUT_MS = 5_000
+#: Neo4j Community has neither roles nor several databases. An administrator would also switch our authentication on.
+NOT_COMPARED = ("composite_databases", "databases", "privileges", "roles", "users")
+
+
+def compare(
+    script: Script, samyama: BoltConnection, neo4j: BoltConnection, known: KnownDifferences
+) -> Iterator[Difference | None]:
+    """For each statement how its answers differ, or None."""
+    if script.path.stem in NOT_COMPARED:
+        return
+    for connection in (samyama, neo4j):
+        empty_with_schema(connection)
+    number = 0
+    for source in blocks(script.path, "cypher"):
+        texts, parameters = parameters_of(source)
+        for statement in statements(texts):
+            number += 1
+            ours, theirs = (_answer(side, statement, parameters) for side in (samyama, neo4j))
+            if _alike(ours, theirs):
+                yield None
+                continue
+            place = f"{script.path.name} {number}"
+            excuse = known.excuse((" ".join([script.path.name, *statement.split()]),), ours, theirs)
+            yield Difference(f"{place}\n{statement}", place, ours, theirs, excuse)
+            if _state(samyama) != _state(neo4j):
+                # One of the two has refused a write, so the answers that follow say nothing.
+                return
+
+
+def _state(side: BoltConnection) -> list[Any]:
+    """What later statements can find: how much there is, and the names of constraints and indexes."""
+    counts = side.run(
+        "MATCH (n) OPTIONAL MATCH (n)-[r]->() RETURN count(DISTINCT n), count(r)"
+    ).rows
+    names = [
+        side.run(
+            f"SHOW {kinds} YIELD name, type WHERE type <> 'LOOKUP' RETURN name ORDER BY name"
+        ).rows
+        for kinds in ("CONSTRAINTS", "INDEXES")
+    ]
+    return [counts, *names]
+
+
+def _alike(ours: str, theirs: str) -> bool:
+    if ours.startswith("error ") and theirs.startswith("error "):
+        return ours.split(":")[0] == theirs.split(":")[0]
+    return alike(ours, theirs)
+
+
+def _answer(side: BoltConnection, statement: str, written: dict[str, str]) -> str:
+    """Columns and rows, these in no order."""
+    try:
+        parameters: dict[str, Any] = {
+            name: side.run(f"RETURN {text}").value for name, text in written.items()
+        }
+        reply = side.run(statement, parameters, tx_timeout=TIMEOUT_MS)
+    except BoltFailure as failure:
+        return f"{error_text(failure)}: {failure.message}"
+    rows = sorted(" | ".join(map(text_of, row)) for row in reply.rows)
+    return "\n".join([" | ".join(reply.fields), *rows])
+
+
+def empty_with_schema(side: BoltConnection) -> None:
+    side.run("MATCH (n) DETACH DELETE n")
+    for kind, kinds in (("CONSTRAINT", "CONSTRAINTS"), ("INDEX", "INDEXES")):
+        names = side.run(f"SHOW {kinds} YIELD name, type WHERE type <> 'LOOKUP' RETURN name").rows
+        for (name,) in names:
+            side.run(f"DROP {kind} `{name}`")
+    # One script drops this index in Neo4j.
+    side.run("CREATE LOOKUP INDEX IF NOT EXISTS FOR (n) ON EACH labels(n)")

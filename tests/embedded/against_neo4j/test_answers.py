@@ -1,0 +1,156 @@
+"""A slice of what a real Neo4j has answered, compared with Samyama without Java."""
+
+from __future__ import annotations
+
+import itertools
+
+import msgspec
+import pytest
+from tests.embedded.against_neo4j.answers import EXPRESSIONS, read_answers
+from tests.embedded.against_neo4j.cases import case_files
+from tests.embedded.against_neo4j.forms import all_forms
+from tests.embedded.against_neo4j.known import Difference, KnownDifferences
+from tests.embedded.against_neo4j.matrix import differences
+from tests.embedded.against_neo4j.sides import Side, prepare
+from tests.embedded.tck.suite import find_suite
+
+import samyama
+from samyama._cypher.semantic.signatures import FUNCTIONS, SYNTAX
+from samyama.errors import ClientError
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection
+
+FORMS = all_forms()
+#: A prime, so that the slice meets all values of each place.
+EVERY = 97
+
+
+@pytest.mark.cluster
+def test_a_slice_of_neo4js_answers() -> None:
+    kept = read_answers(EXPRESSIONS.read_text("utf-8"), FORMS)
+    known, wrong = KnownDifferences(), []
+    with Cluster(1) as cluster:
+        prepare(cluster.nodes[0].bolt)
+        side = Side(cluster.nodes[0].bolt)
+        for number, form in enumerate(FORMS):
+            step = 1 if form.is_always_compared else EVERY
+            first = number % min(step, len(kept[form.text]))
+            slice = dict(itertools.islice(kept[form.text].items(), first, None, step))
+            ours = side.answers(form.text, list(slice), slice)
+            found = differences(form, ours, slice, known)
+            wrong += found
+    assert_excused(wrong)
+
+
+@pytest.mark.cluster
+def test_the_cases_have_neo4js_answers() -> None:
+    known = KnownDifferences()
+    with Cluster(1) as cluster, BoltConnection(cluster.nodes[0].bolt, timeout_s=120) as ours:
+        assert_excused(
+            [
+                difference
+                for file in case_files()
+                for difference in file.compare(ours, known)
+                if difference
+            ]
+        )
+
+
+def test_function_names_ignore_case_but_not_spelling() -> None:
+    names = {function.name.lower() for function in FUNCTIONS}
+    with samyama.open() as db:
+
+        def is_known(name: str) -> bool:
+            try:
+                db.execute(f"EXPLAIN RETURN {name}()").consume()
+            except ClientError as error:
+                return "Unknown function" not in str(error)
+            return True
+
+        for name in sorted(names - SYNTAX):
+            assert is_known(name.upper()), name
+            assert is_known(f"{name}s") == (f"{name}s" in names), name
+
+
+def assert_excused(found: list[Difference]) -> None:
+    wrong = (one for one in found if one.excuse is None)
+    shown = [f"{one.statement} is {one.ours}, in Neo4j {one.theirs}" for one in wrong]
+    assert not shown, (
+        "answers differ from Neo4j's: fix them (known.py says which exceptions are allowed)\n"
+        + "\n".join(shown[:40])
+    )
+
+
+def test_answers_are_kept_of_every_expression() -> None:
+    kept = read_answers(EXPRESSIONS.read_text("utf-8"), FORMS)
+    missing = [form.text for form in FORMS if not kept[form.text]]
+    assert not missing, (
+        f"run `make long NAME=against-neo4j ARGS=--keep`: no answers are kept of {missing}"
+    )
+
+
+PATTERNS = """
+[both_fail.codes]
+why = "because"
+statements = ["*"]
+here = ["error TypeError"]
+neo4j = ["error *"]
+
+[only_samyama_fails.points]
+why = "because"
+statements = ["toString(POINT)"]
+here = ["error *"]
+
+[only_neo4j_fails.fields]
+why = "because"
+statements = ["DURATION.*"]
+neo4j = ["error *"]
+
+[different.product]
+neo4j_bug = "because"
+cases = [["2 * 3", "6", "7"]]
+"""
+
+
+@pytest.mark.parametrize(
+    ("statement", "ours", "theirs", "excuse"),
+    [
+        ("x", "error TypeError", "error SyntaxError", "codes"),
+        ("x", "error TypeError", "1", None),
+        ("toString(POINT)", "error TypeError", "'x'", "points"),
+        ("toString(POINT)", "'y'", "'x'", None),
+        ("DURATION.day", "3", "error TypeError", "fields"),
+        ("DURATION.day", "null", "error TypeError", None),
+        ("DURATION.day", "[1, null]", "error TypeError: no such field", None),
+        ("DURATION.day", "3", "4", None),
+        ("2 * 3", "6", "7", "product"),
+        ("2 + 3", "6", "7", None),
+        ("2 * 3", "5", "7", None),
+        ("2 * 3", "6", "8", None),
+    ],
+)
+def test_an_entry_excuses_only_what_it_names(
+    statement: str, ours: str, theirs: str, excuse: str | None
+) -> None:
+    assert KnownDifferences(PATTERNS).excuse((statement,), ours, theirs) == excuse
+
+
+@pytest.mark.parametrize(
+    ("entry", "message"),
+    [
+        ('different.x = {cases = [["a", "1", "2"]]}', "exactly one"),
+        ('different.x = {neo4j_bug = "b", cases = [["a"]]}', "both answers"),
+        ('different.x = {unspecified = "b", cases = [["a"]]}', "both answers"),
+        ('different.x = {unspecified = "b", statements = ["*"]}', "unknown field"),
+        ('only_neo4j_fails.x = {why = "b", statements = ["*"], neo4j = ["error *"]}', "message"),
+    ],
+)
+def test_a_broad_or_unjustified_entry_is_rejected(entry: str, message: str) -> None:
+    with pytest.raises(msgspec.ValidationError, match=message):
+        KnownDifferences(entry)
+
+
+def test_the_cited_tck_scenarios_exist() -> None:
+    for entry in KnownDifferences().entries.different.values():
+        if entry.tck:
+            assert any(find_suite().scenarios(*entry.tck.split(" ", 1))), entry.tck

@@ -1,0 +1,83 @@
+"""Compares the graph algorithms with a real GDS: ``make long NAME=against-gds``."""
+
+from __future__ import annotations
+
+import json
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import click
+from tests.embedded.against_neo4j.neo4j import Neo4j
+from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted
+from tests.embedded.algorithms.questions import Ask, answers, differs, load
+
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection
+
+ANSWERS = Path(__file__).with_name("answers.jsonl")
+#: The graph whose answers ``test_algorithms.py`` compares without Java.
+KEPT_SEED, KEPT_NODES = 1, 12
+MODULARITY_RATIO_MIN = 0.99
+_UNDIRECTED = "{R: {orientation: 'UNDIRECTED'}}"
+
+
+@contextmanager
+def both_sides() -> Iterator[tuple[Ask, Ask]]:
+    """Yield how to ask Samyama, and how to ask GDS."""
+    with (
+        Cluster(1) as cluster,
+        Neo4j(options=["-Xmx2g", "-XX:TieredStopAtLevel=1"], has_gds=True) as neo4j,
+        BoltConnection(cluster.nodes[0].bolt, timeout_s=3_600) as ours,
+        BoltConnection(neo4j.address, timeout_s=3_600) as theirs,
+    ):
+        yield (
+            lambda query, given: ours.run(query, given).rows,
+            lambda query, given: theirs.run(query, given).rows,
+        )
+
+
+@click.command()
+@click.option("--graphs", default=20, help="The number of generated graphs.")
+@click.option("--keep", is_flag=True, help="Write GDS's answers for `make test`.")
+def main(graphs: int, *, keep: bool) -> None:
+    """The deterministic algorithms must give GDS's numbers, and communities nearly its modularity."""
+    compared = wrong = 0
+    with both_sides() as sides:
+        for seed in range(KEPT_SEED, KEPT_SEED + graphs):
+            for ask in sides:
+                load(ask, seed, KEPT_NODES + 3 * (seed - KEPT_SEED))
+            ours, theirs = (list(answers(ask)) for ask in sides)
+            if keep and seed == KEPT_SEED:
+                ANSWERS.write_text(
+                    "".join(f"{json.dumps(rows, sort_keys=True)}\n" for _, rows in theirs), "utf-8"
+                )
+            for (statement, one), (_, other) in zip(ours, theirs, strict=True):
+                compared += 1
+                if differs(one, other):
+                    wrong += 1
+                    click.echo(f"graph {seed}: {statement}\n  here {one}\n  GDS  {other}")
+        click.echo(f"{compared} answers on {graphs} graphs, {wrong} differ")
+        ratios = [
+            ratio for mixing in (0.1, 0.3, 0.5, 0.7) for ratio in _modularity_ratios(sides, mixing)
+        ]
+    sys.exit(wrong > 0 or min(ratios) < MODULARITY_RATIO_MIN)
+
+
+def _modularity_ratios(sides: tuple[Ask, Ask], mixing: float) -> Iterator[float]:
+    ends, graph = planted(3_000, 20_000, 1, mixing), f"planted {mixing}"
+    for ask in sides:
+        ask("MATCH (n) DETACH DELETE n", {})
+        load_planted(ask, 3_000, ends)
+        ask(f"CALL gds.graph.project($graph, 'N', {_UNDIRECTED})", {"graph": graph})
+    for name, configuration in (("louvain", {}), ("leiden", {"randomSeed": 1})):
+        ours, theirs = (
+            modularity(ends, communities(ask, name, graph, configuration)) for ask in sides
+        )
+        click.echo(f"{name}, {mixing:.0%} between groups: modularity {ours:.4f}, GDS {theirs:.4f}")
+        yield ours / theirs
+
+
+if __name__ == "__main__":
+    main()

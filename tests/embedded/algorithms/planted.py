@@ -1,0 +1,60 @@
+"""Graphs with planted communities, for what has no single right answer."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+from tests.embedded.algorithms.questions import Ask
+
+__all__ = ["communities", "load_planted", "modularity", "planted"]
+
+_BATCH_ROWS = 20_000
+_GROUP_NODES = 50
+
+
+def planted(nodes: int, relationships: int, seed: int, mixing: float = 0.3) -> list[list[int]]:
+    """Return the ends of relationships, of which about the part ``mixing`` leaves its group. Degrees are skewed."""
+    random = np.random.default_rng(seed)
+    sources = (nodes * random.random(relationships) ** 1.5).astype(np.int64)
+    inside = sources - sources % _GROUP_NODES + random.integers(_GROUP_NODES, size=relationships)
+    leaves = random.random(relationships) < mixing
+    targets = np.where(leaves, random.integers(nodes, size=relationships), inside % nodes)
+    ends: list[list[int]] = random.permutation(nodes)[np.stack([sources, targets], axis=1)].tolist()
+    return ends
+
+
+def load_planted(ask: Ask, nodes: int, ends: Sequence[Sequence[int]]) -> list[int]:
+    """Add the graph, with the label N and the type R. Return the id of each node."""
+    ids: list[int] = []
+    for first in range(0, nodes, _BATCH_ROWS):
+        create = "UNWIND range($first, $last) AS k CREATE (n:N {k: k}) RETURN id(n)"
+        ids += [
+            one
+            for [one] in ask(create, {"first": first, "last": min(first + _BATCH_ROWS, nodes) - 1})
+        ]
+    connect = """
+        UNWIND $ends AS one MATCH (a) WHERE id(a) = one[0] MATCH (b) WHERE id(b) = one[1]
+        CREATE (a)-[:R {w: 1.0 + (a.k + b.k) % 10}]->(b)"""
+    for first in range(0, len(ends), _BATCH_ROWS):
+        ask(connect, {"ends": [[ids[a], ids[b]] for a, b in ends[first : first + _BATCH_ROWS]]})
+    return ids
+
+
+def communities(
+    ask: Ask, name: str, graph: str, configuration: Mapping[str, object]
+) -> dict[int, int]:
+    call = f"CALL gds.{name}.stream($graph, $configuration) YIELD nodeId, communityId"
+    rows = ask(
+        f"{call} RETURN gds.util.asNode(nodeId).k, communityId",
+        {"graph": graph, "configuration": configuration},
+    )
+    return {row[0]: row[1] for row in rows}
+
+
+def modularity(ends: Sequence[Sequence[int]], found: Mapping[int, int]) -> float:
+    """Newman's modularity of the undirected graph."""
+    volumes = Counter(found[node] for pair in ends for node in pair)
+    inside = sum(found[a] == found[b] for a, b in ends)
+    return inside / len(ends) - sum((volume / (2 * len(ends))) ** 2 for volume in volumes.values())

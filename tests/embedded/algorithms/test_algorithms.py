@@ -1,0 +1,343 @@
+"""The graph algorithms on one node: GDS's answers, and what must hold where it has no single answer."""
+
+from __future__ import annotations
+
+import json
+import threading
+from collections import defaultdict
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from typing import Any
+
+import networkx as nx
+import numpy as np
+import pytest
+from tests.embedded.algorithms.__main__ import ANSWERS, KEPT_NODES, KEPT_SEED
+from tests.embedded.algorithms.planted import communities, load_planted, modularity, planted
+from tests.embedded.algorithms.questions import Ask, answers, differs, load
+
+import samyama
+from samyama._engine.config.schema import Limits, Settings
+from samyama._engine.gds.modes import mode_keys
+from samyama._engine.gds.procedures import ALGORITHMS
+from samyama._engine.procedures import built_in
+from samyama.errors import SamyamaError
+
+#: More than two chunks of parallel work.
+NODES = 4_500
+ENDS = planted(NODES, 18_000, 1)
+#: The keys that have no default, and those that make an algorithm repeatable or quick.
+KEYS: dict[str, dict[str, Any]] = {
+    "betweenness": {"samplingSize": 40, "samplingSeed": 1},
+    "leiden": {"randomSeed": 1},
+    "fastRP": {"embeddingDimension": 8, "randomSeed": 1},
+    "knn": {"nodeProperties": "k", "randomSeed": 1},
+    "shortestPath.dijkstra": {"targetNode": 1},
+    "shortestPath.yens": {"targetNode": 1, "k": 3},
+    "shortestPath.astar": {"targetNode": 1, "latitudeProperty": "k", "longitudeProperty": "k"},
+}
+PROJECT = "CALL gds.graph.project('g', {N: {properties: 'k'}}, {R: {orientation: 'UNDIRECTED'}})"
+
+
+class Written(samyama.Row):
+    written: int
+
+
+def asking(db: samyama.Database) -> Ask:
+    return lambda query, parameters: db.execute(query, parameters).values()
+
+
+def keys_of(kind: Any) -> dict[str, Any]:
+    return KEYS.get(kind.NAME, {}) | (
+        {"sourceNode": 0} if "source_node" in kind.__struct_fields__ else {}
+    )
+
+
+@pytest.fixture(scope="module")
+def ask() -> Iterator[Ask]:
+    with samyama.open() as db:
+        load_planted(asking(db), NODES, ENDS)
+        db.execute(PROJECT).consume()
+        yield asking(db)
+
+
+def test_the_answers_are_those_of_gds() -> None:
+    """``make long NAME=against-gds ARGS=--keep`` writes them."""
+    kept = map(json.loads, ANSWERS.read_text("utf-8").splitlines())
+    with samyama.open() as db:
+        load(asking(db), KEPT_SEED, KEPT_NODES)
+        for (statement, ours), theirs in zip(answers(asking(db)), kept, strict=True):
+            assert not differs(ours, theirs), statement
+
+
+def test_a_missing_input_is_an_error_and_not_a_score() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE ()<-[:R]-()-[:R {w: 1}]->()").consume()
+        db.execute("CALL gds.graph.project('g', '*', {R: {properties: 'w'}})").consume()
+        with pytest.raises(SamyamaError, match="a weight is missing"):
+            db.execute(
+                "CALL gds.eigenvector.stream('g', {relationshipWeightProperty: 'w'})"
+            ).consume()
+        for name in ("cosine", "pearson", "euclidean", "overlap"):
+            with pytest.raises(SamyamaError, match="null"):
+                db.execute(f"RETURN gds.similarity.{name}(null, [1])").consume()
+
+
+def test_every_mode_of_every_algorithm_runs() -> None:
+    with samyama.open() as db:
+        load_planted(asking(db), 4, [[0, 1], [1, 2], [2, 0], [3, 1]])
+        db.execute(PROJECT).consume()
+        for number, kind in enumerate(ALGORITHMS):
+            for mode in ("stream", "stats", *mode_keys(kind)):
+                own = (
+                    mode_keys(kind)[mode].__struct_encode_fields__
+                    if mode in mode_keys(kind)
+                    else ()
+                )
+                names = {key: f"made{number}" for key in own if key.endswith(("Property", "Type"))}
+                keys = keys_of(kind) | names | {"relationshipTypes": "R"}
+                for name in (f"gds.{kind.NAME}.{mode}", f"gds.{kind.NAME}.{mode}.estimate"):
+                    (row, *_) = db.execute(f"CALL {name}('g', $keys)", keys=keys).data()
+                    assert row.get(kind.RESULT.COUNT, 1) > 0, name
+        listed = db.execute(
+            "CALL gds.list() YIELD name, type WHERE type = 'procedure' RETURN name"
+        ).value()
+    assert set(listed) == {name for name in built_in().names() if name.startswith("gds.")}
+
+
+def test_no_algorithm_fails_without_relationships() -> None:
+    with samyama.open() as db:
+        for graph in ("nothing", "one"):
+            nodes = "{N: {label: '*', properties: {k: {defaultValue: 0}}}}"
+            types = "{R: {type: '*', orientation: 'UNDIRECTED'}}"
+            db.execute(f"CALL gds.graph.project('{graph}', {nodes}, {types})")
+            for kind in (kind for kind in ALGORITHMS if "sourceNode" not in keys_of(kind)):
+                db.execute(
+                    f"CALL gds.{kind.NAME}.stats('{graph}', $keys)", keys=keys_of(kind)
+                ).consume()
+            db.execute("CREATE ()").consume()
+
+
+@pytest.mark.parametrize(
+    "kind",
+    [kind for kind in ALGORITHMS if "sourceNode" not in keys_of(kind)],
+    ids=lambda kind: kind.NAME,
+)
+def test_a_result_does_not_depend_on_the_threads(ask: Ask, kind: Any) -> None:
+    call = f"CALL gds.{kind.NAME}.stream('g', $keys)"
+    one, many = (
+        ask(call, {"keys": keys_of(kind) | {"concurrency": threads}}) for threads in (1, 8)
+    )
+    assert one == many
+
+
+@pytest.mark.parametrize("name", ["louvain", "leiden"])
+def test_communities_are_as_good_as_those_of_networkx(ask: Ask, name: str) -> None:
+    graph = nx.MultiGraph(map(tuple, ENDS))
+    graph.add_nodes_from(range(NODES))
+    found = communities(ask, name, "g", KEYS.get(name, {}))
+    theirs = nx.community.louvain_communities(graph, seed=1)
+    best = modularity(ENDS, {node: number for number, nodes in enumerate(theirs) for node in nodes})
+    assert modularity(ENDS, found) >= 0.99 * best
+    ((told,),) = ask(
+        f"CALL gds.{name}.stats('g', $keys) YIELD modularity", {"keys": KEYS.get(name, {})}
+    )
+    assert told == pytest.approx(modularity(ENDS, found))
+    members = defaultdict(list)
+    for node, community in found.items():
+        members[community].append(node)
+    assert name == "louvain" or all(
+        nx.is_connected(graph.subgraph(nodes)) for nodes in members.values()
+    )
+
+
+def test_knn_finds_most_neighbors_and_fast_rp_keeps_groups_together(ask: Ask) -> None:
+    keys = {"embeddingDimension": 32, "randomSeed": 1}
+    embedded = ask("CALL gds.fastRP.stream('g', $keys)", {"keys": keys})
+    ask("CALL gds.fastRP.mutate('g', $keys)", {"keys": keys | {"mutateProperty": "e"}})
+    vectors = np.array([vector for _, vector in embedded])
+    vectors /= np.maximum(np.linalg.norm(vectors, axis=1, keepdims=True), 1e-9)
+    pairs = ask("CALL gds.knn.stream('g', {nodeProperties: 'e', topK: 10, randomSeed: 1})", {})
+    sampled = [(one, other) for one, other, _ in pairs if one < 200]
+    tenth_best = np.sort(vectors[:200] @ vectors.T)[:, -11]
+    assert (
+        np.mean([vectors[one] @ vectors[other] >= tenth_best[one] - 1e-6 for one, other in sampled])
+        > 0.9
+    )
+    group = communities(ask, "louvain", "g", {})
+    assert np.mean([group[one] == group[other] for one, other in sampled]) > 0.4
+
+
+def test_personalized_page_rank_needs_no_projection(ask: Ask) -> None:
+    keys = {"tolerance": 1e-3, "relationshipWeightProperty": "w"}
+    graph = {"relationshipProjection": {"R": {"properties": "w"}}}
+    local = "CALL samyama.personalizedPageRank($sources, $keys) YIELD node, score RETURN id(node), score"
+    whole = "CALL gds.pageRank.stream($graph, $keys) YIELD nodeId, score WHERE score > 0 RETURN nodeId, score"
+    sources = [ENDS[0][0], ENDS[1][0]]
+    found = {row[0]: row[1] for row in ask(local, {"sources": sources, "keys": keys})}
+    expected = ask(whole, {"graph": graph, "keys": keys | {"sourceNodes": sources}})
+    assert found == pytest.approx({row[0]: row[1] for row in expected})
+    assert len(sources) < len(found) < NODES / 4
+
+
+def test_the_nodes_of_a_path_are_those_of_the_graph(ask: Ask) -> None:
+    query = """
+        CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD nodeIds, path
+        RETURN size(nodeIds), COUNT { MATCH (n) WHERE n IN nodes(path) }"""
+    ((visited, matched),) = ask(query, {"source": ENDS[0][0]})
+    assert visited == matched > 1
+    query = """
+        CALL gds.bfs.stream('g', {sourceNode: $source, maxDepth: 1}) YIELD path
+        WITH path, relationships(path)[0] AS first RETURN [startNode(first), endNode(first)] = nodes(path)[..2]"""
+    assert ask(query, {"source": ENDS[0][0]}) == [[True]]
+
+
+def test_the_relationships_of_paths_are_equal_only_if_their_steps_are() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE (a:A)-[:R {w: 1}]->(:B), (a)-[:R {w: 50}]->(:B)")
+        db.execute("CALL gds.graph.project('g', '*', {R: {properties: 'w'}})").consume()
+        query = """
+            MATCH (a:A), (b:B) UNWIND ['w', 'w', null] AS weight
+            CALL gds.shortestPath.dijkstra.stream(
+                'g', {sourceNode: a, targetNode: b, relationshipWeightProperty: weight})
+            YIELD path WITH relationships(path)[0] AS r, count(*) AS paths RETURN r.cost, paths ORDER BY paths"""
+        assert db.execute(query).values() == [[1.0, 1], [50.0, 2], [1.0, 3]]
+
+
+def test_tiny_weights_are_refused_and_a_projected_property_can_be_summed() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE (:P {n: 1})-[:R {w: 5e-324}]->(:P {n: 2})")
+        db.execute(
+            "CALL gds.graph.project('g', {P: {properties: 'n'}}, {R: {properties: 'w'}})"
+        ).consume()
+        query = "MATCH (p:P) RETURN sum(gds.util.nodeProperty('g', p, 'n'))"
+        assert db.execute(query).value() == [3]
+        for name in ("pageRank", "eigenvector"):
+            with pytest.raises(SamyamaError, match="too close to 0"):
+                db.execute(
+                    f"CALL gds.{name}.stream('g', {{relationshipWeightProperty: 'w'}})"
+                ).consume()
+
+
+def test_estimates_take_more_relationships_than_32_bits_can_count(ask: Ask) -> None:
+    size = {"nodeCount": 1_000, "relationshipCount": 2**33}
+    for call in ("wcc.stream.estimate($size)", "graph.project.estimate('*', '*', $size)"):
+        assert ask(f"CALL gds.{call} YIELD relationshipCount", {"size": size}) == [[2**33]]
+
+
+@pytest.mark.parametrize(
+    "projecting",
+    [
+        "CALL gds.graph.project('g', 'Draft', '*') YIELD nodeCount RETURN nodeCount",
+        "MATCH (n:Draft) RETURN gds.graph.project('g', n).nodeCount",
+        "CALL gds.graph.project.cypher('g', 'MATCH (n:Draft) RETURN id(n) AS id',"
+        " 'MATCH (n)-->(m) RETURN id(n) AS source, id(m) AS target') YIELD nodeCount RETURN nodeCount",
+    ],
+)
+def test_a_projection_has_no_id_that_another_node_can_get(projecting: str) -> None:
+    """The projection outlives a statement that fails, and the next nodes get the ids that this statement has used."""
+    with samyama.open() as db:
+        with pytest.raises(SamyamaError, match="nodes that this statement has created"):
+            db.execute(f"CREATE (:Draft) WITH 1 AS one {projecting}").consume()
+        with db.session() as session, session.begin_transaction() as transaction:
+            transaction.run("CREATE (:Draft)").consume()
+            assert transaction.run(f"CREATE (:Other) WITH 1 AS one {projecting}").value() == [1]
+            transaction.rollback()
+        db.execute("CREATE (:Account {score: 100})").consume()
+        db.execute("CALL gds.degree.write('g', {writeProperty: 'score'})").consume()
+        assert db.execute("MATCH (n) RETURN n.score").value() == [100]
+
+
+@pytest.mark.parametrize(
+    "call",
+    [
+        "gds.degree.write(test.later('g'), {writeProperty: 'd'}) YIELD nodePropertiesWritten",
+        "gds.allShortestPaths.dijkstra.write(test.later('g'), {sourceNode: 0, writeRelationshipType: 'P'})"
+        " YIELD relationshipsWritten",
+        "test.write(test.later('g'))",
+    ],
+)
+def test_a_write_skips_nodes_that_were_not_committed_when_it_began(call: str) -> None:
+    """Such a node can be another one than the projected node, if a new leader has given out its id again."""
+    has_begun, is_committed = threading.Event(), threading.Event()
+
+    @samyama.function("test.later")
+    def later(name: str) -> str:
+        has_begun.set()
+        assert is_committed.wait(60)
+        return name
+
+    @samyama.procedure("test.write", mode="WRITE", commits=True)
+    def write(context: samyama.ProcedureContext, name: str) -> Iterator[Written]:
+        yield Written(context.projection(name).write("d", [1, 1, 1]))
+
+    with samyama.open() as db, db.session() as session, ThreadPoolExecutor() as threads:
+        db.register(later)
+        db.register(write)
+        db.execute("CREATE (:Old)-[:R]->(:Old {last: true})").consume()
+        transaction = session.begin_transaction()
+        transaction.run("MATCH (n {last: true}) CREATE (n)-[:R]->(:New)").consume()
+        transaction.run("CALL gds.graph.project('g', '*', '*')").consume()
+        running = threads.submit(lambda: db.execute(f"CALL {call}").value())
+        assert has_begun.wait(60), running.result()
+        transaction.commit()
+        is_committed.set()
+        assert running.result() == [2]
+        assert db.execute("MATCH (n:New) RETURN n.d, COUNT { (n)--() }").values() == [[None, 1]]
+
+
+def test_a_write_skips_deleted_nodes() -> None:
+    with samyama.open() as db:
+        load_planted(asking(db), 3, [[0, 1], [1, 2]])
+        db.execute(PROJECT).consume()
+        db.execute("MATCH (n {k: 2}) DETACH DELETE n CREATE (:N {k: 3})").consume()
+        assert db.execute(
+            "CALL gds.degree.write('g', {writeProperty: 'd'}) YIELD nodePropertiesWritten"
+        ).value() == [2]
+        assert db.execute("MATCH (n) RETURN n.d ORDER BY n.k").value() == [1.0, 2.0, None]
+
+
+@pytest.mark.parametrize(
+    ("statement", "told"),
+    [
+        ("CALL gds.pageRank.stream('g', {maxIteration: 3})", "Did you mean maxIterations"),
+        ("CALL gds.pageRank.stream('g', {dampingFactor: 1})", "dampingFactor"),
+        ("CALL gds.pageRank.stream('g', {sourceNodes: [99999]})", "do not exist"),
+        ("CALL gds.pageRank.stream('g', {relationshipWeightProperty: 'w'})", "not found"),
+        ("CALL gds.pageRank.stream('other')", "Project it again"),
+        ("CALL gds.wcc.mutate('g', {mutateProperty: 'k'})", "already exists"),
+        ("CALL gds.leiden.stream({relationshipProjection: 'R'})", "UNDIRECTED"),
+        ("CALL gds.graph.project('g', 'N', 'R')", "already exists"),
+        ("CALL gds.graph.project('h', 'M', 'R')", "labels not found"),
+        (
+            "CALL gds.louvain.stats({relationshipProperties: 'k'}, {relationshipWeightProperty: 'k'})",
+            "NaN",
+        ),
+        ("CALL gds.fastRP.stream('g', {embeddingDimension: 4097})", "embeddingDimension"),
+        (
+            "RETURN gds.graph.project('h', 1, 2, {sourceNodeProperties: {x: 9007199254740993},"
+            " targetNodeProperties: {x: 0.5}})",
+            "no float can hold",
+        ),
+        ("RETURN gds.graph.project('h', 'text')", "must be a node"),
+        (
+            "RETURN gds.graph.project('h', 1, 2, {relationshipType: apoc.text.repeat('x', 1001)})",
+            "at most",
+        ),
+    ],
+)
+def test_a_wrong_call_is_refused(ask: Ask, statement: str, told: str) -> None:
+    with pytest.raises(SamyamaError, match=told):
+        ask(statement, {})
+    assert ask("CALL gds.graph.list() YIELD graphName", {}) == [["g"]]
+
+
+def test_the_memory_of_an_algorithm_does_not_count_towards_the_limit_of_its_query() -> None:
+    with samyama.open(settings=Settings(limits=Limits(query_memory_bytes_max=1 << 20))) as db:
+        for _ in range(20):
+            db.execute("UNWIND range(1, 1000) AS i CREATE (:N)-[:R]->(:N)")
+        db.execute("CALL gds.graph.project('g', 'N', {R: {orientation: 'UNDIRECTED'}})").consume()
+        for name in ("louvain", "leiden"):
+            assert db.execute(f"CALL gds.{name}.stats('g') YIELD communityCount").value() == [
+                20_000
+            ]

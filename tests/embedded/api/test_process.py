@@ -1,0 +1,227 @@
+"""The engine as a guest in someone's process: quiet, one owner of a directory, honest after a fork."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import pytest
+
+import samyama
+
+
+def python(code: str, *arguments: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        [sys.executable, "-c", code, *arguments], capture_output=True, text=True, timeout=60
+    )
+
+
+def test_an_embedded_database_is_quiet_unless_asked(tmp_path: Path) -> None:
+    code = "import samyama, sys\nwith samyama.open(sys.argv[1]{}) as db: db.execute('CREATE ()')"
+    quiet = python(code.format(""), str(tmp_path / "a"))
+    assert (quiet.returncode, quiet.stdout, quiet.stderr) == (0, "", "")
+    asked = python(code.format(", log_level='info'"), str(tmp_path / "b"))
+    assert "INFO" in asked.stderr
+
+
+def test_a_second_owner_is_refused_and_the_first_is_not_disturbed(tmp_path: Path) -> None:
+    with samyama.open(tmp_path / "graph") as db:
+        db.execute("CREATE (:A)")
+        with pytest.raises(OSError, match=str(tmp_path)):
+            samyama.open(tmp_path / "graph")
+        assert db.execute("MATCH (a:A) RETURN count(a)").value() == [1]
+    with samyama.open(tmp_path / "graph") as db:
+        assert db.execute("MATCH (a:A) RETURN count(a)").value() == [1]
+
+
+def test_the_directory_is_free_when_either_of_two_closes_returns(tmp_path: Path) -> None:
+    db = samyama.open(tmp_path)
+    with ThreadPoolExecutor(1) as threads:
+        for _ in range(10):
+            threads.submit(db.close)
+            time.sleep(0)
+            db.close()
+            db = samyama.open(tmp_path)
+    db.close()
+
+
+FORK = """
+import os, sys, warnings
+import samyama
+db = samyama.open(sys.argv[1] or None)
+session = db.session()
+db.execute("CREATE ()")
+warnings.simplefilter("ignore")
+child = os.fork()
+if child == 0:
+    for call in (lambda: db.execute("RETURN 1"), lambda: session.run("RETURN 1"), db.close):
+        try:
+            call()
+        except RuntimeError as error:
+            print(error, flush=True)
+    # With many new threads, the child is likely to meet what the waiting threads of its parent have left behind.
+    with samyama.open() as mine, samyama.open(), samyama.open(), samyama.open():
+        print(mine.execute("RETURN 1").value(), flush=True)
+    del session, db
+    sys.exit(7)
+_, status = os.waitpid(child, 0)
+print(os.waitstatus_to_exitcode(status), db.execute("MATCH (n) RETURN count(n)").value())
+db.close()
+"""
+
+
+@pytest.mark.parametrize("durable", [False, True])
+def test_a_child_of_a_fork_is_told_to_open_its_own(tmp_path: Path, durable: bool) -> None:
+    done = python(FORK, str(tmp_path / "graph") if durable else "")
+    assert done.returncode == 0, done.stderr
+    lines = done.stdout.splitlines()
+    assert (
+        lines[:3]
+        == ["the database was opened before this process was forked: open it in the child"] * 3
+    )
+    assert lines[3:] == ["[1]", "7 [1]"], "the child ends by itself, and the parent goes on"
+
+
+CLOSED_MEANWHILE = """
+import samyama, threading, time
+from concurrent.futures import ThreadPoolExecutor
+db, running = samyama.open(), threading.Event()
+
+@samyama.procedure("test.wait")
+def wait(context: samyama.ProcedureContext) -> None:
+    running.set()
+    while True:
+        time.sleep(0.01)
+
+db.register(wait)
+with ThreadPoolExecutor() as pool:
+    call = pool.submit(lambda: db.execute("CALL test.wait()").consume())
+    running.wait()
+    db.close()
+    print(call.exception())
+"""
+
+
+def test_closing_ends_the_statement_of_another_thread_without_a_panic() -> None:
+    done = python(CLOSED_MEANWHILE)
+    assert (done.stdout, done.stderr) == ("the database or the session is closed\n", "")
+
+
+#: Each program exits while Python code runs below the engine. The sleeps give Python time to end that thread.
+EXIT = """
+import atexit, itertools, sys, threading, time
+atexit.register(lambda: print(db.execute("RETURN 'a text that is new'").value()))
+import samyama, samyama.types
+
+class Slow:
+    def __del__(self, sleep=time.sleep):
+        sleep(0.2)
+
+def pause_in(module, name, steps):
+    original = getattr(module, name)
+    def paused(*arguments):
+        setattr(module, name, original)
+        inside.set()
+        for _ in steps:
+            time.sleep(0.01)
+        return original(*arguments)
+    setattr(module, name, paused)
+
+db, inside, sys.modules["slow"] = samyama.open(), threading.Event(), Slow()
+{}
+threading.Thread(target=work, daemon=True).start()
+inside.wait()
+"""
+LONG_TEXT = "work = lambda: db.execute('RETURN 1' + ' ' * 20_000)"
+
+
+@pytest.mark.parametrize(
+    "work",
+    [
+        f"pause_in(sys.modules['samyama._cypher.compile'], 'parse', itertools.count()); {LONG_TEXT}",
+        "pause_in(samyama.types, 'to_parts', range(10)); work = lambda: db.execute('RETURN $x', x=samyama.Duration())",
+        "pause_in(samyama._engine.procedures.host, 'queries', range(10)); work = samyama.open",
+    ],
+    ids=["compiling", "converting", "opening"],
+)
+def test_a_program_can_exit_while_another_thread_uses_a_database(work: str) -> None:
+    done = python(EXIT.format(work))
+    assert (done.returncode, done.stdout) == (0, "['a text that is new']\n"), done.stderr
+
+
+@pytest.mark.parametrize(
+    ("program", "printed"),
+    [
+        ("inside_a_function", "returned\nflushed\n"),
+        ("while_a_library_reads_ahead", "interrupted\n"),
+        ("from_a_signal_handler", "[1]\n"),
+        ("after_a_fork", "[1]\n"),
+    ],
+)
+def test_the_exit_of_a_program_leaves_nothing_behind(
+    program: str, printed: str, tmp_path: Path
+) -> None:
+    done = python(Path(__file__).with_name("exit_programs.py").read_text(), program, str(tmp_path))
+    assert (done.returncode, done.stdout, done.stderr) == (0, printed, "")
+
+
+#: The planner interrupts the compilation of such texts, because they are slow, and compiles them again later.
+PROFILED = """
+import sys, samyama
+with samyama.open() as db:
+    for steps in range(80, 100):
+        path = ", ".join(f"(a{i})-[r{i}]->(a{i + 1} {{x: a{i}.y}})" for i in range(steps))
+        sums = ", ".join(f"a{i % steps}.x + {i} AS c{i}" for i in range(500))
+        db.execute(f"MATCH {path} RETURN {sums}").consume()
+    sys.setprofile(lambda *_: None)
+    db.execute("RETURN 1").consume()
+    sys.setprofile(None)
+"""
+
+
+def test_a_program_can_be_profiled_after_slow_compilations() -> None:
+    """An exception that was set for a thread and never raised would keep profiled programs from going on."""
+    subprocess.run([sys.executable, "-c", PROFILED], check=True, timeout=300)
+
+
+#: The first compilation makes msgspec evaluate the annotations of ``Procedure``. One of them lets a second thread run.
+FIRST_COMPILATIONS = """
+import msgspec
+from concurrent.futures import ThreadPoolExecutor
+from samyama._cypher.compile import compile
+from samyama._cypher.procedures import signature
+
+procedures = msgspec.msgpack.encode([signature.Procedure("a.b", (), (), "")])
+
+def after_another_thread():
+    signature.annotation = lambda: str
+    with ThreadPoolExecutor() as pool:
+        pool.submit(compile, "CALL a.b()", procedures=procedures).result()
+    print("second")
+    return str
+
+signature.annotation = after_another_thread
+signature.Field.__annotations__["name"] = "annotation()"
+compile("CALL a.b()", procedures=procedures)
+print("first")
+"""
+
+
+def test_the_first_two_compilations_may_overlap() -> None:
+    """With msgspec 0.22 the second one read a type that was half built, and the process crashed."""
+    done = python(FIRST_COMPILATIONS)
+    assert (done.returncode, done.stdout) == (0, "second\nfirst\n"), done.stderr
+
+
+def test_a_folder_with_files_of_others_is_refused_untouched(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    (folder := tmp_path / "snapshots").mkdir()
+    (folder / "a.tmp").touch()
+    with pytest.raises(OSError, match="is no database, and has snapshots/a"):
+        samyama.open("~")
+    assert sorted(tmp_path.rglob("*")) == [folder, folder / "a.tmp"]

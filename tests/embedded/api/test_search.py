@@ -1,0 +1,111 @@
+"""Vector indexes that are large enough for the approximate search, and the options of searches."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from click.testing import CliRunner
+
+import samyama
+from samyama._cli.bench import command
+from samyama.errors import ClientError, TransientError
+
+LINE = "UNWIND range(0, 5999) AS i CREATE (:P {i: i, kind: i % 3, v: [i, 0]})"
+INDEX = "CREATE VECTOR INDEX near FOR (p:P) ON p.v OPTIONS {indexConfig: {`vector.similarity_function`: 'euclidean'}}"
+SEARCH = "CALL db.index.vector.queryNodes('near', 3, [100.1, 0], $options) YIELD node RETURN node.i"
+
+
+@pytest.fixture
+def line() -> Iterator[samyama.Database]:
+    with samyama.open() as db:
+        for statement in (LINE, INDEX, "CALL db.awaitIndex('near')"):
+            db.execute(statement).consume()
+        assert db.execute("SHOW VECTOR INDEXES YIELD populationPercent").value() == [100]
+        yield db
+
+
+def test_a_filter_finds_what_where_finds(line: samyama.Database) -> None:
+    filters: dict[str, dict[str, Any]] = {
+        "true": {},
+        "p.kind = 0": {"kind": 0.0},
+        "p.kind = 2": {"kind": {"eq": 2}},
+        "p.kind <> 1 AND p.i < 99": {"kind": {"ne": 1}, "i": {"lt": 99}},
+        "5000 < p.i <= 5002": {"i": {"gt": 5000, "lte": 5002}},
+        "p.i >= 200": {"i": {"gte": 200}},
+        "p.i IN [7, null, 4000]": {"i": {"in": [7, None, 4000]}},
+        "p.i > 'a'": {"i": {"gt": "a"}},
+        "p.unknown <> 1": {"unknown": {"ne": 1}},
+    }
+    among = SEARCH.replace("$options", "{among: reverse(some) + some}")
+    for where, wanted in filters.items():
+        match = f"MATCH (p:P) WHERE {where}"
+        expected = line.execute(f"{match} RETURN p.i ORDER BY abs(p.i - 100.1) LIMIT 3").value()
+        for more in ({}, {"exact": True}, {"candidates": 1}, {"candidates": 2**63 - 1}):
+            assert line.execute(SEARCH, options={"filter": wanted, **more}).value() == expected, (
+                where
+            )
+        assert line.execute(f"{match} WITH collect(p) AS some {among}").value() == expected, where
+
+
+def test_wrong_options_are_refused(line: samyama.Database) -> None:
+    for options, words in [
+        ({"filters": {}}, "`filters` is unknown"),
+        ({"filter": None}, "`filter` is unknown or has a wrong value"),
+        ({"candidates": 0}, "a positive Integer"),
+        ({"among": [1]}, "a list of nodes, got Integer"),
+        ({"filter": {"i": {"in": 1}}}, "cannot compare by `in`"),
+    ]:
+        with pytest.raises(ClientError, match=words):
+            line.execute(SEARCH, options=options).consume()
+
+
+def test_each_transaction_searches_its_own_graph(line: samyama.Database) -> None:
+    reader, writer = line.begin(read_only=True), line.begin()
+    writer.run("MATCH (p:P {i: 100}) DELETE p CREATE (:P {i: -1, v: [100.2, 0]})").consume()
+    assert writer.run(SEARCH, options={}).value() == [-1, 101, 99]
+    assert reader.run(SEARCH, options={}).value() == [100, 101, 99]
+    writer.rollback()
+    line.execute("MATCH (p:P {i: 101}) SET p.v = [0, 9]").consume()
+    line.execute("CALL db.awaitIndexes()").consume()
+    assert line.execute(SEARCH, options={}).value() == [100, 99, 102]
+    assert reader.run(SEARCH, options={}).value() == [100, 101, 99]
+    reader.close()
+
+
+def test_a_change_of_a_filtered_property_is_a_conflict(line: samyama.Database) -> None:
+    transaction = line.begin()
+    assert transaction.run(SEARCH, options={"filter": {"new": True}}).value() == []
+    transaction.run("CREATE (:NothingNew)").consume()
+    line.execute("MATCH (p:P {i: 7}) SET p.new = true").consume()
+    with pytest.raises(TransientError):
+        transaction.commit()
+
+
+def test_only_the_procedure_rounds_a_vector_to_32_bits() -> None:
+    with samyama.open() as db:
+        statement = "CREATE (p {a: $v}) WITH p CALL db.create.setNodeVectorProperty(p, 'b', $v) RETURN p.a, p.b"
+        assert db.execute(statement, v=[0.1] * 64).values() == [
+            [[0.1] * 64, [0.10000000149011612] * 64]
+        ]
+        with pytest.raises(ClientError, match="finite numbers"):
+            db.execute(statement, v=[1e39]).consume()
+
+
+def test_a_search_for_words_skips_frequent_ones_and_loses_none() -> None:
+    with samyama.open() as db:
+        db.execute(
+            "UNWIND range(1, 100) AS i CREATE (:T {t: 'ab'}), (:T {t: 'abc'}), (:T {t: 'b'})"
+        )
+        db.execute("CREATE FULLTEXT INDEX words FOR (t:T) ON EACH [t.t]")
+        search = "CALL db.index.fulltext.queryNodes('words', $q) YIELD node RETURN node.t"
+        for query in ("*C", "abcd~1", "{ab TO b}", '["ABC" TO abc]'):
+            assert db.execute(search, q=query).value() == ["abc"] * 100, query
+
+
+def test_the_benchmark_reports_the_recall() -> None:
+    done = CliRunner().invoke(command, "vectors --count 5000 --dimensions 48 --queries 20")
+    assert done.exit_code == 0, done.output
+    (default,) = (row for row in done.output.splitlines() if row.startswith("default"))
+    assert float(default.split()[1]) >= 0.95

@@ -1,0 +1,24 @@
+"""Runs the feature scripts, and keeps the table in docs/cypher/features.md equal to what they say."""
+
+from __future__ import annotations
+
+import pytest
+from tests.embedded.features.scripts import Script, load_all, table_of_features
+from tests.support import markdown
+from tests.support.paths import ROOT
+
+SCRIPTS = load_all()
+
+
+@pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.path.stem)
+def test_script(script: Script, update: bool) -> None:
+    markdown.compare(script.path, script.run(), update)
+
+
+def test_the_table_of_features_is_current(update: bool) -> None:
+    markdown.compare(ROOT / "docs/cypher/features.md", table_of_features(), update)
+
+
+def test_every_script_shows_something() -> None:
+    empty = [script.path.name for script in SCRIPTS if script.text.count("```cypher") == 0]
+    assert not empty, f"scripts without a query: {empty}"

@@ -1,0 +1,179 @@
+"""What SHOW FUNCTIONS and SHOW PROCEDURES tell is held to what can be called."""
+
+from __future__ import annotations
+
+import pytest
+from tests.embedded.against_neo4j.cases import case_files
+from tests.embedded.features.scripts import SETTINGS
+
+import samyama
+from samyama import _core
+from samyama._cypher.semantic.signatures import BY_NAME, Varies
+from samyama._engine.config.schema import Procedures, Settings
+from samyama._engine.procedures import built_in
+from samyama.errors import QueryError
+
+#: Read by the planner as something else than a function of the executor.
+REWRITTEN = {"exists", "file", "linenumber"}
+
+
+#: Arguments that cannot be null.
+NEEDED = {
+    "percentile": "0.5",
+    "predicate": "false",
+    "start": "1",
+    "end": "1",
+    "step": "1",
+    "key": "'k'",
+    "coordinateType": "FLOAT32",
+    "metric": "EUCLIDEAN",
+}
+#: What functions that see nulls make of them.
+OF_NULL = (None, 0, [], [1], "NULL", "null", False, True, -1, {}, {"k": None})
+#: The arguments of the procedures for which any values of the right types do not do.
+SPECIAL_ARGUMENTS = {
+    "apoc.load.json": "'file:///shops.json'",
+    "apoc.import.json": "'file:///graph.json'",
+    "apoc.import.graphml": "'file:///graph.graphml', {}",
+    "apoc.import.csv": "[{fileName: 'file:///graph.csv'}], null, {}",
+    "apoc.export.cypher.schema": "null, {stream: true}",
+    **{
+        f"apoc.export.{form}.{what}": f"{arguments}null, {{stream: true}}"
+        for form in ("csv", "cypher", "graphml", "json")
+        for what, arguments in (
+            ("all", ""),
+            ("data", "null, null, "),
+            ("graph", "{nodes: null, relationships: null}, "),
+            ("query", "'MATCH (n) RETURN n', "),
+        )
+    },
+    "db.index.vector.createNodeIndex": "'x', 'X', 'x', 3, 'cosine'",
+    "apoc.periodic.iterate": "'RETURN 1 AS one', 'CREATE (:One)'",
+    "apoc.periodic.commit": "'RETURN 0 LIMIT 1'",
+    "apoc.create.nodes": "['A'], [{}]",
+    "apoc.nodes.delete": "a, 1",
+    "apoc.convert.setJsonProperty": "a, 'json', 1",
+    **dict.fromkeys(("apoc.atomic.add", "apoc.atomic.subtract"), "a, 'x', 0"),
+    **dict.fromkeys(
+        ("apoc.cypher.run", "apoc.cypher.doIt", "apoc.cypher.runWrite"), "'RETURN 1 AS one', {}"
+    ),
+    **dict.fromkeys(("apoc.case", "apoc.do.case"), "[true, 'RETURN 1 AS one']"),
+    **dict.fromkeys(("apoc.when", "apoc.do.when"), "true, 'RETURN 1 AS one', ''"),
+}
+
+
+def test_every_function_of_the_executor_is_in_the_table_and_takes_as_many_arguments() -> None:
+    implemented = dict(_core.functions())
+    told = {
+        name: (one.least, one.most)
+        for name, one in BY_NAME.items()
+        if not (one.is_aggregating or one.body)
+    }
+    assert {name: told.get(name) for name in implemented if name not in REWRITTEN} == {
+        name: counts for name, counts in implemented.items() if name not in REWRITTEN
+    }
+    assert set(told) - set(implemented) - REWRITTEN == set()
+
+
+def test_every_function_runs() -> None:
+    with samyama.open() as db:
+        db.execute("CREATE COMPOSITE DATABASE whole WAIT").consume()
+        # The functions with a body are compared with APOC, where many fail on null.
+        for one in (one for one in BY_NAME.values() if not one.body):
+            use = "USE whole " if one.category == "Graph" else ""
+            for count in {one.least, one.least if one.most is None else one.most}:
+                names = [argument.name for argument in one.arguments[:count]]
+                given = ", ".join(NEEDED.get(name, "null") for name in names)
+                query = f"{use}RETURN {one.name}({given}) AS x"
+                if one.name.endswith((".truncate", ".fromEpoch", ".fromEpochMillis", ".fromLists")):
+                    # As in Neo4j, these reject null.
+                    with pytest.raises(samyama.errors.QueryError, match="got Null"):
+                        db.execute(query).consume()
+                else:
+                    found = db.execute(query).single(strict=True)[0]
+                    assert count == 0 or found in OF_NULL, one.name
+
+
+def test_every_name_of_apoc_is_compared_with_the_real_one() -> None:
+    statements = "".join(case.line for file in case_files() for case in file.cases)
+    names = [one.name for one in (*BY_NAME.values(), *built_in().all())]
+    missing = [name for name in names if name.startswith("apoc.") and f"{name}(" not in statements]
+    assert missing == ["apoc.load.json"], "only this one needs files that Neo4j is not given"
+
+
+def test_the_edition_is_a_setting() -> None:
+    with samyama.open(settings=Settings(procedures=Procedures(edition="community"))) as db:
+        assert db.execute("CALL dbms.components() YIELD edition").values() == [["community"]]
+
+
+def test_every_procedure_answers() -> None:
+    arguments = {
+        "STRING": "'x'",
+        "INTEGER": "1",
+        "MAP": "{}",
+        "LIST<STRING>": "[]",
+        "LIST<FLOAT>": "[1.0]",
+        "LIST<FLOAT> | VECTOR": "[1.0]",
+        "LIST<ANY>": "[]",
+        "LIST<MAP>": "[]",
+        "LIST<NODE>": "[a]",
+        "LIST<RELATIONSHIP>": "[r]",
+        "BOOLEAN": "false",
+        "NODE": "a",
+        "RELATIONSHIP": "r",
+        "ANY": "a",
+    }
+    with samyama.open(settings=SETTINGS) as db:
+        for kind, target in (("FULLTEXT", "ON EACH [%s.x]"), ("VECTOR", "ON (%s.x)")):
+            db.execute(f"CREATE {kind} INDEX {kind}_nodes FOR (n:A) {target % 'n'}").consume()
+            db.execute(
+                f"CREATE {kind} INDEX {kind}_relationships FOR ()-[r:T]-() {target % 'r'}"
+            ).consume()
+        # `tests/embedded/algorithms` runs those that need a projection.
+        for procedure in (one for one in built_in().all() if not one.name.startswith("gds.")):
+            db.execute("MATCH (n) DETACH DELETE n").consume()
+            db.execute("CREATE (:A {x: 1})-[:T {y: [1.5]}]->(:B:C)").consume()
+            given = ", ".join(
+                {"rels": "[r]", "value": "1"}.get(argument.name, arguments[argument.type])
+                for argument in procedure.arguments
+                if argument.default is None
+            )
+            if procedure.name.startswith("db.index.") and "query" in procedure.name:
+                kind, what = (
+                    procedure.name.split(".")[2].upper(),
+                    procedure.name.split("query")[1].lower(),
+                )
+                given = given.replace("'x'", f"'{kind}_{what}'", 1)
+            if procedure.name.startswith("db.cdc."):
+                db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
+            given = SPECIAL_ARGUMENTS.get(procedure.name, given)
+            kinds = {one.type for one in procedure.arguments}
+            stands_alone = procedure.commits
+            if not stands_alone and (
+                procedure.mode == "WRITE" or kinds & {"ANY", "NODE", "RELATIONSHIP"}
+            ):
+                given = given.replace("[]", "['A']")
+                columns = ", ".join(procedure.column_names)
+                behind = f" YIELD {columns} RETURN {columns}" if columns else ""
+                result = db.execute(f"MATCH (a:A)-[r:T]->() CALL {procedure.name}({given}){behind}")
+            else:
+                result = db.execute(f"CALL {procedure.name}({given})")
+            assert result.keys() == procedure.column_names, procedure.name
+            result.consume()
+
+
+def test_a_function_sees_what_all_rows_have_written() -> None:
+    """The table says which functions read the graph. One that is missing there would see a part of the changes."""
+    with samyama.open() as db:
+        db.execute("CREATE (:A {x: 0, y: 0})")
+        write = "UNWIND [1, 2] AS i MATCH (a:A) SET a.x = i, a.y = i, a:$('L' + i) CREATE (a)-[:R]->() WITH a"
+        for one in BY_NAME.values():
+            if one.is_aggregating or not one.arguments or one.varies is Varies.ROW:
+                continue
+            others = [NEEDED.get(argument.name, "'x'") for argument in one.arguments[1 : one.least]]
+            call = f"{one.name}({', '.join(['a', *others])})"
+            try:
+                rows = [row[0] for row in db.execute(f"{write} RETURN {call} AS found")]
+            except QueryError:
+                continue  # It takes no node.
+            assert rows[0] == rows[1], f"{call} gave {rows}"

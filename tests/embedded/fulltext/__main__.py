@@ -1,0 +1,79 @@
+"""``make long NAME=fulltext``: compares generated full-text searches with Neo4j's.
+
+The seed 0 also keeps Neo4j's answers for the tests.
+"""
+
+from __future__ import annotations
+
+import argparse
+import json
+import math
+import sys
+from collections import Counter
+from typing import Any
+
+from tests.embedded.against_neo4j.neo4j import CURRENT, Neo4j
+from tests.embedded.fulltext.searches import ANSWERS, SEARCH, digest, is_fuzzy, queries, setup
+
+from samyama.testing import Cluster
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+SEARCHES, KEPT = 1_000, 300
+
+
+def _answers(address: str, seed: int) -> dict[str, list[Any] | None]:
+    answers: dict[str, list[Any] | None] = {}
+    with BoltConnection(address, timeout_s=300) as connection:
+        for statement in setup(seed):
+            connection.run(*statement)
+        for text in queries(seed, SEARCHES):
+            try:
+                answers[text] = connection.run(SEARCH, {"text": text}).rows
+            except BoltFailure:
+                answers[text] = None
+    return answers
+
+
+def _agreement(ours: list[Any] | None, theirs: list[Any] | None) -> dict[str, bool]:
+    """Neo4j does not order equal scores, so any of its best hits counts as the first."""
+    if not ours or not theirs:
+        return dict.fromkeys(("nodes", "first hit", "scores"), ours == theirs)
+    own, other = dict(ours), dict(theirs)
+    return {
+        "nodes": own.keys() == other.keys(),
+        "first hit": math.isclose(other.get(ours[0][0], -1), theirs[0][1], rel_tol=1e-6),
+        "scores": all(math.isclose(own.get(id_, -1), score, rel_tol=1e-4) for id_, score in theirs),
+    }
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="python -m tests.embedded.fulltext", description=__doc__)
+    parser.add_argument("--seed", type=int, default=1)
+    seed, same = parser.parse_args().seed, Counter[str]()
+    with Cluster(1) as cluster, Neo4j(version=CURRENT) as neo4j:
+        ours, theirs = (
+            _answers(address, seed) for address in (cluster.nodes[0].bolt, neo4j.address)
+        )
+    wrong = 0
+    for text, rows in theirs.items():
+        agreement = _agreement(ours[text], rows)
+        same.update(name for name, agrees in agreement.items() if agrees)
+        if not (agreement["nodes"] if is_fuzzy(text) else all(agreement.values())):
+            wrong += 1
+            print(f"{text}\n  here {digest(ours[text])}, in Neo4j {digest(rows)}")
+    if seed == 0:
+        lines = [
+            json.dumps([text, digest(rows)], ensure_ascii=False) + "\n"
+            for text, rows in theirs.items()
+        ]
+        ANSWERS.write_text("".join(lines[:KEPT]), "utf-8")
+    answers = [*theirs.values()]
+    print(
+        f"{len(answers)} searches; Neo4j refuses {answers.count(None)}, and finds nothing for {answers.count([])}"
+    )
+    print(f"The same: {dict(same)}")
+    return int(wrong > 0 or same["first hit"] < 0.95 * len(answers))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

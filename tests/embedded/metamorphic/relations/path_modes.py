@@ -1,0 +1,42 @@
+"""The trails of a pattern are its walks without a repeated relationship.
+
+Its acyclic paths are its trails without a repeated node.
+"""
+
+from __future__ import annotations
+
+from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.linear import same
+from tests.support.generators.choices import Choices
+from tests.support.generators.queries import Queries, Query
+from tests.support.generators.scope import Scope
+
+__all__ = ["PathModes"]
+
+_START = "MATCH walked = "
+
+
+def _all_differ(function: str) -> str:
+    return f"FILTER all(x IN {function}(walked) WHERE single(y IN {function}(walked) WHERE x = y))"
+
+
+class PathModes:
+    name, weight = "path_modes", 4
+
+    def make(self, choices: Choices) -> Query:
+        path = Queries(choices).patterns.path(
+            Scope(), set(), hops=choices.between(1, 3), named=False
+        )
+        return Query([_START + path, "RETURN walked"], {"walked": "path"})
+
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+        pattern, found, _ = query.text.partition("\nRETURN walked")
+        if not found or not pattern.startswith(_START):
+            raise NoVerdict
+        path = pattern.removeprefix(_START)
+        if choices.chance(50):
+            walks = f"MATCH REPEATABLE ELEMENTS walked = {path}"
+            return same(bench, query, [f"{walks} {_all_differ('relationships')} RETURN walked"])
+        acyclic = Query([f"{_START}ACYCLIC {path}", "RETURN walked"], query.columns)
+        return same(bench, acyclic, [f"{pattern} {_all_differ('nodes')} RETURN walked"])

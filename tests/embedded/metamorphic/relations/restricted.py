@@ -1,0 +1,170 @@
+"""What a user may not see does not exist for that user.
+
+The check draws privileges, asks a query as a user who has them, and asks the same query without restrictions on a
+second graph from which everything hidden was removed. The answers must be equal.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+
+from tests.embedded.differential.answers import Answer, Engine
+from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.check import Fault
+from tests.embedded.metamorphic.linear import same_from_both
+from tests.support.generators.choices import Choices
+from tests.support.generators.graphs import GraphSpec, NodeSpec, RelationshipSpec
+from tests.support.generators.queries import Query, generate_query
+from tests.support.generators.schema import KEYS, LABELS, TYPES
+
+__all__ = ["Restricted", "same_as_without_hidden"]
+
+ROLE = "restricted"
+ALL = "*"
+
+
+@dataclass(frozen=True)
+class Rule:
+    """One GRANT or DENY. ``names`` are labels or relationship types, and ``keys`` are property keys."""
+
+    denies: bool
+    action: str
+    entity: str
+    names: tuple[str, ...]
+    keys: tuple[str, ...] = ()
+
+    @property
+    def text(self) -> str:
+        keys = f" {{{', '.join(self.keys)}}}" if self.keys else ""
+        verb = "DENY" if self.denies else "GRANT"
+        return (
+            f"{verb} {self.action}{keys} ON GRAPH * {self.entity} {', '.join(self.names)} TO {ROLE}"
+        )
+
+    def covers(self, names: list[str]) -> bool:
+        return self.names == (ALL,) or any(name in self.names for name in names)
+
+
+@dataclass
+class Rules:
+    """The privileges of a role, and what they hide: a second implementation that is as simple as possible."""
+
+    rules: list[Rule] = field(default_factory=list)
+
+    def _allow(self, actions: set[str], entity: str, names: list[str], key: str = "") -> bool:
+        fitting = [
+            rule
+            for rule in self.rules
+            if rule.action in actions
+            and rule.entity == entity
+            and rule.covers(names)
+            and (not key or rule.keys == (ALL,) or key in rule.keys)
+        ]
+        return bool(fitting) and not any(rule.denies for rule in fitting)
+
+    def sees(self, entity: str, names: list[str]) -> bool:
+        # GRANT MATCH contains TRAVERSE. DENY MATCH denies TRAVERSE only if it names all properties.
+        rules = [
+            rule
+            for rule in self.rules
+            if not (rule.denies and rule.action == "MATCH" and rule.keys != (ALL,))
+        ]
+        return Rules(rules)._allow({"TRAVERSE", "MATCH"}, entity, names)
+
+    def readable(self, entity: str, names: list[str], properties: dict[str, str]) -> dict[str, str]:
+        return {
+            key: value
+            for key, value in properties.items()
+            if self._allow({"READ", "MATCH"}, entity, names, key)
+        }
+
+    def remains(self, spec: GraphSpec) -> tuple[GraphSpec, list[int], list[int]]:
+        """Return the visible part of a graph, and the numbers that its nodes and relationships had."""
+        nodes = [at for at, node in enumerate(spec.nodes) if self.sees("NODES", node.labels)]
+        place = {old: new for new, old in enumerate(nodes)}
+        relationships = [
+            at
+            for at, one in enumerate(spec.relationships)
+            if one.start in place and one.end in place and self.sees("RELATIONSHIPS", [one.type])
+        ]
+        rest = GraphSpec()
+        for at in nodes:
+            node = spec.nodes[at]
+            properties = self.readable("NODES", node.labels, node.properties)
+            rest.nodes.append(NodeSpec(node.labels, properties))
+        for at in relationships:
+            one = spec.relationships[at]
+            properties = self.readable("RELATIONSHIPS", [one.type], one.properties)
+            ends = place[one.start], place[one.end]
+            rest.relationships.append(RelationshipSpec(one.type, *ends, properties))
+        return rest, nodes, relationships
+
+
+def _rule(choices: Choices, *, denies: bool) -> Rule:
+    entity, known = choices.one((("NODES", LABELS), ("RELATIONSHIPS", TYPES)))
+    names = (ALL,) if choices.chance(30) else tuple(choices.some(known, 2)) or (ALL,)
+    action = choices.one(("TRAVERSE", "READ", "MATCH"))
+    if action == "TRAVERSE":
+        return Rule(denies, action, entity, names)
+    keys = (ALL,) if choices.chance(40) else tuple(choices.some(KEYS, 3)) or (ALL,)
+    return Rule(denies, action, entity, names, keys)
+
+
+def draw_rules(choices: Choices) -> Rules:
+    """Most users see much and miss something, because a user who sees nothing shows nothing."""
+    rules = []
+    for entity in ("NODES", "RELATIONSHIPS"):
+        if choices.chance(70):
+            rules.append(Rule(False, "MATCH", entity, (ALL,), (ALL,)))
+    rules += [_rule(choices, denies=False) for _ in range(choices.below(4))]
+    rules += [_rule(choices, denies=True) for _ in range(choices.between(1, 3))]
+    return Rules(rules)
+
+
+def visible(bench: Bench, rules: Rules) -> Engine:
+    """Return an engine with what the rules leave of the graph. Entities keep their numbers in the whole graph."""
+    rest, nodes, relationships = rules.remains(bench.spec)
+    other = bench.other(rest)
+    other.numbers = {
+        "node": {id: nodes[at] for id, at in other.numbers["node"].items()},
+        "relationship": {id: relationships[at] for id, at in other.numbers["relationship"].items()},
+    }
+    return other
+
+
+def same_as_without_hidden(
+    bench: Bench,
+    query: Query,
+    choices: Choices,
+    *,
+    set_role: Callable[[str, list[str]], None],
+    ask: Callable[..., Answer],
+    indexes: Sequence[str] = (),
+) -> Fault | None:
+    """Compare the answer for a restricted user with that of a graph without what is hidden from the user.
+
+    ``set_role`` and ``ask`` belong to the database with the whole graph. ``indexes`` are made in the other one.
+    """
+    rules = draw_rules(choices)
+    set_role(ROLE, [rule.text for rule in rules.rules])
+    if choices.chance(50):
+        # The plan that is cached now must not carry the rights of an administrator to the user.
+        ask(query.text)
+    answer = ask(query.text, user=ROLE)
+    rest = visible(bench, rules)
+    rest.prepare(indexes)
+    return same_from_both(query, rest.ask(query.text), answer)
+
+
+class Restricted:
+    name, weight = "restricted", 8
+
+    def make(self, choices: Choices) -> Query:
+        return generate_query(choices)
+
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+        engine = bench.engine
+        return same_as_without_hidden(
+            bench, query, choices, set_role=engine.set_role, ask=engine.ask
+        )

@@ -1,0 +1,26 @@
+"""A follower hides from a user what the leader hides: privileges are part of the replicated log."""
+
+from __future__ import annotations
+
+from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.check import Fault
+from tests.embedded.metamorphic.relations.restricted import same_as_without_hidden
+from tests.support.generators.choices import Choices
+from tests.support.generators.queries import Query, generate_query
+
+__all__ = ["RestrictedNodes"]
+
+
+class RestrictedNodes:
+    """Starts three processes, so it is taken only where that was asked for."""
+
+    name, weight = "restricted_nodes", 0
+
+    def make(self, choices: Choices) -> Query:
+        return generate_query(choices)
+
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+        nodes = bench.nodes
+        return same_as_without_hidden(
+            bench, query, choices, set_role=nodes.set_role, ask=nodes.ask_follower
+        )

@@ -1,0 +1,35 @@
+"""The column runtime returns the rows of the row runtime in the same order, on any number of threads."""
+
+from __future__ import annotations
+
+import itertools
+
+from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.check import Fault, NoVerdict
+from tests.embedded.metamorphic.relations.replanned import shaped
+from tests.support.generators.choices import Choices
+from tests.support.generators.queries import Query, generate_query
+
+__all__ = ["Runtimes"]
+
+_NUMBERS = itertools.count()
+
+
+class Runtimes:
+    name, weight = "runtimes", 16
+
+    def make(self, choices: Choices) -> Query:
+        return shaped(choices) if choices.chance(30) else generate_query(choices)
+
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+        engine = bench.indexed if choices.chance(30) else bench.engine
+        names = (choices.one(("pipelined", "parallel")), "slotted")
+        # Both texts must be new. A plan that was cached for an earlier graph may return the rows in another order.
+        texts = [f"CYPHER runtime={name} {query.text} /* {next(_NUMBERS)} */" for name in names]
+        columns, rows = answers = [engine.ask(text) for text in texts]
+        if rows.error:
+            # The column runtime may leave out what cannot change the rows, and so miss an error.
+            raise NoVerdict
+        if columns.error is None and columns.rows == rows.rows:
+            return None
+        return Fault("rows", list(zip(texts, answers, strict=True)))

@@ -1,0 +1,33 @@
+"""A whole query inside ``CALL { }`` gives its rows, and so do its columns once more behind it."""
+
+from __future__ import annotations
+
+from tests.embedded.metamorphic.bench import Bench
+from tests.embedded.metamorphic.check import Fault
+from tests.embedded.metamorphic.linear import same, tree_of
+from tests.support.generators.choices import Choices
+from tests.support.generators.queries import Query, generate_query
+from tests.support.generators.unparse import name as quoted
+from tests.support.generators.unparse import query as written
+
+__all__ = ["WrappedQuery"]
+
+
+class WrappedQuery:
+    name, weight = "wrapped_query", 6
+
+    def make(self, choices: Choices) -> Query:
+        return generate_query(choices)
+
+    def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
+        inner = written(tree_of(query), "\n")
+        columns = ", ".join(map(quoted, query.columns))
+        forms = (
+            f"CALL () {{ {inner} }}\nRETURN {columns}",
+            f"CALL {{ {inner} }}\nRETURN {columns}",
+            f"UNWIND [0] AS zero\nCALL (zero) {{ {inner} }}\nRETURN {columns}",
+            f"CALL () {{ {inner} }}\nWITH *\nRETURN {columns}",
+        )
+        # The order of a subquery's rows is not kept by promise.
+        unordered = Query(query.clauses, query.columns)
+        return same(bench, unordered, [choices.one(forms)])

@@ -1,0 +1,126 @@
+"""A cluster of three processes with the generated graph, asked over Bolt through the official driver."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Sequence
+from typing import Any
+
+import neo4j
+from neo4j import graph, spatial
+from neo4j.exceptions import Neo4jError
+from tests.embedded.differential.answers import Answer, role_statements, user_statement
+from tests.embedded.differential.canonical import Canonical, from_engine
+from tests.embedded.tck.bolt import parts_of
+from tests.support.generators.graphs import GraphSpec
+from tests.support.reference.temporal.values import SECOND_NS
+
+from samyama.testing import Cluster
+
+__all__ = ["ThreeNodes"]
+
+
+class ThreeNodes:
+    """``load`` waits for nothing: every question carries the bookmark of the graph it is about."""
+
+    def __init__(self) -> None:
+        self._stack = contextlib.ExitStack()
+        cluster = self._stack.enter_context(Cluster(3))
+        self._cluster = cluster
+        self._drivers = {
+            # Warnings are not asked for: queries by the thousand would fill a log with them.
+            node.id: self._stack.enter_context(
+                cluster.driver(node, notifications_min_severity="OFF")
+            )
+            for node in cluster
+        }
+        self._bookmarks: Any = None
+        self._numbers: dict[str, int] = {}
+        self._users: set[str] = set()
+
+    def close(self) -> None:
+        self._stack.close()
+
+    def load(self, spec: GraphSpec) -> None:
+        driver = self._drivers[self._cluster.leader().id]
+        with driver.session(bookmarks=self._bookmarks) as session:
+            session.run("MATCH (n) DETACH DELETE n").consume()
+            made = session.run(spec.create(ids=True)).single(strict=True)
+            places = {}
+            for kind, ids in zip(("n", "r"), made.values(), strict=True):
+                pattern = "(n)" if kind == "n" else "()-[r]->()"
+                query = f"MATCH {pattern} RETURN id({kind}) AS i, elementId({kind}) AS e"
+                known = {record["i"]: record["e"] for record in session.run(query)}
+                places |= {known[id]: at for at, id in enumerate(ids)}
+            self._numbers = places
+            self._bookmarks = session.last_bookmarks()
+
+    def set_role(self, name: str, privileges: Sequence[str]) -> None:
+        """Make a role with these GRANT and DENY statements, and a user of the same name who has it."""
+        statements = role_statements(name, privileges)
+        if name not in self._users:
+            statements.insert(0, user_statement(name))
+            self._users.add(name)
+        driver = self._drivers[self._cluster.leader().id]
+        with driver.session(bookmarks=self._bookmarks) as session:
+            for statement in statements:
+                session.run(statement).consume()
+            self._bookmarks = session.last_bookmarks()
+
+    def ask_leader(self, text: str) -> Answer:
+        return self._ask(self._cluster.leader().id, text)
+
+    def ask_follower(self, text: str, *, user: str | None = None) -> Answer:
+        """``user``: on whose behalf the query runs; None: without restriction."""
+        return self._ask(self._cluster.followers()[0].id, text, user)
+
+    def _ask(self, id: int, text: str, user: str | None = None) -> Answer:
+        with self._drivers[id].session(
+            bookmarks=self._bookmarks,
+            default_access_mode=neo4j.READ_ACCESS,
+            impersonated_user=user,
+        ) as session:
+            try:
+                result = session.run(text)
+                columns = list(result.keys())
+                rows = [tuple(self._canonical(value) for value in record) for record in result]
+            except Neo4jError as error:
+                told = error.diagnostic_record or {}
+                words = tuple(
+                    str(told.get(key, "")) for key in ("_error_type", "_phase", "_detail")
+                )
+                return Answer(error=words, message=error.message or "")  # type: ignore[arg-type]
+        return Answer(columns, rows)
+
+    def _canonical(self, value: Any) -> Canonical:
+        of = self._canonical
+        match value:
+            case list():
+                return ("list", *map(of, value))
+            case graph.Node():
+                number, labels = self._numbers.get(value.element_id), tuple(sorted(value.labels))
+                return "node", number, labels, self._map(value)
+            case graph.Relationship():
+                number = self._numbers.get(value.element_id)
+                return "relationship", number, value.type, self._map(value)
+            case graph.Path():
+                turns = [of(value.nodes[0])]
+                for relationship, node in zip(value.relationships, value.nodes[1:], strict=True):
+                    turns += [of(relationship), of(node)]
+                return ("path", *turns)
+            case dict():
+                return "map", self._map(value)
+            case spatial.Point():
+                x, y, *z = value
+                return "point", value.srid, x, y, z[0] if z else None
+            case None | bool() | int() | float() | str():
+                return from_engine(value, {})
+        kind, parts = parts_of(value)
+        if kind == "duration":
+            # The driver gives seconds and nanoseconds one sign.
+            months, days, seconds, nanoseconds = parts
+            return kind, months, days, *divmod(seconds * SECOND_NS + nanoseconds, SECOND_NS)
+        return kind, *parts
+
+    def _map(self, value: Any) -> Canonical:
+        return tuple(sorted((key, self._canonical(item)) for key, item in value.items()))

@@ -1,0 +1,46 @@
+"""A process of a campaign: it takes cases by the round, and tells what it counted and found."""
+
+from __future__ import annotations
+
+import gc
+import multiprocessing
+import os
+import threading
+from multiprocessing.queues import Queue
+from multiprocessing.sharedctypes import Synchronized
+from typing import Any
+
+from tests.embedded.metamorphic.campaign import LARGE_ROUND, Campaign, Tally
+
+__all__ = ["work"]
+
+
+def _end_with_parent() -> None:
+    """A campaign that was killed cannot tell its workers to stop."""
+    parent = multiprocessing.parent_process()
+    assert parent is not None, "a worker is started by multiprocessing"
+    parent.join()
+    os._exit(1)
+
+
+def work(
+    seed: int, names: list[str], following: Synchronized[int], stop: Any, told: Queue[Any]
+) -> None:
+    """A worker takes rounds of cases until it is told to stop."""
+    threading.Thread(target=_end_with_parent, daemon=True).start()
+    # Trees and answers are dropped by the thousand, and hardly any hold a cycle: looking for them costs a fifth.
+    gc.set_threshold(100_000, 50, 1_000)
+    campaign = Campaign(seed, names, on_finding=told.put)
+    try:
+        while not stop.is_set():
+            with following.get_lock():
+                first = following.value
+                following.value = first + LARGE_ROUND.cases
+            for number in range(first, first + LARGE_ROUND.cases, LARGE_ROUND.queries):
+                if stop.is_set():
+                    return
+                campaign.run(number, number + LARGE_ROUND.queries)
+                told.put(campaign.tally)
+                campaign.tally = Tally()
+    finally:
+        campaign.close()

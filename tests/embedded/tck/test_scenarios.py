@@ -1,0 +1,26 @@
+"""The whole openCypher TCK, including the scenario that it marks as ignored."""
+
+from __future__ import annotations
+
+import pytest
+from tests.embedded.tck.embedded import Embedded
+from tests.embedded.tck.judge import judge
+from tests.embedded.tck.report import side_by_side
+from tests.embedded.tck.suite import SUITE_SIZE, Scenario, SuiteMissing, find_suite
+
+try:
+    SUITE = find_suite()
+except SuiteMissing as error:
+    pytest.skip(str(error), allow_module_level=True)
+
+SCENARIOS = list(SUITE.scenarios())
+
+
+def test_no_scenario_is_missing() -> None:
+    assert len(SCENARIOS) == SUITE_SIZE
+
+
+@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.id)
+def test_scenario(scenario: Scenario) -> None:
+    verdict = judge(SUITE, scenario, Embedded())
+    assert verdict.passed, side_by_side(scenario, verdict)

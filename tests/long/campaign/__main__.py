@@ -1,0 +1,102 @@
+"""``make long NAME=campaign``: the whole product against a small model. ``README.md`` beside this file describes it."""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import json
+import sys
+import time
+from collections.abc import Iterator
+from concurrent.futures import FIRST_COMPLETED, Future, ProcessPoolExecutor, wait
+from pathlib import Path
+
+from tests.long.campaign.plan import STEPS, Plan, draw_plan
+from tests.long.campaign.play import TIMEOUT_S, Result, play, shrink
+from tests.long.campaign.registry import operations
+from tests.long.campaign.report import count_pairs, render_pairs
+from tests.support.paths import ROOT
+from tests.support.reports import write_report
+
+
+def _parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m tests.long.campaign", description=__doc__)
+    add = parser.add_argument
+    add("--seed", type=int, default=1, help="the first seed")
+    add("--minutes", type=float, default=10, help="no run begins after this time")
+    add("--jobs", type=int, default=1, help="clusters at the same time")
+    add("--steps", type=int, default=STEPS, help="steps of each run")
+    kinds = sorted({one.kind for one in operations().values()})
+    add("--always", nargs="*", default=[], choices=kinds, help="kinds that every run has")
+    add("--replay", metavar="SEED|FILE", help="one seed or saved plan, with every statement shown")
+    add("--shrink-minutes", type=float, default=10, help="for the first finding of each kind")
+    add("--timeout-s", type=float, default=TIMEOUT_S, help="how long anything may take")
+    add("--directory", type=Path, default=ROOT / "target/campaign", help="for runs and the report")
+    return parser.parse_args()
+
+
+def _results(options: argparse.Namespace) -> Iterator[Result]:
+    """Play one seed after the other until the time is over, and yield the results as they come."""
+    deadline = time.monotonic() + 60 * options.minutes
+    seeds = itertools.count(options.seed)
+    running: set[Future[Result]] = set()
+    with ProcessPoolExecutor(options.jobs) as pool:
+        while True:
+            while len(running) < options.jobs and time.monotonic() < deadline:
+                plan = draw_plan(next(seeds), options.steps, options.always)
+                place = options.directory / f"seed-{plan.seed}"
+                running.add(pool.submit(play, plan, place, options.timeout_s))
+            if not running:
+                return
+            done, running = wait(running, return_when=FIRST_COMPLETED)
+            yield from (future.result() for future in done)
+
+
+def _replay(options: argparse.Namespace) -> Result:
+    if options.replay.isdecimal():
+        plan = draw_plan(int(options.replay), options.steps, options.always)
+    else:
+        plan = Plan(**json.loads(Path(options.replay).read_text("utf-8")))
+    print(f"{plan.nodes} nodes, {plan.settings}")
+    place = options.directory / f"seed-{plan.seed}"
+    return play(plan, place, options.timeout_s, is_verbose=True)
+
+
+def _explain(found: Result, options: argparse.Namespace, budget_s: float) -> None:
+    """Shrink the plan of a finding, save it, and say how to see it again."""
+    place = options.directory / f"seed-{found.plan.seed}"
+    scratch = place.with_name(f"{place.name}-shrinking")
+    small = shrink(found, lambda plan: play(plan, scratch, options.timeout_s), budget_s)
+    file = place.with_suffix(".json")
+    write_report(file, small.plan)
+    print(f"\nSeed {found.plan.seed}: {small.finding}")
+    print(f"  {small.plan.nodes} nodes, {small.plan.settings}")
+    print(f"  {', '.join(name for name, _ in small.plan.steps)}")
+    print(f"  The trace and the files of the nodes are in {place}.")
+    print(f"  Again: python -m tests.long.campaign --replay {file}")
+
+
+def main() -> int:
+    options, results = _parse(), []
+    for result in [_replay(options)] if options.replay else _results(options):
+        results.append(result)
+        print(
+            f"seed {result.plan.seed}: {result.plan.nodes} nodes, {len(result.done)} operations,"
+            f" {result.elapsed_s:.0f} s: {result.finding[:600] or 'nothing found'}",
+            flush=True,
+        )
+    if not options.replay:
+        pairs = count_pairs(result.done for result in results)
+        print(render_pairs(pairs))
+        met = {f"{a} {b}": count for (a, b), count in sorted(pairs.items()) if a < b}
+        write_report(options.directory / "report.json", {"runs": results, "pairs": met})
+    findings, kinds = [result for result in results if result.kind], set()
+    for found in findings:
+        _explain(found, options, 0 if found.kind in kinds else 60 * options.shrink_minutes)
+        kinds.add(found.kind)
+    print(f"\nRuns: {len(results)}, findings: {len(findings)}")
+    return int(bool(findings))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

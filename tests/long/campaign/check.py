@@ -1,0 +1,162 @@
+"""Compares the cluster with the model: every copy of every database, and the lists that ``system`` keeps."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from tests.long.campaign.model import ADMIN, CONTENT, DEFAULT, Database
+from tests.long.campaign.run import LINEARIZABLE, Finding, Run
+
+from samyama.testing import Node
+
+__all__ = ["check_everything", "check_rows"]
+
+#: Reads the copy of the node that is asked.
+LOCAL = {"mode": "r", "tx_metadata": {"samyama.read": "stale"}}
+SCHEMA = (
+    "SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name",
+    "SHOW CONSTRAINTS YIELD name",
+)
+
+
+def check_everything(run: Run) -> None:
+    """End all faults, let the cluster settle, and compare it with the model. Raises: Finding."""
+    run.recover()
+    _check_lists(run)
+    _check_system(run)
+    run.wait("copies are left over", lambda: _left_over(run))
+    for database in run.model.started():
+        _wait_until_settled(run, database)
+        # This needs a leader, and after it the leader has applied all that was acknowledged.
+        rows = _ask(run, CONTENT, db=database.name, **LINEARIZABLE)
+        check_rows(database, rows, "through its leader")
+        for node in _wait_until_settled(run, database):
+            _check_copy(run, database, node)
+
+
+def check_rows(database: Database, rows: list[list[Any]], where: str) -> None:
+    """Check the rows of ``CONTENT``. Raises: Finding."""
+    if differences := list(database.differences(rows)):
+        listed = "; ".join(differences[:5])
+        raise Finding("wrong content", f"{database.name} {where}: {listed}")
+
+
+def _copies(run: Run, database: Database) -> dict[int, Any]:
+    """Return the status of each open copy, by the id of its node. Raises: NodeUnreachable."""
+    return {
+        status.id: copy
+        for status in run.statuses()
+        for copy in status.databases
+        if copy.name == database.name
+    }
+
+
+def _check_system(run: Run) -> None:
+    """Every member has a copy of ``system`` and votes in it, and all copies are equal."""
+
+    def look() -> str | None:
+        found = {status.id: status.system for status in run.statuses()}
+        return _unsettled(Database("system"), found, len(found))
+
+    run.wait("a database does not settle", look)
+
+
+def _left_over(run: Run) -> str | None:
+    started = {database.name for database in run.model.started()} | {*run.model.composites}
+    found = [(s.id, one.name) for s in run.statuses() for one in s.databases]
+    left = [(id, name) for id, name in found if name not in started]
+    return f"stopped or dropped, and still open: {left}" if left else None
+
+
+def _wait_until_settled(run: Run, database: Database) -> list[Node]:
+    """Return the nodes that have a copy, once these are as many as wanted, equal, and led by one of them."""
+    found: dict[int, Any] = {}
+
+    def look() -> str | None:
+        nonlocal found
+        found = _copies(run, database)
+        return _unsettled(database, found, len(run.cluster.nodes))
+
+    run.wait("a database does not settle", look)
+    return [run.cluster.node(id) for id in found]
+
+
+def _unsettled(database: Database, found: dict[int, Any], members: int) -> str | None:
+    primaries, secondaries = database.topology or (members, 0)
+    roles = [copy.role for copy in found.values()]
+    indexes = {i for copy in found.values() for i in (copy.applied_index, copy.last_log_index)}
+    if (
+        len(found) != min(members, primaries + secondaries)
+        or len(found) - roles.count("learner") != min(members, primaries)
+        or roles.count("leader") != 1
+        or len(indexes) != 1
+    ):
+        shown = {
+            id: (c.role, f"term {c.term}", f"index {c.applied_index}", f"{c.nodes} nodes")
+            for id, c in found.items()
+        }
+        return f"{database.name} should have {primaries} primaries and {secondaries} secondaries, and has {shown}"
+    if len({copy.fingerprint for copy in found.values()}) != 1:
+        raise Finding("wrong content", f"{database.name} differs at the same index: {found}")
+    return None
+
+
+def _check_copy(run: Run, database: Database, node: Node) -> None:
+    def ask(query: str) -> Any:
+        return _ask(run, query, [node], db=database.name, **LOCAL)
+
+    check_rows(database, ask(CONTENT), f"on node {node.id}")
+    names = {name for query in SCHEMA for [name] in ask(query)}
+    _compare(f"the schema of {database.name} on node {node.id}", names, {*database.schema})
+
+
+def _check_lists(run: Run) -> None:
+    model = run.model
+    databases = {(one.name, one.is_stopped, one.is_read_only) for one in model.databases.values()}
+    lists = {
+        "SHOW DATABASES YIELD name, type, requestedStatus, access WHERE type = 'standard'"
+        " RETURN name, requestedStatus = 'offline', access = 'read-only'": databases,
+        "SHOW DATABASES YIELD name, type WHERE type = 'composite' RETURN name": {
+            (name,) for name in model.composites
+        },
+        "SHOW ALIASES FOR DATABASE YIELD name, database": {*model.aliases.items()},
+        f"SHOW USERS YIELD user, home, suspended WHERE user <> '{ADMIN.name}'"
+        f" RETURN user, coalesce(home, '{DEFAULT}'), suspended": {
+            (user.name, user.home, user.is_suspended) for user in model.users
+        },
+        "SHOW ROLES WITH USERS YIELD role, member WHERE role STARTS WITH 'role'"
+        " RETURN role, coalesce(member, '')": {
+            (role, name)
+            for role in model.roles
+            for name in [user.name for user in model.users if role in user.roles] or [""]
+        },
+        "SHOW PRIVILEGES YIELD role, action, graph, access WHERE role STARTS WITH 'role'"
+        " RETURN role, action, graph, access = 'DENIED'": {
+            (role, one.action, getattr(one.target, "name", "*"), one.is_denied)
+            for role in model.roles
+            for one in model.privileges([role])
+        },
+    }
+    for node in run.cluster:
+        for query, expected in lists.items():
+            rows = _ask(run, query, [node], db="system")
+            _compare(f"`{query}` on node {node.id}", {*map(tuple, rows)}, expected)
+
+
+def _compare(what: str, found: set[Any], expected: set[Any]) -> None:
+    if found != expected:
+        details = f"{what} lacks {sorted(expected - found)}, and has {sorted(found - expected)} too"
+        raise Finding("wrong list", details)
+
+
+def _ask(run: Run, query: str, nodes: list[Node] | None = None, **extra: Any) -> Any:
+    """Return the rows of a read. It is repeated if a drawn limit refuses it, because a check must not be left out."""
+    rows = []
+
+    def refusal() -> str:
+        outcome = run.send(lambda connection: connection.run(query, **extra).rows, nodes=nodes)
+        rows.append(outcome.value)
+        return outcome.error and f"`{query}` with {extra}: {outcome.error}"
+
+    run.wait("unavailable", refusal)
+    return rows[-1]

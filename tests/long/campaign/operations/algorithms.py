@@ -1,0 +1,139 @@
+"""Graph algorithms. Each call goes to another member, and the leader may change between two of them.
+
+Each node of a batch has one relationship, to itself, so it is a component of its own.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from typing import Any
+
+from tests.long.campaign.model import Batch, Database, Write
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
+
+from samyama.testing.bolt import BoltConnection, BoltFailure
+
+#: A call whose answer was lost may have made its projection, so each attempt makes its own.
+PROJECT = """
+    MATCH (n:Item {batch: $batch})-[:OF]->(m) WITH collect([n, m]) AS all WITH all, randomUUID() AS name
+    UNWIND all AS one WITH name, one[0] AS n, one[1] AS m, {next: one[0].version + 1} AS own
+    RETURN gds.graph.project(name, n, m, {sourceNodeProperties: own, targetNodeProperties: own}).graphName"""
+DROP = "CALL gds.graph.drop($name) YIELD nodeCount"
+#: A new leader has no projection, and a call whose answer was lost may have added its property.
+ALLOWED_FAILURES = ("does not exist on database", "already exists")
+#: The mode `write` commits at least this many values at once. The model allows no batch that is written in part.
+WRITTEN_NODES_MAX = 1_000
+
+
+def _project(run: Run, database: Database, number: int) -> str:
+    [[name]] = run.read(PROJECT, {"batch": number}, db=database.name)
+    return str(name)
+
+
+def _call(run: Run, query: str, name: str, **extra: Any) -> Any:
+    """Return the rows of a statement about a projection. Raises: Skip: it has failed in a way that is allowed."""
+    statement = run.statement(query, {"name": name}, **extra)
+
+    def action(connection: BoltConnection) -> Any:
+        try:
+            return statement(connection)
+        except BoltFailure as failure:
+            if any(words in str(failure) for words in ALLOWED_FAILURES):
+                run.trace(str(failure)[:200])
+                raise Skip from None
+            raise
+
+    outcome = run.send(action)
+    if outcome.told != "acknowledged":
+        raise Skip
+    return outcome.value
+
+
+def _expect_node_count(
+    run: Run, database: Database, name: str, batch: Batch, *queries: str
+) -> None:
+    for query in queries:
+        if (found := _call(run, query, name, db=database.name, **LINEARIZABLE)) != [[batch.nodes]]:
+            raise Finding("wrong algorithm", f"{query} gives {found} for {batch}")
+
+
+@operation()
+def run_an_algorithm(run: Run) -> None:
+    database = run.pick(run.model.started())
+    number, batch = run.pick(database.certain().items())
+    name, algorithm = _project(run, database, number), run.pick(["wcc", "scc"])
+    count = (
+        f"CALL gds.{algorithm}.stream($name) YIELD componentId RETURN count(DISTINCT componentId)"
+    )
+    _expect_node_count(run, database, name, batch, count, DROP)
+
+
+@operation()
+def mutate_a_projection(run: Run) -> None:
+    """A later call finds the property that `mutate` has added, and the database does not get it."""
+    database = run.pick(run.model.started())
+    number, batch = run.pick(database.certain().items())
+    name, algorithm = _project(run, database, number), run.pick(["wcc", "scc", "labelPropagation"])
+    mutate = f"CALL gds.{algorithm}.mutate($name, {{mutateProperty: 'part'}}) YIELD nodePropertiesWritten"
+    count = """
+        CALL gds.graph.nodeProperty.stream($name, 'part') YIELD nodeId, propertyValue
+        WITH gds.util.asNode(nodeId) AS n, propertyValue WHERE n IS NOT NULL AND n.part IS NULL
+        RETURN count(DISTINCT propertyValue)"""
+    _expect_node_count(run, database, name, batch, mutate, count, DROP)
+
+
+@operation()
+def write_a_result(run: Run) -> None:
+    """The id of a component is its seed, and that is the next version. So the model sees an ordinary update."""
+    database = run.pick(run.model.writable())
+    number, batch = run.pick(
+        one for one in database.certain().items() if one[1].nodes <= WRITTEN_NODES_MAX
+    )
+    name, after = _project(run, database, number), replace(batch, version=batch.version + 1)
+    query = "CALL gds.wcc.write($name, {seedProperty: 'next', writeProperty: 'version'}) YIELD nodePropertiesWritten"
+    # The procedure commits by itself, so after any error the values may have been written.
+    write = Write(database, number, batch, after, query, {"name": name}, {"db": database.name})
+    if (found := _call(run, query, name, **write.extra)) != [[batch.nodes]]:
+        raise Finding("wrong algorithm", f"{query} gives {found} for {batch}")
+    write.note("acknowledged")
+    _expect_node_count(run, database, name, batch, DROP)
+
+
+@operation()
+def project_a_new_node(run: Run) -> None:
+    """The projection would outlive a failure of the statement, and another node would get the id."""
+    database = run.pick(run.model.writable())
+    query = "CREATE (n:Item) WITH n, randomUUID() AS name RETURN gds.graph.project(name, n)"
+    run.expect_failure("ProcedureCallFailed", run.statement(query, db=database.name))
+
+
+@operation()
+def rank_without_a_projection(run: Run) -> None:
+    """A source passes its score only to itself, so that score is the sum of a geometric series."""
+    database = run.pick(run.model.started())
+    number, batch = run.pick(database.certain().items())
+    sources, iterations = run.magnitude(1, batch.nodes), run.random.randint(1, 20)
+    query = """
+        MATCH (n:Item {batch: $batch}) WITH n LIMIT $sources WITH collect(n) AS sources
+        CALL samyama.personalizedPageRank(sources, {maxIterations: $iterations}) YIELD node, score
+        RETURN node.batch, count(*), min(score), max(score)"""
+    parameters = {"batch": number, "sources": sources, "iterations": iterations}
+    found = run.read(query, parameters, db=database.name)
+    if [row[:2] for row in found] != [[number, sources]] or not all(
+        math.isclose(score, 1 - 0.85**iterations, rel_tol=1e-6) for score in found[0][2:]
+    ):
+        raise Finding("wrong algorithm", f"the scores for {parameters} are {found}")
+
+
+@operation()
+def project_a_database(run: Run) -> None:
+    """A projection has each certain batch with all its relationships."""
+    database = run.pick(run.model.started())
+    number, batch = run.pick(database.certain().items())
+    query = """
+        CALL gds.degree.stream({nodeProjection: 'Item', relationshipProjection: '*'}) YIELD nodeId, score
+        WHERE gds.util.asNode(nodeId).batch = $batch RETURN toInteger(sum(score))"""
+    if (found := run.read(query, {"batch": number}, db=database.name)) != [[batch.nodes]]:
+        raise Finding("wrong algorithm", f"the degrees of batch {number} are {found}: {batch}")

@@ -1,0 +1,153 @@
+"""Statements that fail, and clients that leave. Neither may change anything, or leave anything behind in a node."""
+
+from __future__ import annotations
+
+from tests.long.campaign.drawing import draw_address, draw_batch, draw_write, new_batch
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import Run
+
+from samyama.testing.bolt import BoltConnection, BoltFailure
+from samyama.testing.bolt.connection import FAILURE, PULL, RECORD, RESET, RUN, SUCCESS
+
+#: Statements with their errors. Those that write fail after they have changed something.
+FAILING = {
+    "UNWIND [1, 0] AS x CREATE (:Item {batch: -1 / x})": "ArithmeticError",
+    "CREATE (n:Item {batch: -1}) WITH n UNWIND [1, {}] AS x SET n.version = x": "TypeError",
+    "CREATE (n:Item {batch: -1})-[:OF]->(:Item) DELETE n": "ConstraintValidationFailed",
+    "UNWIND range(5000, 0, -1) AS x RETURN 1 / x": "ArithmeticError",
+    "CREATE (:Item {batch: $missing})": "ParameterMissing",
+    "CREATE (:Item {batch: unknown})": "SyntaxError",
+}
+
+
+@operation(3)
+def fail(run: Run) -> None:
+    for database in run.model.writable():
+        (use, extra), query = draw_address(run, database), run.pick(FAILING)
+        run.expect_failure(FAILING[query], run.statement(use + query, **extra))
+
+
+@operation()
+def fail_in_a_transaction(run: Run) -> None:
+    database = run.pick(run.model.writable())
+    address, query = draw_address(run, database), run.pick(FAILING)
+    write = draw_write(run, database, address)
+
+    def transaction(connection: BoltConnection) -> None:
+        connection.begin(**address[1])
+        run.statement(write.query, write.parameters)(connection)
+        run.statement(address[0] + query)(connection)
+        connection.commit()
+
+    run.expect_failure(FAILING[query], transaction)
+    write.note("refused")
+
+
+@operation()
+def leave_before_the_answer(run: Run) -> None:
+    """The write may take effect or not, but only as a whole."""
+    write = draw_write(run, is_large=run.pick([False, True]))
+    run.trace(f"{write.query} {write.batch} {write.extra}")
+    run.send(lambda c: c.send((RUN, write.query, write.parameters, write.extra), (PULL, {"n": -1})))
+
+
+@operation()
+def leave_a_transaction(run: Run) -> None:
+    write = draw_write(run)
+
+    def begin(connection: BoltConnection) -> None:
+        connection.begin(**write.extra)
+        run.statement(write.query, write.parameters)(connection)
+
+    run.send(begin)
+    write.note("refused")
+
+
+@operation()
+def leave_a_large_result(run: Run) -> None:
+    use, extra = draw_address(run, run.pick(run.model.started()))
+    query = use + "UNWIND range(1, 100000) AS i UNWIND range(1, 100000) AS k RETURN i, k"
+
+    def read_a_little(connection: BoltConnection) -> None:
+        connection.send((RUN, query, {}, extra), (PULL, {"n": 10}))
+        connection.summary()
+        connection.summary([])
+
+    run.trace(f"{query} {extra}")
+    run.send(read_a_little)
+
+
+def _is_executed(connection: BoltConnection) -> bool:
+    """Read the answer to one request. Return false if it is IGNORED. Raises: BoltFailure."""
+    while (message := connection.receive()).tag == RECORD:
+        pass
+    if message.tag == FAILURE:
+        raise BoltFailure(dict(message.fields[0]))
+    return message.tag == SUCCESS
+
+
+@operation()
+def reset_behind_pipelined_writes(run: Run) -> None:
+    """RESET arrives while the writes run. Those that are answered IGNORED must have done nothing."""
+    waiting = [draw_write(run) for _ in range(run.magnitude(2, 10))]
+
+    def send_and_reset(connection: BoltConnection) -> None:
+        run.trace(f"pipelined: {[(w.query[:24], w.batch, w.extra) for w in waiting]}")
+        pairs = [((RUN, w.query, w.parameters, w.extra), (PULL, {"n": -1})) for w in waiting]
+        connection.send(*(message for pair in pairs for message in pair))
+        connection.summary()
+        connection.send((RESET,))
+        while _is_executed(connection):
+            waiting.pop(0).note("acknowledged")
+            if not waiting or not _is_executed(connection):
+                break
+
+    told = run.send(send_and_reset).told
+    for write in waiting:
+        write.note("refused" if told == "acknowledged" else told)
+
+
+def _terminate(run: Run, mark: int) -> None:
+    """End the transaction with this mark in its metadata. Only the node that has it can do that, so all are asked."""
+    find = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mark = $mark RETURN transactionId"
+
+    def terminate(operator: BoltConnection) -> None:
+        for [id] in operator.run(find, {"mark": mark}, db="system").rows:
+            operator.run("TERMINATE TRANSACTIONS $id", {"id": id}, db="system")
+
+    for node in run.cluster:
+        run.send(terminate, nodes=[node])
+
+
+@operation()
+def terminate_a_write(run: Run) -> None:
+    """An administrator ends an auto-commit write while it runs, is replicated, or its rows wait to be read."""
+    database, mark = run.pick(run.model.writable()), run.model.number()
+    batch = draw_batch(run, database, is_large=run.pick([False, True]))
+    write = new_batch(run, database, batch, draw_address(run, database))
+    extra = {**write.extra, "tx_metadata": {"mark": mark}}
+
+    def send_and_terminate(connection: BoltConnection) -> None:
+        statement = (RUN, write.query + " RETURN i", write.parameters, extra)
+        connection.send(statement, (PULL, {"n": 1}))
+        _terminate(run, mark)
+        connection.summary()
+        if connection.summary([]).get("has_more"):
+            connection.send((PULL, {"n": -1}))
+            connection.summary([])
+
+    run.trace(f"{write.query} {write.batch} {extra}")
+    write.note(run.send(send_and_terminate, expected="Terminated").told)
+
+
+@operation()
+def terminate_a_transaction(run: Run) -> None:
+    write, mark = draw_write(run), run.model.number()
+
+    def transaction(connection: BoltConnection) -> None:
+        connection.begin(**write.extra, tx_metadata={"mark": mark})
+        run.statement(write.query, write.parameters)(connection)
+        _terminate(run, mark)
+        connection.commit()
+
+    write.note(run.send(transaction, expected="Terminated").told)

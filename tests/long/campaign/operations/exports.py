@@ -1,0 +1,77 @@
+"""APOC's exports and imports. A batch is exported, and imported under a new number, into any database."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from tests.long.campaign.model import Batch, Database, Write
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import Run
+
+#: An export and an import each have the whole text in the memory of one statement.
+NODES_MAX = 5_000
+CHARACTERS_MAX = 4 << 20
+BATCH = "MATCH (n:Item {batch: $batch})-[r:OF]->()"
+#: The formats do not keep the types of these properties. The import of JSON makes several of a point.
+TIDY = """YIELD nodes MATCH (n:Item {batch: $batch})
+    SET n.at = point({x: $batch, y: n.number}) REMOVE n.key, n.embedding, n.`at.crs`, n.`at.x`, n.`at.y`, n.`at.z`"""
+IMPORTS = {
+    "json": f"CALL apoc.import.json($data, {{cleanup: true}}) {TIDY}",
+    "graphml": f"CALL apoc.import.graphml($data, {{readLabels: true}}) {TIDY}",
+}
+
+
+def _pick_batch(run: Run) -> tuple[Database, int, Batch]:
+    return run.pick(
+        (database, number, batch)
+        for database in run.model.started()
+        for number, batch in database.certain().items()
+        if batch.nodes <= NODES_MAX and batch.nodes * batch.characters <= CHARACTERS_MAX
+    )
+
+
+def _export(run: Run, source: Database, form: str, query: str, keys: dict[str, Any]) -> str:
+    export = f"CALL apoc.export.{form}.query($query, null, $keys) YIELD data"
+    rows = run.read(export, {"query": query, "keys": keys | {"stream": True}}, db=source.name)
+    return "".join(data for [data] in rows)
+
+
+def _import(run: Run, number: int, batch: Batch, query: str, **texts: str) -> None:
+    target = run.pick(run.model.writable())
+    parameters = {"batch": number} | {name: text.encode() for name, text in texts.items()}
+    run.write(Write(target, number, None, batch, query, parameters, {"db": target.name}))
+
+
+@operation(2)
+def export_and_import_a_graph(run: Run) -> None:
+    (source, old, batch), new, form = _pick_batch(run), run.model.number(), run.pick(IMPORTS)
+    if form == "json":
+        export = f"""{BATCH} WITH collect(n) AS items, collect(r) AS loops
+            CALL apoc.export.json.data(items, loops, null, {{stream: true}}) YIELD data RETURN data"""
+        [[text]] = run.read(export, {"batch": old}, db=source.name)
+    else:
+        keys = {"params": {"batch": old}, "useTypes": True}
+        text = _export(run, source, form, f"{BATCH} RETURN n, r", keys)
+    # The number is the value of the property `batch`, and the end of the title.
+    text = re.sub(rf'(batch(?:":|">)?){old}\b', rf"\g<1>{new}", text)
+    _import(run, new, batch, IMPORTS[form], data=text)
+
+
+@operation()
+def export_and_import_tables(run: Run) -> None:
+    """The names of the exported columns are the header that the import reads."""
+    (source, old, batch), new = _pick_batch(run), run.model.number()
+    keys = {"params": {"batch": old, "new": new}, "batchSize": run.magnitude(1, 20_000)}
+    items, loops = (
+        _export(run, source, "csv", f"{BATCH} RETURN {columns}", keys)
+        for columns in (
+            "id(n) AS `:ID`, $new AS `batch:long`, n.number AS `number:long`, n.version AS `version:long`,"
+            " 'batch' + $new AS title, n.text AS text",
+            "id(startNode(r)) AS `:START_ID`, id(endNode(r)) AS `:END_ID`",
+        )
+    )
+    query = (
+        "CALL apoc.import.csv([{data: $items, labels: ['Item']}], [{data: $loops, type: 'OF'}], {})"
+    )
+    _import(run, new, batch, f"{query} {TIDY}", items=items, loops=loops)

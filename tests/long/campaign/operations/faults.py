@@ -1,0 +1,105 @@
+"""Faults of processes and disks. Each lasts for the next few steps, and there is one at a time."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from unittest.mock import patch
+
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import Finding, Run, Skip
+
+from samyama.testing import Node
+from samyama.testing.faults import DRAWERS, Fault
+from samyama.testing.faults.disk import FailingDisk, SmallDisk, has_compiler, may_mount
+
+#: The size of a disk that can be filled. It is in memory.
+DISK_MEGABYTES = 1_024
+
+
+def last_for_a_while(run: Run, undo: Callable[[], None]) -> None:
+    """Note that a fault has begun. When its time is over, ``undo`` is called, and all nodes must come back."""
+
+    def end() -> None:
+        run.trace("the fault ends")
+        undo()
+        run.may_be_down.clear()
+        run.wait_caught_up()
+        run.has_fault = False
+
+    run.has_fault = True
+    run.go_on(end)
+
+
+def disturb(run: Run, fault: Fault) -> None:
+    """Begin one of the faults of ``samyama.testing``. Its leader and followers are those of a drawn database."""
+    if len(run.cluster.nodes) == 1 and "follower" in fault.name:
+        raise Skip
+    if run.has_fault:
+        run.recover()
+    database = run.pick_group()
+    leader = run.cluster.leader(run.timeout_s, database=database)
+    run.trace(f"{fault.name}, while node {leader.id} leads {database}")
+    with patch.object(run.cluster, "leader", return_value=leader):
+        fault.begin(run.cluster, run.random)
+    run.may_be_down |= {node.id for node in getattr(fault, "nodes", ()) if not node.alive}
+    last_for_a_while(run, fault.end)
+
+
+@contextmanager
+def stopped(run: Run, node: Node | None = None) -> Iterator[Node]:
+    """Stop a node in order, by default any one, and start it again after the block."""
+    run.recover()
+    node = node or run.pick(run.cluster)
+    run.trace(f"node {node.id} is stopped")
+    run.may_be_down.add(node.id)
+    if code := node.stop(run.timeout_s):
+        raise Finding("a node has ended", f"node {node.id}, exit code {code} after SIGTERM")
+    yield node
+    node.start()
+    run.may_be_down.clear()
+    run.wait_caught_up()
+
+
+@operation(3)
+def kill_or_stop(run: Run) -> None:
+    disturb(run, run.pick(DRAWERS["kills"])())
+
+
+@operation(2)
+def pause(run: Run) -> None:
+    disturb(run, run.pick(DRAWERS["pauses"])())
+
+
+@operation()
+def break_a_disk(run: Run) -> None:
+    """The node may end, and must come back with a disk that works."""
+    if not has_compiler():
+        raise Skip
+    with stopped(run) as node:
+        disk = FailingDisk(node)
+    disk.fail(run.pick(["fdatasync", "fsync", "pwrite"]))
+    run.may_be_down.add(node.id)
+
+    def repair() -> None:
+        disk.remove()
+        node.kill()
+        node.start()
+
+    last_for_a_while(run, repair)
+
+
+@operation()
+def fill_a_disk(run: Run) -> None:
+    """The node moves to a small disk, which is then full for a while. It must not end."""
+    segment_bytes = run.settings.get("storage.segment_bytes", 0)
+    is_moved = any((node.directory / "data").is_mount() for node in run.cluster)
+    if is_moved or segment_bytes > (DISK_MEGABYTES << 20) // 16 or not may_mount():
+        raise Skip
+    with stopped(run) as node:
+        old = (node.directory / "data").rename(node.directory / "data-before")
+        disk = run.cleanup.enter_context(SmallDisk(node, DISK_MEGABYTES))
+        shutil.copytree(old, disk.directory, dirs_exist_ok=True)
+    disk.fill(run.pick([0, run.magnitude(4_096, 1 << 24)]))
+    last_for_a_while(run, disk.free)

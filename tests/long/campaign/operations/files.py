@@ -1,0 +1,134 @@
+"""Commands that take databases into files and out of them, and those that read the files of a node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from tests.long.campaign.drawing import draw_batch
+from tests.long.campaign.model import DEFAULT, Database
+from tests.long.campaign.operations.faults import stopped
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import Run, Skip
+
+#: These commands handle each node in Python, so they are only used on small databases.
+NODES_MAX = 5_000
+CHARACTERS_MAX = 4 << 20
+
+
+def _is_small(database: Database) -> bool:
+    nodes, characters = database.size()
+    return nodes <= NODES_MAX and characters <= CHARACTERS_MAX
+
+
+def keep_or_drop(run: Run, database: Database, is_complete: bool) -> None:
+    if not is_complete:
+        run.recover()
+        run.administer("DROP DATABASE $name IF EXISTS", name=database.name)
+        raise Skip
+    run.model.databases[database.name] = database
+    if not run.has_fault:
+        run.wait_caught_up()
+
+
+def _copy(run: Run, save: Callable[..., bool], load: Callable[..., bool]) -> None:
+    """Copy a database through a file. The copy may have or lack what is written in the meantime."""
+    source = run.pick(filter(_is_small, run.model.started()))
+    copy, before = Database(f"db{run.model.number()}"), source.batches.copy()
+    if run.has_fault:
+        run.recover()
+    if not save(source.name, f"{copy.name}.file"):
+        raise Skip
+    after = source.batches.copy()
+    copy.batches = {number: after[number] | before.get(number, {None}) for number in after}
+    copy.schema = dict(source.schema)
+    run.administer("CREATE DATABASE $name IF NOT EXISTS WAIT", name=copy.name)
+    keep_or_drop(run, copy, load(copy.name, f"{copy.name}.file"))
+
+
+@operation()
+def back_up_and_restore(run: Run) -> None:
+    uri = run.pick(run.cluster).neo4j_uri
+    _copy(
+        run,
+        lambda name, file: run.command(
+            "backup create", uri, "--logical", "--database", name, "--to", file
+        ),
+        lambda name, file: run.command("restore", file, "--into", uri, "--database", name),
+    )
+
+
+@operation(0.5)
+def dump_and_load(run: Run) -> None:
+    uri = run.pick(run.cluster).neo4j_uri
+    _copy(
+        run,
+        lambda name, file: run.command("dump", uri, "--database", name, "--to", file),
+        lambda name, file: run.command("shell", uri, "--database", name, "--file", file),
+    )
+
+
+def _import(run: Run, database: Database, *, is_large: bool) -> bool:
+    """All members must run for an import."""
+    if run.has_fault:
+        run.recover()
+    number = run.model.number()
+    batch = draw_batch(run, database, is_large=is_large)
+    database.batches[number] = {batch}
+    text, ids = "x" * batch.characters, range(batch.nodes)
+    header = ":ID,batch:int,number:int,version:int,title,at:point,text"
+    rows = "".join(f'{i},{number},{i},0,batch{number},"{{x:{number},y:{i}}}",{text}\n' for i in ids)
+    (run.directory / "n.csv").write_text(f"{header}\n{rows}")
+    (run.directory / "r.csv").write_text(":START_ID,:END_ID\n" + "".join(f"{i},{i}\n" for i in ids))
+    files = ["--nodes", "Item=n.csv", "--relationships", "OF=r.csv"]
+    # A row of CSV may have 4 MiB.
+    return run.command(
+        "import",
+        *[*files, "--to", run.cluster.uri, "--database", database.name],
+        may_refuse=batch.characters > 4_000_000,
+    )
+
+
+@operation()
+def import_files(run: Run) -> None:
+    database = Database(f"db{run.model.number()}")
+    keep_or_drop(run, database, _import(run, database, is_large=run.pick([False, True])))
+
+
+@operation(0.5)
+def migrate(run: Run) -> None:
+    """The source is not in the model, so that no client in the background writes to it."""
+    source, copy = (Database(f"db{run.model.number()}") for _ in range(2))
+    uri, is_done = run.cluster.uri, _import(run, source, is_large=False)
+    origin = [uri, "--source-database", source.name]
+    sides = [*origin, "--to", uri, "--database", copy.name]
+    # An election changes the bookmark, which the command takes for a write.
+    is_done = (
+        is_done
+        and run.command("migrate check", *origin, "--skip-roles")
+        and run.command("migrate copy", *sides, "--skip-roles", unless="has changed")
+        and run.command("migrate compare", *sides, unless="has changed")
+    )
+    run.administer("DROP DATABASE $name IF EXISTS", name=source.name)
+    copy.batches = source.batches
+    keep_or_drop(run, copy, is_done)
+
+
+@operation(0.5)
+def inspect_a_node(run: Run) -> None:
+    """The second implementation of the formats, in Python, accepts the files that a node has written."""
+    if not all(map(_is_small, run.model.databases.values())):
+        raise Skip
+    with stopped(run) as node:
+        data = node.directory / "data"
+        run.command("log verify", data)
+        snapshots = sorted(data.rglob("snap-" + "?" * 16 + "-" + "?" * 16))
+        database = DEFAULT if DEFAULT in run.model.databases else "system"
+        run.pick(
+            [
+                lambda: run.command("log graph", data, "--database", database),
+                lambda: run.command("log show", data, "--database", database),
+                lambda: run.command("config check", "--config", node.config_file),
+                lambda: run.command("config show", "--config", node.config_file),
+                *[lambda: run.command("snapshot show", snapshots[-1])] * bool(snapshots),
+            ]
+        )()

@@ -1,0 +1,400 @@
+"""Reads of the past, an archiver and copies from the change feed, between all other operations."""
+
+from __future__ import annotations
+
+import json
+import struct
+import subprocess
+import tempfile
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+from tests.cluster.history.archives import background
+from tests.long.campaign.model import ADMIN, Database
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
+from tests.support.mirror import GRAPH, Mirror, entities
+
+from samyama import Change, ChangeFeed, Point, SamyamaError, Vector
+from samyama._client.remote import Remote
+from samyama._ops.cluster.client import NodeUnreachable, Refused
+from samyama._transfer.archive import Archive, Until, layout, open_store
+from samyama._transfer.archive.store import Store
+from samyama._transfer.backup import BackupDamaged
+from samyama.testing.bolt import BoltConnection
+from samyama.testing.bolt.packstream import Structure
+
+ARCHIVE = "archive"
+#: With one of these, transactions may leave the history before they are read.
+LIMITS = {"history.bytes_max", "history.retention_ms", "limits.memory_bytes_max"}
+
+
+@dataclass
+class Moment:
+    database: Database
+    number: int
+    graph: Any
+    #: As a member has reported it at that transaction, if one has.
+    fingerprint: str | None
+    #: What the archive calls the database, if it had begun for it.
+    archived: layout.Database | None
+
+
+@dataclass
+class State:
+    moments: list[Moment] = field(default_factory=list)
+    #: For each database whose feed is read: the copy, the position, and the last transaction in the copy.
+    copies: dict[Database, tuple[Mirror, str, int]] = field(default_factory=dict)
+    archiver: ExitStack = field(default_factory=ExitStack)
+    process: subprocess.Popen[bytes] | None = None
+
+
+def _state(run: Run) -> State:
+    """The first operation of this kind starts an archiver, which runs to the end."""
+    if "history" not in run.kept:
+        run.kept["history"] = state = State()
+        run.cleanup.enter_context(state.archiver)
+        run.last_checks.append(lambda: _check_everything(run))
+        _archive_everything(run)
+        _start_archiver(run, state)
+    return run.kept["history"]
+
+
+def _start_archiver(run: Run, state: State) -> None:
+    log = state.archiver.enter_context((run.directory / "archiver.log").open("a"))
+    arguments = (
+        run.cluster.uri,
+        "--to",
+        run.directory / ARCHIVE,
+        "--interval",
+        "200ms",
+        "--snapshot-every",
+        "10s",
+    )
+    state.process = state.archiver.enter_context(
+        background("archive", *arguments, out=log, password=ADMIN.password)
+    )
+
+
+def _archive_everything(run: Run) -> None:
+    run.recover()
+    if not run.command(
+        "archive", run.cluster.uri, "--to", ARCHIVE, "--once", "--interval", "200ms"
+    ):
+        raise Skip
+
+
+def _may_be_gone(run: Run) -> bool:
+    return bool(LIMITS & run.settings.keys())
+
+
+def _existing(run: Run) -> list[Moment]:
+    return [one for one in _state(run).moments if one.database in run.model.databases.values()]
+
+
+def _store(run: Run) -> Store:
+    return open_store(str(run.directory / ARCHIVE))
+
+
+def _restorable(run: Run) -> list[Moment]:
+    """Return the moments that the archive must have, now that it is up to date.
+
+    The last writes of a dropped database can be lost with the archiver or a node, so it must have what ``STATUS`` says.
+    A transaction number means the newest database with a name.
+    """
+    status = layout.read_status(_store(run))
+    newest = {one.name: one for one in sorted({*status, *layout.list_timelines(_store(run))})}
+    promised = {one: done.last for one, done in status.items() if one in newest.values()}
+    return [
+        one
+        for one in _state(run).moments
+        if one.archived
+        and (
+            one.database in run.model.databases.values()
+            or one.number <= promised.get(one.archived, -1)
+        )
+    ]
+
+
+@operation(5)
+def note_a_moment(run: Run) -> None:
+    state, database = _state(run), run.pick(run.model.started())
+    progress: dict[layout.Database, layout.Progress] = {}
+    with suppress(NodeUnreachable, OSError, BackupDamaged):
+        groups = {
+            one.name: one.group for one in run.pick(run.cluster).status(database="system").listed
+        }
+        own = (database.name, groups.get(database.name))
+        progress = {
+            one: done for one, done in layout.read_status(_store(run)).items() if one == own
+        }
+
+    def read(connection: BoltConnection) -> Any:
+        connection.begin(db=database.name, **LINEARIZABLE)
+        return connection.run("CALL samyama.history.range() YIELD latest").rows[0][
+            0
+        ], connection.run(GRAPH).rows
+
+    if (outcome := run.send(read)).told != "acknowledged":
+        raise Skip
+    (number, rows), fingerprint = outcome.value, None
+    with suppress(NodeUnreachable):
+        copy = run.pick(run.cluster).status(database=database.name)
+        fingerprint = (
+            copy.fingerprint if copy.transaction_number == number and not run.has_fault else None
+        )
+    archived = next((one for one, done in progress.items() if done.last <= number), None)
+    state.moments.append(Moment(database, number, entities(rows), fingerprint, archived))
+
+
+def _graph_at(run: Run, name: str, number: int) -> Any:
+    read = run.statement(
+        GRAPH,
+        db=name,
+        mode="r",
+        tx_metadata={"samyama.read": "linearizable", "samyama.as_of": number},
+    )
+    if (
+        outcome := run.send(read, expected="HistoryNotKept" if _may_be_gone(run) else None)
+    ).told != "acknowledged":
+        raise Skip
+    return entities(outcome.value)
+
+
+def _plain(graph: Any) -> Any:
+    """The feed and the tests' own client have different classes for points and vectors."""
+
+    def plain(value: Any) -> Any:
+        if isinstance(value, Point):
+            return (value.srid, value.x, value.y)
+        if isinstance(value, Vector):
+            assert value.coordinate_type == "FLOAT32", "the campaign writes no others"
+            return (b"\xc6", struct.pack(f">{len(value.coordinates)}f", *value.coordinates))
+        return tuple(value.fields) if isinstance(value, Structure) else value
+
+    return {
+        key: (names, {name: plain(value) for name, value in values.items()}, ends)
+        for key, (names, values, ends) in graph.items()
+    }
+
+
+def _compare(found: Any, expected: Any, what: str) -> None:
+    found, expected = _plain(found), _plain(expected)
+    if found != expected:
+        wrong = [
+            key for key in found.keys() | expected.keys() if found.get(key) != expected.get(key)
+        ]
+        raise Finding(
+            "wrong content", f"{what}: {len(wrong)} entities differ, such as {sorted(wrong)[:5]}"
+        )
+
+
+@operation(4)
+def read_the_past(run: Run) -> None:
+    moment = run.pick(one for one in _existing(run) if not one.database.is_stopped)
+    _compare(
+        _graph_at(run, moment.database.name, moment.number),
+        moment.graph,
+        f"the past at {moment.number}",
+    )
+
+
+def _check_and_drop(run: Run, name: str, moment: Moment) -> None:
+    try:
+        _compare(
+            entities(run.read(GRAPH, db=name)),
+            moment.graph,
+            f"the copy of transaction {moment.number}",
+        )
+    finally:
+        run.administer("DROP DATABASE $name IF EXISTS", name=name)
+
+
+@operation()
+def copy_a_moment(run: Run) -> None:
+    moment = run.pick(
+        one for one in _existing(run) if not one.database.is_stopped and not one.database.topology
+    )
+    run.recover()
+    _graph_at(run, moment.database.name, moment.number)
+    parameters = {
+        "name": f"past{run.model.number()}",
+        "source": moment.database.name,
+        "number": moment.number,
+    }
+    create = run.statement(
+        "CREATE DATABASE $name OPTIONS {copyOf: $source, asOf: $number} WAIT",
+        parameters,
+        db="system",
+    )
+    if (
+        run.send(create, expected="HistoryNotKept" if _may_be_gone(run) else None).told
+        != "acknowledged"
+    ):
+        run.administer("DROP DATABASE $name IF EXISTS", name=parameters["name"])
+        raise Skip
+    _check_and_drop(run, str(parameters["name"]), moment)
+
+
+@operation(2)
+def restore_a_moment(run: Run) -> None:
+    run.pick(one for one in _state(run).moments if one.archived)
+    _archive_everything(run)
+    moment, name = run.pick(_restorable(run)), f"past{run.model.number()}"
+    run.command("history", ARCHIVE, "--database", moment.database.name)
+    arguments = (
+        "--into",
+        run.cluster.uri,
+        "--database",
+        moment.database.name,
+        "--until",
+        moment.number + 1,
+        "--as",
+        name,
+    )
+    if not run.command(
+        "restore",
+        ARCHIVE,
+        *arguments,
+        "--timeout-s",
+        int(run.timeout_s),
+        may_refuse=_may_be_gone(run),
+    ):
+        run.administer("DROP DATABASE $name IF EXISTS", name=name)
+        raise Skip
+    _check_and_drop(run, name, moment)
+
+
+@operation()
+def kill_the_archiver(run: Run) -> None:
+    state = _state(run)
+    state.archiver.close()
+    state.process = None
+    run.go_on(lambda: run.last_checks and state.process is None and _start_archiver(run, state))
+
+
+class _AnyMember:
+    """Each session is with another member."""
+
+    def __init__(self, run: Run, stack: ExitStack) -> None:
+        self._uris, self._stack = [f"bolt://{node.bolt}" for node in run.cluster], stack
+        run.random.shuffle(self._uris)
+
+    def session(self, **options: Any) -> Any:
+        self._uris.append(self._uris.pop(0))
+        self._stack.close()
+        self._stack.callback((remote := Remote(self._uris[0], "campaign")).close)
+        return remote.session(**options)
+
+
+def _follow(run: Run, database: Database) -> None:
+    """Take the changes so far, and compare the copy with the graph at its last transaction."""
+    copies = _state(run).copies
+    mirror, position, number = copies.pop(database, (Mirror(), "copy", -1))
+    with ExitStack() as stack:
+        try:
+            retry_s = 1 if run.has_fault else run.timeout_s
+            feed = ChangeFeed(
+                _AnyMember(run, stack),
+                database=database.name,
+                after=position,
+                follow=False,
+                retry_s=retry_s,
+            )
+            for batch in feed.batches():
+                number = _apply(mirror, batch, number)
+                copies[database] = (mirror, feed.position, number)
+        except (SamyamaError, OSError) as error:
+            run.trace(f"the feed of {database.name}: {error}")
+            word = getattr(error, "code", "").rpartition(".")[2]
+            if word in ("ScanFailure", "HistoryNotKept") and _may_be_gone(run):
+                copies.pop(database, None)
+            elif word in ("ScanFailure", "InvalidIdentifier") or not (
+                run.has_fault or word in run.refusals()
+            ):
+                raise Finding("the feed has failed", f"{database.name}: {word} {error}") from None
+            elif position != "copy":
+                copies.setdefault(database, (mirror, position, number))
+            raise Skip from None
+    copies[database] = (mirror, feed.position, number)
+    if number >= 0:
+        _compare(
+            mirror.entities,
+            _graph_at(run, database.name, number),
+            f"the copy from the feed at {number}",
+        )
+
+
+def _apply(mirror: Mirror, changes: list[Change], number: int) -> int:
+    for change in changes:
+        try:
+            mirror.apply(change.event, change.metadata.get("captureMode", "FULL"))
+        except AssertionError as error:
+            raise Finding(
+                "wrong change", f"transaction {change.tx_id}: {str(error)[:1_000]}"
+            ) from None
+        number = change.tx_id
+    return number
+
+
+@operation(5)
+def follow_changes(run: Run) -> None:
+    state, database = _state(run), run.pick(run.model.started())
+    if database not in state.copies:
+        run.recover()
+        mode = run.pick(["FULL", "DIFF"])
+        run.administer(
+            "ALTER DATABASE $name SET OPTION txLogEnrichment $mode", name=database.name, mode=mode
+        )
+    _follow(run, database)
+
+
+@operation()
+def print_changes(run: Run) -> None:
+    database = run.pick(one for one in _state(run).copies if one in run.model.started())
+    run.recover()
+    arguments = (
+        "--database",
+        database.name,
+        "--from",
+        "earliest",
+        "--once",
+        "--select",
+        json.dumps({"select": "r"}),
+    )
+    run.command(
+        "changes", run.pick(run.cluster).neo4j_uri, *arguments, may_refuse=_may_be_gone(run)
+    )
+
+
+def _check_everything(run: Run) -> None:
+    """The archive has the fingerprint of every moment, and every copy from the feed is up to date."""
+    state = _state(run)
+    if state.process is not None and state.process.poll() == 70:
+        raise Finding(
+            "the archiver has ended", (run.directory / "archiver.log").read_text()[-2_000:]
+        )
+    state.archiver.close()
+    run.last_checks = []
+    _archive_everything(run)
+    run.command("backup verify", ARCHIVE, may_refuse=_may_be_gone(run))
+    archive = Archive(_store(run), lambda _: None)
+    for moment in (one for one in _restorable(run) if one.fingerprint):
+        with tempfile.TemporaryDirectory() as directory:
+            try:
+                saved = archive.as_backup(
+                    Path(directory), Until(moment.number + 1), moment.database.name
+                )
+            except (BackupDamaged, Refused) as error:
+                if _may_be_gone(run):
+                    continue
+                raise Finding("a moment is not in the archive", str(error)) from None
+            if saved.graphs[moment.database.name].fingerprint != moment.fingerprint:
+                raise Finding(
+                    "wrong content", f"{moment.database.name} at {moment.number} in the archive"
+                )
+    for database in [one for one in state.copies if one in run.model.started()]:
+        with suppress(Skip):
+            _follow(run, database)

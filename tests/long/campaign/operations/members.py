@@ -1,0 +1,149 @@
+"""The commands with which an operator looks at the members of a cluster, and changes them."""
+
+from __future__ import annotations
+
+import shutil
+
+from tests.long.campaign.check import check_everything
+from tests.long.campaign.operations.faults import stopped
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
+
+from samyama.testing import Node
+
+
+def _addresses(run: Run) -> list[str]:
+    return [node.http for node in run.cluster]
+
+
+def _start_spare(run: Run) -> Node:
+    if not run.cluster.spares:
+        raise Skip
+    if run.has_fault:
+        run.recover()
+    return run.cluster.start_spare(run.timeout_s)
+
+
+def _options(run: Run) -> list[object]:
+    return [*_addresses(run), "--timeout", run.timeout_s]
+
+
+def _has_stopped(run: Run) -> bool:
+    """A stopped database cannot leave a node, so the removal of that node is refused."""
+    return bool(run.model.stopped())
+
+
+def _note_members(run: Run) -> None:
+    """Stop the process of a node that was removed or not added, as an operator would."""
+    before = list(run.cluster)
+    run.cluster.note_members()
+    for node in [*before, *run.cluster.spares]:
+        if node.alive and node not in run.cluster:
+            node.stop(run.timeout_s)
+    run.wait_caught_up()
+
+
+@operation(2)
+def add_member(run: Run) -> None:
+    new = _start_spare(run)
+    run.command("cluster add", new.http, *_options(run))
+    _note_members(run)
+
+
+@operation()
+def replace_member(run: Run) -> None:
+    new, old = _start_spare(run), run.pick(run.cluster)
+    arguments = [old.id, new.http, *_options(run)]
+    if not run.command("cluster replace", *arguments, may_refuse=_has_stopped(run)):
+        # The new node runs by now, so it is added, and the old one stays.
+        run.command("cluster add", new.http, *_options(run))
+    _note_members(run)
+
+
+def _can_be_lost(run: Run, node: Node) -> bool:
+    """Return whether every database has a majority of voters without the node."""
+    for name in ["system", *run.model.databases]:
+        members = run.cluster.leader(run.timeout_s, database=name).status(name).members
+        voters = [member.id for member in members if member.voter]
+        if node.id in voters and len(voters) < 3:
+            return False
+    return True
+
+
+@operation()
+def wipe_member(run: Run) -> None:
+    """The node is started under its old id on an empty disk. It must be refused, and is then replaced."""
+    check_everything(run)
+    old = run.pick(run.cluster)
+    data = old.directory / "data"
+    if _has_stopped(run) or data.is_mount() or not _can_be_lost(run, old):
+        raise Skip
+    new = _start_spare(run)
+    run.trace(f"the disk of node {old.id} is wiped")
+    run.may_be_down.add(old.id)
+    old.kill()
+    shutil.rmtree(data)
+    old.start()
+    refusals = (f"node {old.id} was here before with another disk", "ids are used once")
+    run.wait(
+        "a wiped node is not refused",
+        lambda: None if any(one in old.log_text() for one in refusals) else old.log_tail(),
+    )
+    run.command("cluster replace", old.id, new.http, *_options(run))
+    _note_members(run)
+    run.may_be_down.clear()
+
+
+@operation()
+def remove_member(run: Run) -> None:
+    if len(run.cluster.nodes) == 1:
+        raise Skip
+    if run.has_fault:
+        run.recover()
+    old = run.pick(run.cluster)
+    run.command("cluster remove", old.id, *_options(run), may_refuse=_has_stopped(run))
+    _note_members(run)
+
+
+@operation()
+def transfer_leader(run: Run) -> None:
+    """It is refused if the member leads already, or an election comes in between."""
+    node, which = run.pick(run.cluster), run.pick([[], ["--database", run.pick_group()]])
+    run.command("cluster transfer-leader", node.id, *which, *_addresses(run), may_refuse=True)
+
+
+@operation()
+def restart_if_it_can_stop(run: Run) -> None:
+    """After the answer yes, every database goes on without the node."""
+    run.recover()
+    node = run.pick(run.cluster)
+    if run.command("cluster can-stop", node.id, *_addresses(run), may_refuse=True):
+        with stopped(run, node):
+            for database in run.model.started():
+                run.send(
+                    run.statement("MATCH (n) RETURN count(n)", db=database.name, **LINEARIZABLE)
+                )
+
+
+@operation(0.3)
+def rebuild_a_healthy_copy(run: Run) -> None:
+    """Only a quarantined copy may be given up, and nothing in the campaign is a reason for a quarantine."""
+    name, node = run.pick(["system", *run.model.databases]), run.pick(run.cluster)
+    if run.command("cluster rebuild", name, node.id, *_addresses(run), may_refuse=True):
+        raise Finding("no error", f"the copy of {name} on node {node.id} was rebuilt")
+
+
+@operation()
+def ask_for_verdicts(run: Run) -> None:
+    """A cluster that the campaign finds in order is in order for the commands, too, if the machine lets it answer."""
+    check_everything(run)
+    nodes = _addresses(run)
+    verdict = run.pick(
+        [
+            lambda: run.command("cluster wait", *nodes, may_refuse=True),
+            lambda: run.command("cluster status", *nodes, may_refuse=True),
+            lambda: run.command("cluster verify", *nodes, may_refuse=True),
+            lambda: run.command("cluster members", *nodes, may_refuse=True),
+        ]
+    )
+    run.wait("wrong verdict", lambda: None if verdict() else "the trace has the answers")

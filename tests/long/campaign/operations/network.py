@@ -1,0 +1,27 @@
+"""Faults of the connections between the nodes. In a run with these operations, the connections go through proxies."""
+
+from __future__ import annotations
+
+from tests.long.campaign.operations.faults import disturb
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import Run, Skip
+
+from samyama.testing.faults import DRAWERS
+
+
+def _disturb(run: Run, kind: str) -> None:
+    fault = run.pick(DRAWERS[kind])()
+    # In a ring of three nodes, each reaches all others.
+    if not run.cluster.has_links or len(run.cluster.nodes) < (5 if fault.name == "ring" else 3):
+        raise Skip
+    disturb(run, fault)
+
+
+@operation()
+def partition(run: Run) -> None:
+    _disturb(run, "partitions")
+
+
+@operation()
+def disturb_links(run: Run) -> None:
+    _disturb(run, "links")

@@ -1,0 +1,109 @@
+"""Databases as tables: exports, reads in partitions, and writes of partitions that are repeated."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+
+import pyarrow as pa
+from tests.long.campaign.check import check_rows
+from tests.long.campaign.drawing import CREATE, draw_batch, new_batch
+from tests.long.campaign.model import ADMIN, Database
+from tests.long.campaign.operations.files import keep_or_drop
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import FAULT_TIMEOUT_S, Finding, Run, Skip
+
+from samyama import SamyamaError
+from samyama.tables import Server, TableReader, TableWriter
+
+#: These say how long a node without a majority lets a request wait.
+WAIT_SETTINGS = ("reads.timeout_ms", "limits.commit_timeout_ms")
+WAIT_MS_MAX = 10_000
+
+
+@contextmanager
+def _server(run: Run, database: Database) -> Iterator[Server]:
+    """Give the address of a database. An error in the block is a finding, unless a fault or a limit explains it."""
+    if not any(node.alive for node in run.cluster):
+        raise Skip
+    # This client waits as long as the node does, and a fault does not end before the step.
+    if run.has_fault and any(run.settings.get(name, 0) > WAIT_MS_MAX for name in WAIT_SETTINGS):
+        raise Skip
+    retry_s = FAULT_TIMEOUT_S if run.has_fault else run.timeout_s
+    try:
+        yield Server(run.cluster.uri, database.name, ADMIN.name, ADMIN.password, retry_s=retry_s)
+    except (SamyamaError, OSError, ValueError) as error:
+        run.trace(repr(error))
+        word = getattr(error, "code", "").rpartition(".")[2]
+        if run.has_fault or word in ("HistoryNotKept", *run.refusals()):
+            raise Skip from None
+        raise Finding(f"unexpected {word or type(error).__name__}", str(error)) from None
+
+
+def _since(before: Database, database: Database) -> Database:
+    """Return what a read may show, if writes in the background have begun or ended since ``before``."""
+    after = database.batches.copy()
+    batches = {n: states | before.batches.get(n, {None}) for n, states in after.items()}
+    return replace(database, batches=batches)
+
+
+@operation()
+def export_and_import(run: Run) -> None:
+    source, name = run.pick(run.model.started()), f"db{run.model.number()}"
+    before = replace(source, batches=source.batches.copy())
+    if run.has_fault:
+        run.recover()
+    uri = run.pick(run.cluster).neo4j_uri
+    if not run.command("export", uri, "--database", source.name, "--to", name):
+        raise Skip
+    copy = Database(name, batches=_since(before, source).batches, schema=dict(source.schema))
+    keep_or_drop(run, copy, run.command("import", "--from", name, "--to", uri, "--database", name))
+
+
+@operation(2)
+def read_in_partitions(run: Run) -> None:
+    """The nodes and the relationships of all partitions together are one state that the model allows."""
+    database, count = run.pick(run.model.started()), run.magnitude(1, 16)
+    before = replace(database, batches=database.batches.copy())
+    run.trace(f"{count} partitions of {database.name}")
+
+    def rows(reader: TableReader, *names: str) -> list[dict[str, object]]:
+        narrow = reader.select([name for name in names if name in reader.schema.names])
+        return pa.concat_tables(map(narrow.read, narrow.partitions(count))).to_pylist()
+
+    with _server(run, database) as server:
+        items = TableReader(server, label="Item")
+        nodes = rows(items, ":ID", "batch", "text", "version")
+        relationships = rows(TableReader(server, type="OF", as_of=items.as_of), ":START_ID")
+    degrees = Counter(row[":START_ID"] for row in relationships)
+    counts: Counter[tuple[object, int, object]] = Counter()
+    loops = counts.copy()
+    for node in nodes:
+        state = node["batch"], len(str(node["text"])), node["version"]
+        counts[state] += 1
+        loops[state] += degrees[node[":ID"]]
+    found = [[state[0], counts[state], *state[1:], loops[state]] for state in counts]
+    check_rows(_since(before, database), found, "in partitions")
+
+
+@operation(2)
+def write_a_partition_twice(run: Run) -> None:
+    """Each row creates a batch of the model. The first attempt stops midway."""
+    database = run.pick(run.model.writable())
+    writes = [
+        new_batch(run, database, draw_batch(run, database), ("", {}))
+        for _ in range(run.magnitude(1, 12))
+    ]
+    rows = [pa.RecordBatch.from_pylist([one.parameters]) for one in writes]
+    statement = f"UNWIND $rows AS row {CREATE.replace('$', 'row.')}"
+    batch_rows, stop = run.magnitude(1, 4), run.random.randint(0, len(rows))
+    run.trace(f"batches {[one.batch for one in writes]} into {database.name}, as a partition")
+
+    with _server(run, database) as server:
+        writer = TableWriter(server, statement, batch_rows=batch_rows)
+        writer.write(0, rows[:stop])
+        writer.write(0, rows)
+    for one in writes:
+        one.note("acknowledged")

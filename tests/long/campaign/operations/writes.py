@@ -1,0 +1,204 @@
+"""Writes, small and large, in every way in which a client can send them; and reads of what they have written."""
+
+from __future__ import annotations
+
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+
+from neo4j.exceptions import DriverError, Neo4jError
+from tests.cluster.query_api.client import QueryConnection
+from tests.cluster.sockets.web_socket import WebConnection
+from tests.long.campaign.check import check_everything, check_rows
+from tests.long.campaign.drawing import CREATE, draw_address, draw_batch, draw_write, new_batch
+from tests.long.campaign.model import ADMIN, CONTENT, Batch, Write
+from tests.long.campaign.registry import operation
+from tests.long.campaign.run import Run, Skip
+
+from samyama.testing import told_by
+from samyama.testing.bolt import BoltConnection
+
+
+@operation(2)
+def write(run: Run) -> None:
+    run.write(draw_write(run))
+
+
+@operation(2)
+def write_much(run: Run) -> None:
+    run.write(draw_write(run, is_large=True))
+
+
+@operation(0.5)
+def fill_every_database(run: Run) -> None:
+    for database in run.model.writable():
+        run.write(new_batch(run, database, draw_batch(run, database), draw_address(run, database)))
+
+
+@operation(2)
+def write_pipelined(run: Run) -> None:
+    run.write_pipelined([draw_write(run) for _ in range(run.magnitude(2, 40))])
+
+
+@operation(2)
+def write_in_a_transaction(run: Run) -> None:
+    """An explicit transaction is committed or rolled back."""
+    database = run.pick(run.model.writable())
+    address, commits = draw_address(run, database), run.random.random() < 0.8
+    sizes = [run.random.random() < 0.1 for _ in range(run.magnitude(1, 5))]
+    writes = [draw_write(run, database, address, is_large=is_large) for is_large in sizes]
+    isolation = {"samyama.isolation": run.pick(["serializable", "snapshot"])}
+
+    def transaction(connection: BoltConnection) -> None:
+        connection.begin(**address[1], tx_metadata=isolation)
+        for one in writes:
+            run.statement(one.query, one.parameters)(connection)
+        connection.commit() if commits else connection.rollback()
+
+    outcome = run.send(
+        transaction, kind=run.pick([BoltConnection, BoltConnection, QueryConnection])
+    )
+    for one in writes:
+        one.note(outcome.told if commits else "refused")
+
+
+@operation(0.5)
+def write_after_a_statement_for_another_database(run: Run) -> None:
+    """A write without USE is refused, or it takes effect in the database that BEGIN has named."""
+    database = run.pick(run.model.writable())
+    # USE needs a node that keeps both databases.
+    other = run.pick(one for one in run.model.writable() if one is database or not one.topology)
+    write = draw_write(run, database, ("", {"db": database.name}))
+    first = run.pick(
+        [f"USE {other.name} RETURN 1", "DROP ROLE nobody IF EXISTS", "USE system SHOW USERS"]
+    )
+    first = run.pick(["", "EXPLAIN "]) + first
+
+    def transaction(connection: BoltConnection) -> None:
+        connection.begin(**write.extra)
+        run.statement(first)(connection)
+        run.statement(write.query, write.parameters)(connection)
+        connection.commit()
+
+    write.note(run.send(transaction, expected="AccessMode").told)
+
+
+@operation()
+def write_in_batches(run: Run) -> None:
+    """Each batch is a transaction of its own, so any of them may be there after an error."""
+    database = run.pick(run.model.writable())
+    batch, address = draw_batch(run, database), ("", {"db": database.name})
+    writes = [new_batch(run, database, batch, address) for _ in range(run.magnitude(2, 10))]
+    inner = CREATE.replace("$batch", "batch")
+    write = f"CALL (batch) {{ WITH batch WHERE NOT EXISTS {{ (:Item {{batch: batch}}) }} {inner} }}"
+    batched = f"{write} IN TRANSACTIONS OF 1 ROW" + run.pick(["", " ON ERROR RETRY FOR 1 SECOND"])
+    # The first stage writes one batch, and the second one finds it and writes the others.
+    rest = "WITH count(*) AS done UNWIND $batches AS batch"
+    query = run.pick(
+        [
+            f"UNWIND $batches AS batch {batched}",
+            f"WITH $batches[0] AS batch {batched} {rest} {batched}",
+            f"WITH $batches[0] AS batch {write} {rest} {batched}",
+        ]
+    )
+    parameters = writes[0].parameters | {"batches": [one.batch for one in writes]}
+    if run.send(run.statement(query, parameters, db=database.name)).told == "acknowledged":
+        for one in writes:
+            one.note("acknowledged")
+
+
+@operation(0.5)
+def iterate(run: Run) -> None:
+    """A Python procedure commits the batches. The statement also succeeds if some of them fail."""
+    database = run.pick(run.model.writable())
+    batch, address = draw_batch(run, database), ("", {"db": database.name})
+    writes = [new_batch(run, database, batch, address) for _ in range(run.magnitude(2, 10))]
+    query = (
+        "CALL apoc.periodic.iterate('UNWIND $batches AS batch RETURN batch', $action, {batchSize: 1, params: $params})"
+        " YIELD failedBatches RETURN failedBatches"
+    )
+    parameters = {
+        "action": "WITH batch WHERE NOT EXISTS { (:Item {batch: batch}) } "
+        + CREATE.replace("$batch", "batch"),
+        "params": writes[0].parameters | {"batches": [one.batch for one in writes]},
+    }
+    answer = run.send(run.statement(query, parameters, db=database.name))
+    if answer.told == "acknowledged" and answer.value[0][0] == 0:
+        for one in writes:
+            one.note("acknowledged")
+
+
+@operation(0.5)
+def load_csv(run: Run) -> None:
+    database = run.pick(run.model.writable())
+    batch, number = draw_batch(run, database), run.model.number()
+    rows = [f'{i},"{"x" * batch.characters}"\n' for i in range(batch.nodes)]
+    (run.directory / "csv" / f"{number}.csv").write_text("".join(rows))
+    query = (
+        "LOAD CSV FROM $url AS row CREATE (n:Item {batch: $batch, number: toInteger(row[0]),"
+        " version: 0, text: row[1], title: 'batch' + $batch, at: point({x: $batch, y: 1})})-[:OF]->(n)"
+    )
+    parameters = {"url": f"file:///{number}.csv", "batch": number}
+    run.write(Write(database, number, None, batch, query, parameters, {"db": database.name}))
+
+
+@operation(0.5)
+def write_from_a_web_page(run: Run) -> None:
+    run.write(draw_write(run), kind=WebConnection)
+
+
+@operation()
+def write_over_http(run: Run) -> None:
+    run.write(draw_write(run), kind=QueryConnection)
+
+
+@operation()
+def write_with_the_driver(run: Run) -> None:
+    """Neo4j's driver finds the nodes of the database by their routing tables, and repeats what was refused."""
+    if run.has_fault:
+        raise Skip  # The driver would wait for a paused node for minutes.
+    database = run.pick(run.model.writable())
+    one = draw_write(run, database, ("", {}))
+    options = {"auth": (ADMIN.name, ADMIN.password), "max_transaction_retry_time": 5}
+    with run.cluster.driver(**options) as driver:
+        try:
+            driver.execute_query(one.query, one.parameters, database_=database.name)
+            one.note("acknowledged")
+        except (DriverError, Neo4jError) as error:
+            run.trace(repr(error))
+            one.note(told_by(error)[0])
+
+
+@operation()
+def write_in_the_background(run: Run) -> None:
+    """Another client creates batches while the next steps are taken, whatever these do to its database."""
+    database, is_over = run.pick(run.model.writable()), threading.Event()
+    # Any error is allowed for this client, as during a fault, and it does not mind nodes that end.
+    other = replace(run, has_fault=True, may_be_down=set(range(100)), trace=lambda _: None)
+
+    def keep_writing() -> None:
+        while not is_over.wait(0.03):
+            other.write(new_batch(other, database, Batch(2, 10), ("", {"db": database.name})))
+
+    thread = run.cleanup.enter_context(ThreadPoolExecutor(1))
+    run.cleanup.callback(is_over.set)
+    writing = thread.submit(keep_writing)
+    run.go_on(lambda: (is_over.set(), writing.result()))
+
+
+@operation()
+def read(run: Run) -> None:
+    """A linearizable read, or one under a lease, shows all that was acknowledged."""
+    database = run.pick(run.model.started())
+    use, extra = draw_address(run, database)
+    level = {"samyama.read": run.pick(["linearizable", "lease"])}
+    before = database.batches.copy()
+    rows = run.read(use + CONTENT, **extra, tx_metadata=level)
+    # A write in the background may have begun or ended in the meantime.
+    batches = {n: states | before.get(n, {None}) for n, states in database.batches.copy().items()}
+    check_rows(replace(database, batches=batches), rows, "in a read")
+
+
+@operation()
+def check(run: Run) -> None:
+    check_everything(run)

@@ -1,0 +1,62 @@
+"""What a seed stands for: the size of a cluster, its settings, and a list of steps.
+
+A seed draws only a few kinds of operations, and leaves out some operations of these. The remaining ones then meet
+often, which finds more than drawing from all of them (Groce and others, "Swarm Testing", 2012).
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection
+from dataclasses import dataclass
+from random import Random
+from typing import Any
+
+from tests.long.campaign.registry import Operation, operations
+from tests.long.campaign.settings import draw_settings
+
+__all__ = ["STEPS", "Plan", "draw_plan"]
+
+STEPS = 40
+SIZES = (1, 1, 1, 3, 3, 3, 3, 3, 3, 5)
+#: How likely a run is to have a kind of operations. Without data nothing can be lost, and moving them is dangerous.
+CHANCE = 0.25
+CHANCES = {"writes": 1.0, "databases": 0.6}
+#: The share of the operations of a kind that a run uses.
+SHARE = 0.8
+
+
+@dataclass(frozen=True)
+class Plan:
+    seed: int
+    nodes: int
+    #: Those that differ from their defaults.
+    settings: dict[str, Any]
+    #: The name of each operation, with the seed of its choices.
+    steps: list[tuple[str, int]]
+
+
+def draw_plan(seed: int, steps: int = STEPS, always: Collection[str] = ()) -> Plan:
+    """Return the plan of a seed. It stays the same as long as the operations and the drawn settings do.
+
+    ``always`` names kinds of operations that the plan has in any case.
+    """
+    random = Random(seed)
+    nodes, settings = random.choice(SIZES), draw_settings(random)
+    kinds: dict[str, list[Operation]] = defaultdict(list)
+    for one in operations().values():
+        kinds[one.kind].append(one)
+    drawn = [
+        kind for kind in kinds if random.random() < CHANCES.get(kind, CHANCE) or kind in always
+    ]
+    used = [
+        [one for one in kinds[kind] if random.random() < SHARE] or kinds[kind] for kind in drawn
+    ]
+    # Some runs consist mostly of one kind.
+    shares = [random.choice([1, 1, 5]) for _ in drawn]
+    # The first steps make some databases with data, so that the others have something to work with.
+    names = ["create_database"] * random.randint(1, 3) + ["fill_every_database"]
+    while len(names) < steps:
+        [kind] = random.choices(used, shares)
+        names.append(random.choices(kind, [one.weight for one in kind])[0].name)
+    return Plan(seed, nodes, settings, [(name, random.getrandbits(32)) for name in names])

@@ -1,0 +1,172 @@
+"""Carries out a plan on a cluster of real processes, and shrinks a plan that has found something."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import time
+import traceback
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing, contextmanager, suppress
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from random import Random
+from unittest.mock import patch
+
+from tests.cluster.security.certificates import Files
+from tests.long.campaign.check import check_everything
+from tests.long.campaign.model import ADMIN
+from tests.long.campaign.plan import Plan
+from tests.long.campaign.registry import operations
+from tests.long.campaign.run import Finding, Run, Skip
+from tests.long.campaign.settings import FILES, by_section
+
+from samyama.testing import Cluster, StartFailed, Timeout
+
+__all__ = ["TIMEOUT_S", "Result", "play", "shrink"]
+
+TIMEOUT_S = 120.0
+SPARES = 3
+PROCEDURES = """
+[[procedure]]
+signature = "campaign.raise(batch :: INTEGER) :: VOID"
+mode = "WRITE"
+body = "MATCH (n:Item {batch: batch}) SET n.version = n.version + 1"
+"""
+
+
+@dataclass
+class Result:
+    plan: Plan
+    #: The operations that were carried out and not skipped, in order.
+    done: list[str] = field(default_factory=list)
+    #: The number of steps that were begun.
+    begun: int = 0
+    #: Both are empty if nothing was found.
+    kind: str = ""
+    finding: str = ""
+    elapsed_s: float = 0.0
+
+
+def play(
+    plan: Plan, directory: Path, timeout_s: float = TIMEOUT_S, *, is_verbose: bool = False
+) -> Result:
+    """Carry out a plan. ``directory`` is emptied first; it is kept, with a trace and all files, after a finding."""
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(parents=True)
+    result, began = Result(plan), time.monotonic()
+    with (directory / "trace.txt").open("w", buffering=1) as file:
+
+        def trace(line: str) -> None:
+            line = f"{time.monotonic() - began:6.1f} {line}"
+            print(line, file=file)
+            if is_verbose:
+                print(line)
+
+        try:
+            with _started(plan, directory.resolve(), timeout_s) as run:
+                run.trace = lambda line: trace(f"    {line}")
+                _take_steps(run, result, trace)
+        except Finding as finding:
+            result.kind, result.finding = finding.kind, str(finding)
+        except (StartFailed, Timeout) as error:
+            result.kind, result.finding = type(error).__name__, str(error)
+        except Exception:
+            result.kind, result.finding = "bug of the campaign", traceback.format_exc()
+        trace(result.finding)
+    if not result.kind:
+        shutil.rmtree(directory)
+    result.elapsed_s = time.monotonic() - began
+    return result
+
+
+def _take_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
+    known = operations()
+    for name, seed in result.plan.steps:
+        result.begun += 1
+        trace(f"step {result.begun}: {name}")
+        run.random = Random(seed)
+        try:
+            known[name].function(run)
+            result.done.append(name)
+        except Skip:
+            run.trace("skipped")
+        run.end_step()
+    trace("the last check")
+    check_everything(run)
+    for database in run.model.stopped():
+        run.administer("START DATABASE $name", name=database.name)
+        database.is_stopped = False
+        check_everything(run)
+    for check in run.last_checks:
+        with suppress(Skip):
+            check()
+
+
+@contextmanager
+def _started(plan: Plan, directory: Path, timeout_s: float) -> Iterator[Run]:
+    kinds = {operations()[name].kind for name, _ in plan.steps}
+    settings = plan.settings | {"tls.clients": "off"}
+    if "accounts" in kinds:
+        settings["security.authentication"] = "on"
+    with ExitStack() as stack:
+        # The status of a node is read with these credentials, also by a node that joins.
+        credentials = {"SAMYAMA_USER": ADMIN.name, "SAMYAMA_PASSWORD": ADMIN.password}
+        stack.enter_context(patch.dict(os.environ, credentials))
+        cluster = Cluster(
+            plan.nodes,
+            spares=SPARES * ("members" in kinds),
+            links="network" in kinds and plan.nodes > 1,
+            settings=by_section(settings | _write_files(directory)),
+            directory=directory,
+            seed=plan.seed,
+        )
+        stack.enter_context(closing(cluster))
+        for node in cluster.spares:
+            node.environment |= credentials
+        run = Run(cluster, settings, directory, timeout_s)
+        stack.enter_context(run.cleanup)
+        cluster.start(timeout_s)
+        run.wait_caught_up()
+        yield run
+
+
+def _write_files(directory: Path) -> dict[str, object]:
+    """Write the files that the nodes are configured with, and return the settings that name them."""
+    paths = {name: directory / file for name, file in FILES.items()}
+    paths["load.csv_directory"].mkdir()
+    paths["procedures.file"].write_text(PROCEDURES)
+    Files.write(paths["security.initial_password_file"], ADMIN.password.encode())
+    Files(directory)
+    shutil.copy(Path(__file__).with_name("user_code.py"), module := paths.pop("procedures.modules"))
+    return {name: str(path) for name, path in paths.items()} | {"procedures.modules": [str(module)]}
+
+
+def shrink(found: Result, attempt: Callable[[Plan], Result], budget_s: float) -> Result:
+    """Return the result of the smallest plan that was seen to find the same kind of thing within the time.
+
+    Steps are left out, in ever shorter stretches; then settings; then nodes. Real processes do not repeat their timing,
+    so a finding that depends on it may not shrink.
+    """
+    deadline = time.monotonic() + budget_s
+    best = replace(found, plan=replace(found.plan, steps=found.plan.steps[: found.begun]))
+
+    def finds_it(**changes: object) -> bool:
+        nonlocal best
+        if time.monotonic() > deadline:
+            raise TimeoutError
+        result = attempt(replace(best.plan, **changes))
+        best = result if result.kind == found.kind else best
+        return best is result
+
+    with suppress(TimeoutError):
+        length = len(best.plan.steps)
+        while (length := (length + 1) // 2 if length > 1 else 0) > 0:
+            at = 0
+            while at < len(steps := best.plan.steps):
+                at += 0 if finds_it(steps=steps[:at] + steps[at + length :]) else length
+        if best.plan.settings and not finds_it(settings={}):
+            for name in list(best.plan.settings):
+                finds_it(settings={k: v for k, v in best.plan.settings.items() if k != name})
+        any(finds_it(nodes=nodes) for nodes in (1, 3) if nodes < best.plan.nodes)
+    return best

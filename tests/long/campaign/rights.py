@@ -1,0 +1,171 @@
+"""Checks that users can do what the model allows them, and nothing else.
+
+What is allowed must succeed like any other request. What is forbidden is tried once on each member that has confirmed
+all commands, and may fail with any error, because a member may have another reason to refuse it first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any
+
+from tests.long.campaign.drawing import draw_batch, new_batch
+from tests.long.campaign.model import Database, User, Write
+from tests.long.campaign.run import LINEARIZABLE, Finding, Outcome, Run
+
+from samyama.testing import Node, told_by
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
+from samyama.testing.bolt.connection import PULL, RUN
+from samyama.testing.outcomes import Told
+
+__all__ = ["attempt", "check_rights", "expect_refusal", "held_open", "pull"]
+
+COUNT = "MATCH (n:Item {batch: $batch}) RETURN count(n)"
+
+
+def attempt(run: Run, node: Node, request: Callable[[], Any]) -> Outcome:
+    """Make a request once. ``error`` of the outcome is the whole code."""
+    try:
+        return Outcome("acknowledged", request())
+    except (BoltFailure, ConnectionLost) as error:
+        run.trace(f"node {node.id}: {str(error)[:200]}")
+        told, code = told_by(error)
+        return Outcome(told, error=code)
+
+
+def pull(connection: BoltConnection) -> None:
+    connection.send((PULL, {"n": -1}))
+    connection.summary([])
+
+
+def _confirmed(run: Run) -> list[Node]:
+    return [node for node in run.cluster if node.id not in run.unconfirmed]
+
+
+def expect_refusal(
+    run: Run, user: User, what: str, action: Callable[[BoltConnection], Any]
+) -> Told:
+    """Try what is forbidden. A request without an answer is ``unknown``: it may arrive after a later GRANT."""
+
+    def request(node: Node) -> None:
+        with run.connect(node, user) as connection:
+            action(connection)
+
+    run.trace(f"{user.name} must not {what}")
+    for node in _confirmed(run):
+        outcome = attempt(run, node, partial(request, node))
+        if outcome.told == "acknowledged":
+            raise Finding("not refused", f"{user.name} could {what} on node {node.id}")
+        if outcome.told == "unknown":
+            return "unknown"
+    return "refused"
+
+
+def check_rights(run: Run, user: User, database: Database, actor: User | None = None) -> None:
+    """Write and read as the user. ``actor`` is another user, who logs on and impersonates the first."""
+    model, client = run.model, actor or user
+    aliases = [a for a, name in model.aliases.items() if name == database.name and "." not in a]
+    name = run.pick([database.name, *aliases])
+    use, extra = run.pick([("", {"db": name}), (f"USE {name} ", {"db": "system"})])
+    has_access = model.may(user, "access", database) and not client.is_suspended
+    if actor:
+        extra["imp_user"] = user.name
+        has_access &= model.may(actor, "impersonate", user.name)
+
+    write = new_batch(run, database, draw_batch(run, database), (use, extra))
+    if has_access and model.may_write(user, database):
+        run.write(write, user=client)
+    else:
+        action = run.statement(write.query, write.parameters, **extra)
+        write.note(expect_refusal(run, client, f"write to {name}", action))
+
+    # No batch has the number 0.
+    sizes = {number: batch.nodes for number, batch in database.certain().items()} or {0: 0}
+    number = run.pick(sizes)
+    action = run.statement(use + COUNT, {"batch": number}, **extra, **LINEARIZABLE)
+    if not has_access:
+        expect_refusal(run, client, f"read {name}", action)
+    elif nodes := _confirmed(run):
+        visible = sizes[number] if model.may(user, "match", database) else 0
+        outcome = run.send(action, user=client, nodes=nodes)
+        if outcome.told == "acknowledged" and outcome.value != [[visible]]:
+            details = f"{user.name} counts {outcome.value} nodes of batch {number}, not {visible}"
+            raise Finding("wrong view", details)
+
+
+@dataclass
+class _Held:
+    """A connection that stays open during a change, and the request that is made on it afterwards."""
+
+    node: Node
+    request: Callable[[], Any]
+    #: What the request commits, if anything.
+    write: Write | None = None
+
+
+@contextmanager
+def held_open(run: Run, user: User, database: Database, *, expects_fault: bool) -> Iterator[None]:
+    """Keep a connection of the user to each member, and one unfinished write, open during the block. Then use them."""
+    generation, before = user.generation, run.model.privileges(user.roles)
+    is_disturbed = run.has_fault or expects_fault
+    with ExitStack() as stack:
+        held = _hold(replace(run, has_fault=is_disturbed), stack, user, database)
+        # `Run.recover` waits until the nodes are at rest, so it must be able to close the connections.
+        stack.callback(held.clear)
+        run.ongoing.append((0, stack.close))
+        yield
+        has_ended = user.generation != generation
+        is_unchanged = not has_ended and run.model.privileges(user.roles) == before
+        for one in held:
+            what = f"the open {'write' if one.write else 'connection'} of {user.name} on node {one.node.id}"
+            outcome = attempt(run, one.node, one.request)
+            run.trace(f"{what} is {outcome.told}")
+            is_confirmed = one.node.id not in run.unconfirmed
+            is_forbidden = has_ended or (one.write and not run.model.may_write(user, database))
+            if one.write:
+                one.write.note("refused" if has_ended and is_confirmed else outcome.told)
+            if is_forbidden and is_confirmed and outcome.told == "acknowledged":
+                raise Finding("not ended", f"{what} has outlasted the change")
+            is_closed = not one.write and outcome.error == "ConnectionLost"
+            is_shut_out = is_closed or ".Security." in outcome.error
+            if is_shut_out and is_unchanged and not is_forbidden and not is_disturbed:
+                raise Finding("ended without a reason", f"{what}: {outcome.error}")
+
+
+def _hold(run: Run, stack: ExitStack, user: User, database: Database) -> list[_Held]:
+    """There is only one write, because a second one might wait for the first."""
+    held: list[_Held] = []
+    write = new_batch(run, database, draw_batch(run, database), ("", {"db": database.name}))
+    write.note("refused")
+    state = run.pick(["idle", "begun", "written", "written", "not pulled", "not pulled"])
+    run.trace(f"{user.name} holds batch {write.batch} of {database.name}: {state}")
+
+    def connect(node: Node) -> None:
+        idle = stack.enter_context(run.connect(node, user))
+        held.append(_Held(node, lambda: idle.run("SHOW CURRENT USER", db="system")))
+        if not held[0].write:
+            writing = stack.enter_context(run.connect(node, user))
+            held.insert(0, _Held(node, _begin(writing, write, state), write))
+
+    for node in run.random.sample(run.cluster.nodes, len(run.cluster.nodes)):
+        attempt(run, node, partial(connect, node))
+    return held
+
+
+def _begin(connection: BoltConnection, write: Write, state: str) -> Callable[[], Any]:
+    """Take a write as far as ``state``, and return the function that completes it."""
+    statement = partial(connection.run, write.query, write.parameters)
+    if state == "idle":
+        return partial(statement, **write.extra)
+    if state == "not pulled":
+        connection.send((RUN, write.query, write.parameters, write.extra))
+        connection.summary()
+        return partial(pull, connection)
+    connection.begin(**write.extra)
+    if state == "begun":
+        return lambda: (statement(), connection.commit())
+    statement()
+    return connection.commit

@@ -1,0 +1,350 @@
+"""What an operation works with: the cluster, the model, and clients that know which answers are allowed."""
+
+from __future__ import annotations
+
+import re
+import subprocess
+import time
+from collections.abc import Callable, Iterable
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+from pathlib import Path
+from random import Random
+from typing import Any, TypeVar
+
+from tests.cluster.query_api.client import QueryConnection
+from tests.long.campaign.model import ADMIN, Model, User, Write
+from tests.long.campaign.settings import REFUSALS
+from tests.support.command import samyama_command
+
+from samyama._base.exit_codes import Exit
+from samyama._ops.cluster.client import NodeStatus, NodeUnreachable
+from samyama.testing import Cluster, Node, told_by, wait_for_rest
+from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
+from samyama.testing.bolt.connection import PULL, RUN
+from samyama.testing.outcomes import COMMIT_FAILED, Told
+
+__all__ = ["LINEARIZABLE", "Finding", "Outcome", "Run", "Skip"]
+
+T = TypeVar("T")
+#: During a fault, a client waits this long for an answer.
+FAULT_TIMEOUT_S = 3.0
+LINEARIZABLE = {"mode": "r", "tx_metadata": {"samyama.read": "linearizable"}}
+NOT_REACHED = "Samyama.ClientNotification.Cluster.MembersNotReached"
+#: Leaders also change without a fault. After a committed batch, that error loses its transient code.
+LEADER_LOST_BETWEEN_BATCHES = re.compile(
+    r"No leader is known.*Batches before this one are committed"
+)
+
+
+class Finding(Exception):
+    """The product has done something wrong. Two findings of the same ``kind`` count as the same while shrinking."""
+
+    def __init__(self, kind: str, details: str) -> None:
+        super().__init__(f"{kind}: {details}")
+        self.kind = kind
+
+
+class Skip(Exception):
+    """The operation cannot be done now, for example because there is no database that it could drop."""
+
+
+@dataclass
+class Outcome:
+    told: Told
+    #: What the action has returned, if it was acknowledged.
+    value: Any = None
+    #: Otherwise the last word of the error code.
+    error: str = ""
+
+
+@dataclass
+class Run:
+    cluster: Cluster
+    settings: dict[str, Any]
+    directory: Path
+    #: How long anything may take while there is no fault. It is never a measurement.
+    timeout_s: float
+    model: Model = field(default_factory=Model)
+    #: Each step has its own, so that it makes the same choices if other steps are left out.
+    random: Random = field(default_factory=Random)
+    #: What goes on beside the steps, such as a fault: how many more steps it lasts, and the function that ends it.
+    ongoing: list[tuple[int, Callable[[], None]]] = field(default_factory=list)
+    has_fault: bool = False
+    #: The ids of the nodes whose processes may have ended.
+    may_be_down: set[int] = field(default_factory=set)
+    #: The ids of the members on which a command that was acknowledged may not hold yet.
+    unconfirmed: set[int] = field(default_factory=set)
+    #: Undoes what must not outlast the run, such as a thread or a mount, also after a finding.
+    cleanup: ExitStack = field(default_factory=ExitStack)
+    #: What operations keep from one step to the next, by the names of their kinds.
+    kept: dict[str, Any] = field(default_factory=dict)
+    #: Called after the last step, when all databases are started.
+    last_checks: list[Callable[[], None]] = field(default_factory=list)
+    #: Called with each statement and command, and what became of it.
+    trace: Callable[[str], None] = lambda _: None
+
+    def pick(self, things: Iterable[T]) -> T:
+        """Return one of the things. Raises: Skip: there is none."""
+        if not (listed := list(things)):
+            raise Skip
+        return self.random.choice(listed)
+
+    def pick_group(self) -> str:
+        """Return the name of a database that has a leader: ``system`` in half of the cases, else a started one."""
+        started = [database.name for database in self.model.started()]
+        return self.pick(self.pick([["system"], started or ["system"]]))
+
+    def magnitude(self, low: int, high: int) -> int:
+        """Return a number of the range, such that all orders of magnitude are equally likely."""
+        return round(low * (high / low) ** self.random.random())
+
+    # ---------------------------------------------------------------------------------------------- clients
+
+    def connect(self, node: Node, user: User = ADMIN, kind: Any = BoltConnection) -> BoltConnection:
+        auth = {"scheme": "basic", "principal": user.name, "credentials": user.password}
+        timeout_s = FAULT_TIMEOUT_S if self.has_fault else self.timeout_s
+        address = node.http if kind is QueryConnection else node.bolt
+        # Older versions of Bolt only tell the type of a vector or a UUID.
+        options = {"version": (6, 1)} if kind is BoltConnection else {}
+        connection: BoltConnection = kind(address, timeout_s=timeout_s, auth=auth, **options)
+        return connection
+
+    def send(
+        self,
+        action: Callable[[BoltConnection], Any],
+        *,
+        user: User = ADMIN,
+        expected: str | None = None,
+        nodes: list[Node] | None = None,
+        kind: Any = BoltConnection,
+    ) -> Outcome:
+        """Call ``action`` with a connection to one node after the other, as long as drivers would try again.
+
+        During a fault each node is tried once, and any error is allowed. Otherwise only those are allowed that a busy
+        machine or the drawn limits can cause, and the one whose code ends in ``expected``.
+        """
+        nodes = list(nodes or self.cluster.nodes)
+        # How often this is called depends on the timing, so it must not use up the step's random numbers.
+        Random(hash(self.random.getstate()[1])).shuffle(nodes)
+        deadline = time.monotonic() + self.timeout_s
+        while True:
+            is_disturbed, errors = self.has_fault, {}
+            for node in nodes:
+                try:
+                    with self.connect(node, user, kind) as connection:
+                        return Outcome("acknowledged", action(connection))
+                except (BoltFailure, ConnectionLost) as error:
+                    self.trace(f"node {node.id}: {str(error)[:200]}")
+                    errors[node.id] = str(error)
+                    if outcome := self._judge(error, expected, is_disturbed or self.has_fault):
+                        return outcome
+            if is_disturbed:
+                return Outcome("refused", error="fault")
+            if time.monotonic() > deadline:
+                raise Finding("unavailable", f"for {self.timeout_s:g} s: {errors}")
+            time.sleep(0.2)
+
+    def _judge(
+        self, error: BoltFailure | ConnectionLost, expected: str | None, is_disturbed: bool
+    ) -> Outcome | None:
+        """Return the outcome that the error means, or None if the request is to be sent again."""
+        self.check_processes()
+        told, code = told_by(error)
+        word = code.rpartition(".")[2]
+        if word == expected or word in self.refusals():
+            return Outcome(told, error=word)
+        if is_disturbed:
+            return Outcome(told, error=word) if told == "unknown" else None
+        if isinstance(error, ConnectionLost) and "timed out" in str(error):
+            raise Finding("no answer", f"within {self.timeout_s:g} s: {error}")
+        is_cut_short = word == "ExecutionFailed" and LEADER_LOST_BETWEEN_BATCHES.search(str(error))
+        if isinstance(error, ConnectionLost) or code == COMMIT_FAILED or is_cut_short:
+            return Outcome(told, error=word) if told == "unknown" else None
+        if ".TransientError." in code or word in ("NotALeader", "AuthenticationRateLimit"):
+            return None
+        raise Finding(f"unexpected {word}", str(error))
+
+    def refusals(self) -> set[str]:
+        """Return the last words of the error codes that the drawn limits allow."""
+        return {word for name in self.settings for word in REFUSALS.get(name, ())}
+
+    def statement(
+        self, query: str, parameters: dict[str, Any] | None = None, **extra: Any
+    ) -> Callable[[BoltConnection], Any]:
+        """Return an action for :meth:`send` that runs one statement and returns its rows."""
+        self.trace(f"{query[:300]} {str(parameters or '')[:120]} {extra or ''}")
+        return lambda connection: connection.run(query, parameters, **extra).rows
+
+    def write(self, write: Write, **options: Any) -> Outcome:
+        """Send a write as a transaction of its own, and tell the model. ``options`` are those of :meth:`send`."""
+        outcome = self.send(self.statement(write.query, write.parameters, **write.extra), **options)
+        write.note(outcome.told)
+        return outcome
+
+    def write_pipelined(self, writes: list[Write], **options: Any) -> None:
+        """Send all writes before the first answer is read, each as a transaction of its own, and tell the model."""
+        waiting = list(writes)
+
+        def send_all(connection: BoltConnection) -> None:
+            self.trace(f"pipelined: {[(w.query[:24], w.batch, w.extra) for w in waiting]}")
+            pairs = [((RUN, w.query, w.parameters, w.extra), (PULL, {"n": -1})) for w in waiting]
+            connection.send(*(message for pair in pairs for message in pair))
+            while waiting:
+                connection.summary()
+                connection.summary([])
+                waiting.pop(0).note("acknowledged")
+
+        outcome = self.send(send_all, **options)
+        for one in waiting:
+            one.note(outcome.told)
+
+    def read(self, query: str, parameters: dict[str, Any] | None = None, **extra: Any) -> Any:
+        """Return the rows of a linearizable read. Raises: Skip: a fault or a limit has prevented it."""
+        outcome = self.send(self.statement(query, parameters, **LINEARIZABLE | extra))
+        if outcome.told != "acknowledged":
+            raise Skip
+        return outcome.value
+
+    def expect_failure(self, word: str, action: Callable[[Any], Any], **options: Any) -> None:
+        """Send something that must fail with the error whose code ends in ``word``."""
+        if self.send(action, expected=word, **options).told == "acknowledged":
+            raise Finding("no error", f"a statement has succeeded that must fail with {word}")
+
+    def administer(
+        self,
+        query: str,
+        *,
+        db: str = "system",
+        waits: bool = True,
+        may_be_done: bool = False,
+        **parameters: Any,
+    ) -> None:
+        """Send a command until it is acknowledged, as an operator would. It must be safe to repeat.
+
+        Unless there is a fault, it then holds on all members. Without ``waits``, the answer is trusted for that.
+        ``may_be_done`` says that an earlier attempt may have had the same effect, so that it cannot be given up.
+
+        Raises: Skip: one of the drawn limits refuses it.
+        """
+        self.trace(f"{query} {parameters} on {db}")
+        for _ in range(10):
+            outcome = self.send(lambda connection: connection.run(query, parameters, db=db).summary)
+            if outcome.told == "acknowledged":
+                if late := _not_reached(outcome.value):
+                    self.trace(f"not confirmed by nodes {late}")
+                    self.unconfirmed |= late
+                if not self.has_fault and (waits or late or may_be_done):
+                    self.wait_caught_up()
+                return
+            may_be_done |= outcome.told == "unknown"
+            if not may_be_done and not self.has_fault:
+                raise Skip
+            self.recover()
+        raise Finding("unavailable", f"`{query}` has failed ten times, last with {outcome.error}")
+
+    def command(
+        self, name: str, *arguments: object, may_refuse: bool = False, unless: str = ""
+    ) -> bool:
+        """Run ``samyama NAME ARGUMENTS``. Return false if it has failed in a way that is allowed.
+
+        A failure is also allowed if its message contains ``unless``.
+        """
+        words = [*name.split(), *map(str, arguments)]
+        try:
+            done = samyama_command(
+                *words,
+                cwd=self.directory,
+                timeout_s=4 * self.timeout_s,
+                SAMYAMA_PASSWORD=ADMIN.password,
+                NEO4J_PASSWORD=ADMIN.password,
+            )
+        except subprocess.TimeoutExpired as error:
+            raise Finding("no answer", str(error)) from None
+        said = f"samyama {' '.join(words)}: exit code {done.returncode}"
+        said += f"\n{done.stdout[-1_500:]}{done.stderr[-1_500:]}" if done.returncode else ""
+        self.trace(said)
+        self.check_processes()
+        is_passing = any(w in said for w in ("TransientError", "NotALeader", *self.refusals()))
+        is_passing |= bool(unless) and unless in said
+        # A restore that is refused midway has the same exit code as an unknown outcome.
+        is_refused_midway = "The restore is incomplete. Empty" in said and "connection" not in said
+        is_unknown = done.returncode == Exit.UNKNOWN and not is_refused_midway
+        is_allowed = may_refuse or is_passing or self.has_fault or is_unknown
+        if done.returncode in (Exit.BUG, Exit.WRONG_USE) or (done.returncode and not is_allowed):
+            raise Finding(f"{name} has failed", said)
+        return done.returncode == 0
+
+    # ---------------------------------------------------------------------------------------------- waiting
+
+    def wait(self, kind: str, what_is_wrong: Callable[[], str | None]) -> None:
+        """Wait until nothing is wrong. Raises: Finding: something still is after ``timeout_s``."""
+        deadline = time.monotonic() + self.timeout_s
+        while True:
+            self.check_processes()
+            try:
+                wrong = what_is_wrong()
+            except NodeUnreachable as error:
+                wrong = str(error)
+            if not wrong:
+                return
+            if time.monotonic() > deadline:
+                raise Finding(kind, f"after {self.timeout_s:g} s: {wrong}")
+            time.sleep(0.1)
+
+    def statuses(self) -> list[NodeStatus]:
+        """Return the status of every member, whose top-level fields are about ``system``. Raises: NodeUnreachable."""
+        return [node.status(database="system") for node in self.cluster]
+
+    def wait_caught_up(self) -> None:
+        """Wait until all members know of the newest databases, aliases and users."""
+        newest: list[int] = []
+
+        def behind() -> str | None:
+            statuses = self.statuses()
+            if any(status.leader is None for status in statuses):
+                return f"a member knows no leader: {statuses}"
+            newest[:] = newest or [max(status.committed_index for status in statuses)]
+            late = [status.id for status in statuses if status.applied_index < newest[0]]
+            return f"nodes {late} have not applied index {newest[0]}" if late else None
+
+        self.wait("unavailable", behind)
+        self.unconfirmed.clear()
+
+    def check_processes(self) -> None:
+        for node in self.cluster:
+            if not node.alive and node.id not in self.may_be_down:
+                raise Finding("a node has ended", f"node {node.id}, exit code {node.exit_code}")
+
+    def go_on(self, end: Callable[[], None]) -> None:
+        """Let something that has begun last for the next few steps. Then ``end`` is called."""
+        self.ongoing.append((self.random.randint(1, 4), end))
+
+    def end_step(self) -> None:
+        """End what has lasted long enough."""
+        due = [end for steps, end in self.ongoing if steps == 0]
+        self.ongoing = [(steps - 1, end) for steps, end in self.ongoing if steps > 0]
+        for end in due:
+            end()
+        self.check_processes()
+        if panics := self.cluster.panics():
+            raise Finding("panic", panics[0])
+
+    def recover(self) -> None:
+        """End all that is going on, and wait until every node is up to date and at rest."""
+        while self.ongoing:
+            self.ongoing.pop()[1]()
+        self.wait_caught_up()
+        for node in self.cluster:
+            if problems := wait_for_rest(node, self.timeout_s):
+                raise Finding("panic" if node.panics() else "not at rest", "; ".join(problems))
+
+
+def _not_reached(summary: dict[str, Any]) -> set[int]:
+    """Return the ids of the members that have not confirmed a command, according to its summary."""
+    return {
+        int(id)
+        for status in summary.get("statuses", [])
+        if status.get("neo4j_code") == NOT_REACHED
+        for id in re.findall(r"\d+", status["status_description"].partition(".")[0])
+    }

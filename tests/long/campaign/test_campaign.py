@@ -1,0 +1,71 @@
+"""A short slice of ``make long NAME=campaign``, and that its model and its shrinking can be trusted."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from tests.long.campaign.model import Batch, Database, Write
+from tests.long.campaign.plan import Plan, draw_plan
+from tests.long.campaign.play import Result, play, shrink
+from tests.long.campaign.registry import operations
+
+#: These take seconds each, or need another engine.
+LEFT_OUT = {"use_many_keys", "fill_a_disk", "write_much"}
+
+
+@pytest.mark.cluster
+@pytest.mark.parametrize(
+    ("nodes", "kinds"),
+    [
+        (1, ("writes", "clients", "aliases", "schema", "keys", "accounts")),
+        (3, ("writes", "databases", "network")),
+    ],
+)
+def test_a_slice_finds_nothing(nodes: int, kinds: tuple[str, ...], tmp_path: Path) -> None:
+    """The steps do not come from a seed, so that they stay the same when an operation is added elsewhere."""
+    names = [one.name for kind in kinds for one in operations().values() if one.kind == kind]
+    names = ["create_database", "fill_every_database", *names, "kill_or_stop", "write_pipelined"]
+    steps = [(name, seed) for seed, name in enumerate(names) if name not in LEFT_OUT]
+    result = play(
+        Plan(0, nodes, {"raft.snapshot_log_entries": 20}, steps), tmp_path, is_verbose=True
+    )
+    assert not result.kind, result.finding
+    assert len(result.done) > len(steps) / 2, "most steps were skipped"
+
+
+def test_a_seed_is_always_the_same_plan_and_seeds_draw_every_operation() -> None:
+    plans = [draw_plan(seed) for seed in range(200)]
+    assert plans[7] == draw_plan(7)
+    assert {name for plan in plans for name, _ in plan.steps} == operations().keys()
+
+
+def test_the_model_allows_what_the_client_was_told_and_nothing_else() -> None:
+    database = Database("films")
+    write = Write(database, 7, None, Batch(nodes=2, characters=5), "", {})
+    found = {
+        "absent": [],
+        "there": [[7, 2, 5, 0, 2]],
+        "twice": [[7, 4, 5, 0, 4]],
+        "in part": [[7, 2, 5, 0, 1]],
+        "with a stranger": [[7, 2, 5, 0, 2], [8, 2, 5, 0, 2]],
+    }
+    expected = {"acknowledged": ["there"], "refused": ["absent"], "unknown": ["absent", "there"]}
+    for told, allowed in expected.items():
+        write.note(told)
+        assert [
+            name for name, rows in found.items() if not any(database.differences(rows))
+        ] == allowed
+
+
+def test_a_finding_shrinks_to_what_it_needs() -> None:
+    steps = [(name, 0) for name in "abcdefghijk"]
+
+    def attempt(plan: Plan) -> Result:
+        is_found = {("c", 0), ("h", 0)} <= {*plan.steps} and "x" in plan.settings and plan.nodes > 1
+        return Result(plan, begun=len(plan.steps), kind="lost" if is_found else "another")
+
+    large = Plan(1, 5, {"x": 1, "y": 2}, steps)
+    small = replace(large, nodes=3, settings={"x": 1}, steps=[("c", 0), ("h", 0)])
+    assert shrink(attempt(large), attempt, 60).plan == small

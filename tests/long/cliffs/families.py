@@ -1,0 +1,184 @@
+"""Draws families of queries: several texts that mean the same, and so should take about the same work."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from random import Random
+
+from tests.long.cliffs.graphs import SHAPES, Shape, Statement
+
+__all__ = ["draw_family"]
+
+# In these templates, `@L` is the label, `@T` the type, `@A` the first node and `@.` any node. A number
+# behind `#` is written as a literal or as a parameter; `#i` and `#j` are drawn.
+_ONE_NODE = ("@.id = #i", "#i = @.id", "@.at = #i", "@.k = #i", "@.id = #0")
+_FEW_NODES = (
+    "@.id IN [#i, #j]",
+    "any(v IN [#i, #j] WHERE @.id = v)",
+    "(@.id = #i OR @.at = #j)",
+    "@.at < #4",
+    "#2 < @.id <= #5",
+    "@.g IN [#2] AND @.k < #1100",
+    "@.name ENDS WITH 'n77'",
+    "point.distance(@.place, point({x: #37, y: #91})) < #3",
+)
+_MANY_NODES = ("@.g = #1", "@.at > #i", "@.at IS NOT NULL", "@.name STARTS WITH 'n1'", "@.k >= #0")
+#: Endings that return a column `x`. Those of the second list ignore repeated rows.
+_ENDINGS = (
+    "RETURN count(b) AS x",
+    "RETURN sum(b.k) AS x",
+    "WITH b ORDER BY b.at LIMIT 5 RETURN sum(b.at) AS x",
+    "WITH b.g AS g, count(b) AS n RETURN sum(n * g) AS x",
+    "WITH collect(b) AS l UNWIND l AS n WITH l, n ORDER BY n.k RETURN sum(size(l)) AS x",
+    "WITH collect(b.id) AS l RETURN size(reduce(s = [], v IN l | s + v)) AS x",
+    "WITH collect(b.id) AS l MATCH (n:@L) WHERE NOT n.k IN l RETURN count(n) AS x",
+    # Neo4j finds a node once for each time that its id is in the list.
+    "WITH collect(DISTINCT elementId(b)) AS l MATCH (n) WHERE elementId(n) IN l RETURN count(n) AS x",
+    "WITH collect(b) AS l UNWIND range(0, size(l) - 2) AS v RETURN count(l[v].k - l[v + 1].k) AS x",
+    "RETURN sum(COUNT { (b)--() }) AS x",
+    "WITH b WHERE EXISTS { (b)-[:@T]-(n) WHERE n.k >= #0 } RETURN count(b) AS x",
+    "WITH b WHERE NOT (b)<-[:@T]-(:@L) RETURN count(b) AS x",
+    "CALL (b) { MATCH (b)-[:@T]-(n) RETURN n LIMIT 2 } RETURN count(n) AS x",
+    "CALL (b) { MATCH (n:@L) WHERE n.at < b.at RETURN max(n.at) AS v } RETURN sum(v) AS x",
+    "WITH b MATCH (n:@L) WHERE n.k = b.at RETURN count(n) AS x",
+    "WITH b WHERE NOT EXISTS { (n:@L) WHERE n.at > b.at + #9 } RETURN count(b) AS x",
+    "WITH collect(b) AS l UNWIND l AS n WITH l, n, count(*) AS v RETURN sum(v + size(l)) AS x",
+    "WITH b LIMIT 10 RETURN count(b) AS x",
+)
+_SET_ENDINGS = (
+    "RETURN count(DISTINCT b) AS x",
+    "RETURN max(b.at) AS x",
+    "WITH DISTINCT b RETURN sum(b.k) AS x",
+)
+_WRITES = (
+    "SET b.seen = #1",
+    "DETACH DELETE b",
+    "WITH collect(b) AS l UNWIND l AS n SET n.k = size(l)",
+    "WITH collect(DISTINCT b) AS l FOREACH (n IN l | DETACH DELETE n)",
+    "MERGE (a)-[:NEW]->(b)",
+    "MERGE (a)-[:@T]-(b)",
+    "MERGE (n:$('@L') {id: b.at})",
+    "WITH DISTINCT b MATCH (h:@L {id: #0}) MERGE (h)<-[:@T]-(:@L {id: -1 - b.id})",
+    "WITH DISTINCT b OPTIONAL MATCH (b)-[r]-() DELETE r, b",
+    "WITH b WHERE EXISTS { (b)--() } CREATE (b)-[:NEW]->(:New)",
+)
+_SELECTORS = (("SHORTEST 1", "ANY SHORTEST"), ("SHORTEST 3", "SHORTEST 3 PATHS"), ("ANY", "ANY 1"))
+_PATH_CONDITIONS = (
+    ("all(r IN relationships(p) WHERE r.open)", "none(r IN relationships(p) WHERE NOT r.open)"),
+    ("all(n IN nodes(p) WHERE n.k < #9)", "NOT any(n IN nodes(p) WHERE n.k >= #9)"),
+)
+
+
+@dataclass
+class _Meaning:
+    """The parts of a query. Each tuple has equivalent spellings."""
+
+    patterns: tuple[str, ...]
+    on_start: str
+    ending: str
+    conditions: tuple[str, ...] = ("",)
+
+
+def _repeated(draw: Random, low: int, high: int | str) -> tuple[str, ...]:
+    before, after = draw.choice((("-", "->"), ("<-", "-"), ("-", "-")))
+    step, count = f"{before}[:@T]{after}", f"{{{low},{high}}}"
+    return f"{before}[:@T*{low}..{high}]{after}", step + count, f" ((c){step}(d)){count} "
+
+
+def _meaning(draw: Random, shape: Shape) -> _Meaning:
+    one, few = draw.choice(_ONE_NODE), draw.choice(_ONE_NODE + _FEW_NODES)
+    ending = draw.choice(_ENDINGS + _SET_ENDINGS + _WRITES)
+    on_end = (
+        draw.choice(("", "", draw.choice(_ONE_NODE + _MANY_NODES)))
+        .replace("@", "b")
+        .replace("#i", "#j")
+    )
+
+    def paths(middles: tuple[str, ...], selectors: tuple[str, ...] = ("",)) -> tuple[str, ...]:
+        return tuple(
+            f"p = {selector} @A{middle}(b:@L)" for middle in middles for selector in selectors
+        )
+
+    match (
+        "join"
+        if shape.label == "Table"
+        else draw.choice(("step", "steps", "reach", "selector", "condition", "join"))
+    ):
+        case "step":
+            arrow = draw.choice(("-[:@T]->", "<-[:@T]-", "-[:@T {w: #3}]-"))
+            return _Meaning(
+                (f"@A{arrow}(b:@L)", f"@A MATCH (a){arrow}(b:@L)"),
+                draw.choice((few, *_MANY_NODES)),
+                ending,
+                (on_end,),
+            )
+        case "steps":
+            return _Meaning(
+                paths(_repeated(draw, draw.randint(0, 2), shape.depth)), few, ending, (on_end,)
+            )
+        case "reach":
+            ending = draw.choice((*_SET_ENDINGS, "WITH b, min(length(p)) AS v RETURN sum(v) AS x"))
+            return _Meaning(
+                paths(
+                    _repeated(draw, draw.choice((0, 1, 1, 2)), draw.choice(("", 2 * shape.depth)))
+                ),
+                one,
+                ending,
+                (on_end,),
+            )
+        case "selector":
+            middles = _repeated(
+                draw,
+                draw.randint(0, 2),
+                "" if " = " in on_end and ".g" not in on_end else shape.depth,
+            )[1:]
+            return _Meaning(paths(middles, draw.choice(_SELECTORS)), one, ending, (on_end,))
+        case "condition":
+            return _Meaning(
+                paths(_repeated(draw, 1, "")),
+                draw.choice((few, *_MANY_NODES)),
+                ending,
+                draw.choice(_PATH_CONDITIONS),
+            )
+    key = draw.choice(("id", "k", "at"))
+    return _Meaning(
+        ("@A, (b:@L)", "(b:@L), @A", "@A MATCH (b:@L)"),
+        draw.choice((few, *_MANY_NODES)),
+        ending,
+        (f"b.{key} = a.at", f"a.at = b.{key}"),
+    )
+
+
+def _spelled(draw: Random, meaning: _Meaning) -> str:
+    pattern, on_start = draw.choice(meaning.patterns), meaning.on_start.replace("@", "a")
+    place, writes = draw.choice(("inline", "match", "with")), meaning.ending in _WRITES
+    conditions = " AND ".join(
+        filter(None, (on_start * (place != "inline"), draw.choice(meaning.conditions)))
+    )
+    text = "MATCH " + pattern.replace(
+        "@A", f"(a:@L WHERE {on_start})" if place == "inline" else "(a:@L)"
+    )
+    text += f"{' WITH *' * (place == 'with')} WHERE {conditions} " if conditions else " "
+    if writes:
+        return draw.choice(("%s", "CALL () { %s }")) % (text + meaning.ending)
+    forms = ["%s", "CALL () { %s } RETURN x", "%s UNION UNWIND [] AS x RETURN x"]
+    if place != "with" and "MATCH" not in pattern:
+        forms.append("OPTIONAL %s")
+    return draw.choice(forms) % (text + meaning.ending)
+
+
+def draw_family(seed: int, size: int = 3) -> list[Statement]:
+    """Return up to ``size`` different texts with the same answer, for graphs of at least 200 nodes."""
+    draw = Random(seed)
+    shape = draw.choice([*SHAPES.values()])
+    meaning, drawn = _meaning(draw, shape), {"i": draw.randrange(200), "j": draw.randrange(200)}
+    family = {}
+    for _ in range(size):
+        text = _spelled(draw, meaning).replace("@L", shape.label).replace("@T", shape.label.upper())
+        text = re.sub(r"#([ij])", lambda found: f"#{drawn[found[1]]}", text)
+        sign = draw.choice(("", "$n"))
+        family[text.replace("#", sign)] = {
+            f"n{number}": int(number) for number in re.findall(r"#(\d+)", text) if sign
+        }
+    return [*family.items()]

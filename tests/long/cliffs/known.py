@@ -1,0 +1,149 @@
+"""Ordinary queries that once took far too long or too much memory. Each can run again and again.
+
+``test_cliffs.py`` bounds their work, and ``make bench NAME=neo4j`` compares their times with Neo4j's.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from tests.long.cliffs.graphs import SHAPES, Statement
+
+__all__ = ["BENCHMARK_SIZES", "KNOWN", "PARAMETERS", "statements"]
+
+
+class Known(NamedTuple):
+    text: str
+    #: The most rows and database hits on the graphs of the test.
+    work_max: int
+
+
+BENCHMARK_SIZES = {"Hub": 100_000, "Grid": 900, "Chain": 20_000, "Table": 520_000, "Social": 3_000}
+PARAMETERS: dict[str, Any] = {
+    "label": "Table",
+    "ids": [*range(100, 200)],
+    "rare": [2],
+    "rows": [{"id": at, "name": f"n{at}"} for at in range(3_000)],
+}
+
+_CORNERS = "MATCH (a:Grid {id: 0}), (b:Grid {id: 899})"
+_NEAR = "MATCH (a:Grid {id: 0}), (b:Grid {id: 155})"
+_COLLECTED = "WITH collect(c) AS l UNWIND l AS c"
+_EACH = "UNWIND $ids AS i"
+_LENGTHS = "RETURN count(*), max(length(p))"
+KNOWN = {
+    "delete_collected": Known(
+        f"UNWIND $rows AS row CREATE (c:Old) {_COLLECTED} DETACH DELETE c", 40_000
+    ),
+    "set_collected": Known(f"MATCH (c:Social) {_COLLECTED} SET c.k = c.id RETURN sum(c.k)", 50_000),
+    "loader": Known(
+        "WITH $rows AS rows UNWIND rows AS row MATCH (c:Social {id: row.id}) SET c += row", 50_000
+    ),
+    "shortest_1": Known(f"{_NEAR} MATCH p = SHORTEST 1 (a)-[:GRID]-+(b) {_LENGTHS}", 1_000),
+    "shortest_3": Known(f"{_CORNERS} MATCH p = SHORTEST 3 (a)-[:GRID]-+(b) {_LENGTHS}", 6_000),
+    "shortest_groups": Known(
+        f"{_NEAR} MATCH p = SHORTEST 2 GROUPS (a)-[:GRID]-+(b) {_LENGTHS}", 20_000
+    ),
+    "any_path": Known(f"{_CORNERS} MATCH ANY (a)-[:GRID]-+(b) RETURN count(*)", 6_000),
+    "inner_nodes": Known(
+        f"{_CORNERS} MATCH p = SHORTEST 1 (a) (()-[:GRID]-(n WHERE n.k % 7 <> 1))+ (b) {_LENGTHS}",
+        15_000,
+    ),
+    "all_relationships": Known(
+        f"MATCH p = (:Grid {{id: 0}})-[:GRID*]-() WHERE all(r IN relationships(p) WHERE r.open) {_LENGTHS}",
+        200,
+    ),
+    "no_nodes": Known(
+        f"MATCH p = (:Grid {{id: 0}})-[:GRID*]-() WHERE none(n IN nodes(p) WHERE n.k > 31) {_LENGTHS}",
+        3_000,
+    ),
+    "first_of_all_shortest": Known(
+        f"{_CORNERS} MATCH p = allShortestPaths((a)-[:GRID*]-(b)) RETURN length(p) LIMIT 3", 3_000
+    ),
+    "all_shortest_with_predicate": Known(
+        "MATCH (a:Chain {id: 0}), (b:Chain {id: 10}), p = allShortestPaths((a)-[*]-(b)) "
+        f"WHERE length(p) > 5 {_LENGTHS}",
+        200,
+    ),
+    "least_length": Known(
+        "MATCH p = (:Social {id: 0})-[:SOCIAL*1..7]-(b) WITH b, min(length(p)) AS d RETURN sum(d)",
+        40_000,
+    ),
+    "least_length_at_hub": Known(
+        "MATCH p = (:Hub {id: 0})-[:HUB*2..4]-(b) WITH b, min(length(p)) AS d RETURN sum(d)", 30_000
+    ),
+    "optional_ends": Known(
+        "MATCH (a:Social {id: 0}) OPTIONAL MATCH (a)-[:SOCIAL*1..7]-(b) RETURN count(DISTINCT b)",
+        25_000,
+    ),
+    "large_join": Known("MATCH (x:Table), (y:Table) WHERE x.k = y.k RETURN count(*)", 30_000),
+    "dynamic_label": Known(f"{_EACH} MERGE (n:$($label) {{id: i}}) RETURN count(n)", 2_000),
+    "merge_at_hub": Known(
+        f"MATCH (h:Hub {{id: 0}}) {_EACH} MERGE (h)<-[:HUB]-(f:Hub {{id: i}}) RETURN count(f)",
+        2_000,
+    ),
+    "degree_of_hub": Known(
+        "MATCH (h:Hub {id: 0}) UNWIND $rows AS row RETURN sum(COUNT { (h)--() })", 15_000
+    ),
+    "any_equal": Known("MATCH (n:Table) WHERE any(x IN $ids WHERE n.id = x) RETURN count(n)", 500),
+    "greatest_before": Known(
+        f"{_EACH} MATCH (n:Table) WHERE n.at < i * 20 RETURN i, max(n.at)", 2_000
+    ),
+    "few_distinct": Known("MATCH (n:Table) WHERE n.g IN $rare RETURN count(n)", 100),
+    "distance": Known(
+        f"{_EACH} MATCH (n:Table) WHERE point.distance(n.place, point({{x: i, y: 500}})) < 9 RETURN count(n)",
+        2_000,
+    ),
+    "bounding_box": Known(
+        f"{_EACH} MATCH (n:Table) WHERE point.withinBBox(n.place, point({{x: i, y: 0}}), point({{x: i + 9, y: 9}})) "
+        "RETURN count(n)",
+        2_000,
+    ),
+    "growing_list": Known(
+        "MATCH (n:Chain) WITH collect(n.id) AS l RETURN size(reduce(a = [], x IN l | a + x))",
+        12_000,
+    ),
+    "path_along_chain": Known(
+        "MATCH p = (:Chain {id: 0})-[:CHAIN*]->(b) WHERE NOT (b)-->() RETURN size(nodes(p))", 15_000
+    ),
+    "unused_inner_variables": Known(
+        "MATCH (a:Hub {id: 183}) ((c)-[:HUB]-(d)){1,2} (b) WITH b LIMIT 10 RETURN count(b)", 100
+    ),
+    "join_with_offset": Known(
+        "WITH 1 AS x MATCH (a:Social), (b:Chain) WHERE a.k = b.k + x RETURN count(*)", 40_000
+    ),
+    "first_of_many_equal": Known(
+        f"{_EACH} WITH i WHERE EXISTS {{ (:Table {{g: i % 2}}) }} RETURN count(i)", 1_000
+    ),
+    "key_in_brackets": Known(
+        f"{_EACH} OPTIONAL MATCH (n:Table) WHERE n['id'] = i RETURN count(n)", 1_500
+    ),
+    "first_neighbour_of_hub": Known(
+        f"MATCH (h:Hub {{id: 0}}) {_EACH} RETURN count([(h)<--(f) WHERE f.k > i | f][0])", 70_000
+    ),
+    "neighbours_of_hub": Known(
+        f"MATCH (h:Hub {{id: 0}}) {_EACH} RETURN sum(size([(h)<--(f) | f]))", 1_000
+    ),
+    "through_hub": Known(
+        f"{_EACH} MATCH (a:Hub {{id: i}}), (b:Hub {{id: 7}}), p = shortestPath((a)-[*]-(b)) {_LENGTHS}",
+        2_500,
+    ),
+    "growing_property": Known(
+        "MATCH (h:Hub {id: 0}) SET h.l = [] WITH h UNWIND $rows AS row SET h.l = h.l + row.id",
+        20_000,
+    ),
+    "several_patterns": Known(
+        "MATCH (n:Chain) WHERE any(p IN ['n1.*', '.*2', '(?i)N3.'] WHERE n.name =~ p) RETURN count(n)",
+        30_000,
+    ),
+    "three_steps": Known(
+        "MATCH (:Social)-[:SOCIAL]->()-[:SOCIAL]->()-[:SOCIAL]->() RETURN count(*)", 260_000
+    ),
+}
+
+
+def statements(sizes: dict[str, int]) -> Iterator[Statement]:
+    """Yield what creates the graphs."""
+    for label, size in sizes.items():
+        yield from SHAPES[label].statements(size)

@@ -1,0 +1,114 @@
+"""``python -m tests.long.estimates``: where the planner is wrong about numbers of rows.
+
+Runs the queries of the feature pages, of an example set and random ones with PROFILE, and lists the steps that have ten
+times more or fewer rows than estimated, the worst of each kind first. It changes nothing, and always ends with 0.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterator
+
+import click
+from tests.embedded.features.scripts import SETTINGS, load_all, parameters_of
+from tests.long.estimates.examples import QUERIES, SETUP
+from tests.long.estimates.steps import Misjudged, misjudged
+from tests.support import markdown
+from tests.support.generators.choices import Choices, Seeded
+from tests.support.generators.graphs import generate_graph
+from tests.support.generators.queries import generate_query
+
+import samyama
+from samyama.errors import SamyamaError
+
+#: The size of random graphs. In smaller ones, no step can be wrong by much.
+NODES_MAX, RELATIONSHIPS_MAX = 100, 300
+QUERIES_PER_GRAPH = 50
+#: Some queries would make billions of rows. They are ended, and left out.
+TIMEOUT_S = 2.0
+
+
+@click.command()
+@click.option("--random", "count", default=1_000, help="How many random queries.")
+@click.option("--seed", default=1, help="The same seed makes the same random queries.")
+@click.option("--show", default=5, help="How many steps of each kind are listed.")
+def main(count: int, seed: int, show: int) -> None:
+    """List the steps of plans whose numbers of rows are misjudged by more than ten times."""
+    for name, found in (
+        ("Feature pages", _features()),
+        ("Example set", _examples()),
+        ("Random queries", _random(count, seed)),
+    ):
+        _tell(name, found, show)
+
+
+def _tell(name: str, profiles: Iterator[list[Misjudged]], show: int) -> None:
+    queries, by_kind = 0, defaultdict[str, list[Misjudged]](list)
+    for found in profiles:
+        queries += 1
+        for one in found:
+            by_kind[one.operator].append(one)
+    total = sum(map(len, by_kind.values()))
+    click.echo(f"== {name}: {queries:,} queries, {total:,} misjudged steps")
+    for kind, steps in sorted(by_kind.items(), key=lambda item: -len(item[1])):
+        click.echo(f"  {kind}: {len(steps)}")
+        for one in sorted(steps, key=lambda step: -step.factor)[:show]:
+            click.echo(f"  {one}")
+
+
+def _profiled(
+    database: samyama.Database, query: str, parameters: dict[str, object]
+) -> list[Misjudged] | None:
+    """Returns the misjudged steps of a query, or None if it has no profile: it fails, or is a command."""
+    try:
+        profiled = samyama.Query(f"PROFILE {query}", timeout=TIMEOUT_S)
+        profile = database.session().run(profiled, parameters).consume().profile
+    except SamyamaError:
+        return None
+    return misjudged(profile, query) if profile else None
+
+
+def _features() -> Iterator[list[Misjudged]]:
+    for script in load_all():
+        with samyama.open(settings=SETTINGS) as database:
+            for block in markdown.blocks(script.path, "cypher"):
+                texts, written = parameters_of(block)
+                for statement in markdown.statements(texts):
+                    try:
+                        values = {
+                            name: database.execute(f"RETURN {text}").single(strict=True)[0]
+                            for name, text in written.items()
+                        }
+                    except SamyamaError:
+                        continue
+                    plain = re.sub(r"^\s*(PROFILE|EXPLAIN)\b", "", statement, flags=re.IGNORECASE)
+                    found = _profiled(database, plain, values)
+                    if found is not None:
+                        yield found
+
+
+def _examples() -> Iterator[list[Misjudged]]:
+    with samyama.open() as database:
+        for statement in markdown.statements(SETUP):
+            database.execute(statement).consume()
+        for query in QUERIES:
+            found = _profiled(database, query, {})
+            assert found is not None, f"a query of the example set fails: {query}"
+            yield found
+
+
+def _random(count: int, seed: int) -> Iterator[list[Misjudged]]:
+    for first in range(0, count, QUERIES_PER_GRAPH):
+        choices = Choices(Seeded(seed * 1_000_003 + first))
+        graph = generate_graph(choices, NODES_MAX, RELATIONSHIPS_MAX)
+        with samyama.open() as database:
+            database.execute(graph.create()).consume()
+            for _ in range(min(QUERIES_PER_GRAPH, count - first)):
+                found = _profiled(database, generate_query(choices).text, {})
+                if found is not None:
+                    yield found
+
+
+if __name__ == "__main__":
+    main()

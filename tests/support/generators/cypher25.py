@@ -1,0 +1,136 @@
+"""Reading queries with the additions of Cypher 25: NEXT, WHEN, braces, LET, FILTER, FOR, and the modes of MATCH.
+
+Like those of ``queries``, each has one answer.
+"""
+
+from __future__ import annotations
+
+from tests.support.generators.choices import Choices
+from tests.support.generators.patterns import Patterns
+from tests.support.generators.queries import Queries, Query
+from tests.support.generators.scope import Scope
+
+__all__ = ["Cypher25Queries", "generate_cypher25"]
+
+_KINDS = ("integer", "string", "boolean", "list of integer")
+
+
+class _AcyclicPatterns(Patterns):
+    """Neo4j has no ``-[*1..2]-`` in an ACYCLIC path, and overlooks paths of length 0 if a variable stands twice."""
+
+    #: The nodes of earlier clauses that do not stand in the path yet.
+    unused: list[str]
+
+    def many(self, scope: Scope) -> str:
+        return self.quantified(scope)
+
+    def node(self, scope: Scope) -> str:
+        if self.unused and self.choices.chance(35):
+            return f"({self.unused.pop()})"
+        name, labels = self.names.fresh("n"), self.choices.one(("", "", ":A", ":!B"))
+        inside = self._predicates(name, scope, "node")
+        scope.kinds = {**scope.kinds, name: "node"}
+        return f"({name}{labels}{inside})"
+
+
+class Cypher25Queries(Queries):
+    def query(self) -> Query:
+        """One to three queries, joined by NEXT."""
+        texts: list[str] = []
+        scope = Scope()
+        for number in range(self.choices.weighted((40, 1), (45, 2), (15, 3))):
+            form = self.choices.weighted((55, self._plain), (25, self._when), (20, self._braces))
+            text, columns = form(scope)
+            texts += [*(["NEXT"] if number else []), text]
+            scope = Scope(columns)
+        return Query(texts, scope.kinds)
+
+    def _plain(self, scope: Scope) -> tuple[str, dict[str, str]]:
+        clauses, scope = self.clauses(scope, self.choices.between(1, 2))
+        text, columns, _ = self.projection("RETURN", scope)
+        return "\n".join([*clauses, text]), columns
+
+    def _columns(self) -> dict[str, str]:
+        count = self.choices.between(1, 2)
+        return {self.names.fresh("c"): self.choices.one(_KINDS) for _ in range(count)}
+
+    def _returning(self, scope: Scope, columns: dict[str, str]) -> str:
+        """A query with exactly these columns. An integer is the number of rows now and then."""
+        clauses, scope = self.clauses(scope, self.choices.between(0, 1))
+        items = []
+        for name, kind in columns.items():
+            counts = kind == "integer" and self.choices.chance(30)
+            items.append(f"{'count(*)' if counts else self.expressions.of(kind, scope)} AS {name}")
+        return " ".join([*clauses, f"RETURN {', '.join(items)}"])
+
+    def _when(self, scope: Scope) -> tuple[str, dict[str, str]]:
+        columns = self._columns()
+        words = [
+            f"WHEN {self.expressions.of('boolean', scope, 2)} THEN"
+            for _ in range(self.choices.between(1, 2))
+        ]
+        words += ["ELSE"] if self.choices.chance(70) else []
+        return "\n".join(f"{word} {self._returning(scope, columns)}" for word in words), columns
+
+    def _braces(self, scope: Scope) -> tuple[str, dict[str, str]]:
+        columns = self._columns()
+        parts = [self._returning(scope, columns) for _ in range(2)]
+        text = f" {self.choices.one(('UNION ALL', 'UNION'))} ".join(parts)
+        if scope.kinds or self.choices.chance(50):
+            # Behind NEXT, Neo4j runs a UNION that contains another one row by row.
+            return text, columns
+        return (
+            f"{{ {text} }}\n{self.choices.one(('UNION ALL', 'UNION'))} {self._returning(scope, columns)}",
+            columns,
+        )
+
+    def match(self, scope: Scope) -> tuple[str, Scope]:
+        mode = self.choices.one(("", "REPEATABLE ELEMENTS", "ACYCLIC"))
+        if mode != "ACYCLIC":
+            text, after = self.patterns.paths(scope)
+            return f"MATCH {mode} {text}{self.where(after, 20)}", after
+        after, patterns = scope.copy(), _AcyclicPatterns(self.choices, self.names, self.expressions)
+        patterns.earlier, patterns.unused = scope, scope.of("node")
+        name, equals, path = patterns.path(after, set(scope.of("relationship"))).partition(" = ")
+        is_named = bool(equals) and name.isidentifier()
+        text = f"{name} = ACYCLIC {path}" if is_named else f"ACYCLIC {name}{equals}{path}"
+        return f"MATCH {text}{self.where(after, 20)}", after
+
+    def shortest(self, scope: Scope) -> tuple[str, Scope]:
+        """Selectors with modes. Which of several paths is taken is open, so only ends and lengths go on."""
+        a, b, path, length = (self.names.fresh(prefix) for prefix in "nnpk")
+        hops = self.choices.one(
+            ("--{1,3}", "-->{0,4}", "--{2,4}", "-->()--{1,2}", "(()--()<--()){1,2}")
+        )
+        selector, groups = self.choices.one(
+            (
+                ("ANY SHORTEST", ""),
+                ("ALL SHORTEST", ""),
+                ("SHORTEST 3", ""),
+                ("SHORTEST 2", "GROUPS"),
+            )
+        )
+        match_mode, path_mode = self.choices.one((("REPEATABLE ELEMENTS", ""), ("", "ACYCLIC")))
+        text = f"MATCH {match_mode} {path} = {selector} {path_mode} {groups} ({a}){hops}({b})"
+        after = scope.with_(**{a: "node", b: "node", length: "integer"})
+        return f"{text}\nLET {length} = length({path})", after
+
+    def with_(self, scope: Scope) -> tuple[str, Scope]:
+        form = self.choices.one((super().with_, self._let, self._filter, self.shortest))
+        return form(scope)
+
+    def _let(self, scope: Scope) -> tuple[str, Scope]:
+        name, kind = self.names.fresh("c"), self.choices.one(_KINDS)
+        return f"LET {name} = {self.expressions.of(kind, scope)}", scope.with_(**{name: kind})
+
+    def _filter(self, scope: Scope) -> tuple[str, Scope]:
+        return f"FILTER {self.expressions.of('boolean', scope, 2)}", scope
+
+    def unwind(self, scope: Scope) -> tuple[str, Scope]:
+        text, after = super().unwind(scope)
+        source, _, name = text.removeprefix("UNWIND ").rpartition(" AS ")
+        return self.choices.one((text, f"FOR {name} IN {source}")), after
+
+
+def generate_cypher25(choices: Choices) -> Query:
+    return Cypher25Queries(choices).query()

@@ -1,0 +1,66 @@
+"""SEARCH: a match must have one of the entities that are nearest to a vector (Neo4j Cypher manual, "SEARCH").
+
+The conditions inside SEARCH choose the entities among which the nearest are taken. The pattern and the WHERE of the
+MATCH only filter afterwards, so there can be fewer rows than the limit.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from tests.support.reference.comparability import at_most, less
+from tests.support.reference.context import Context, Env
+from tests.support.reference.equality import equals
+from tests.support.reference.expressions import evaluate, holds
+from tests.support.reference.functions.lists import FUNCTIONS
+from tests.support.reference.graph import Node, Relationship
+from tests.support.reference.matching import match_paths
+
+from samyama._cypher import ast
+
+__all__ = ["match_with_search"]
+
+_OPERATORS: dict[str, Callable[[Any, Any], bool | None]] = {
+    "eq": equals,
+    "ne": lambda value, operand: equals(value, operand) is False,
+    "lt": less,
+    "lte": at_most,
+    "gt": lambda value, operand: less(operand, value),
+    "gte": lambda value, operand: at_most(operand, value),
+    "in": lambda value, operand: any(equals(value, one) for one in operand or ()),
+    "isNull": lambda value, operand: (value is None) == operand,
+}
+
+
+def match_with_search(
+    context: Context, clause: ast.Match, search: ast.Search, row: Env
+) -> list[Env]:
+    scores = _nearest(context, search, row)
+    found = [
+        {**one, **({search.score: scores[one[search.variable]]} if search.score else {})}
+        for one in match_paths(context, clause.paths, None, row)
+        if one[search.variable] in scores
+    ]
+    return [one for one in found if holds(context, clause.where, one)]
+
+
+def _nearest(context: Context, search: ast.Search, row: Env) -> dict[Node | Relationship, float]:
+    graph, vector = context.graph, evaluate(context, search.vector, row)
+    index = graph.vector_indexes[search.index]
+    covered: list[Node | Relationship] = (
+        [node for node in graph.nodes.values() if index.name in node.labels]
+        if search.is_node
+        else [one for one in graph.relationships.values() if one.type == index.name]
+    )
+    for condition in search.conditions:
+        operand, test = evaluate(context, condition.operand, row), _OPERATORS[condition.operator]
+        covered = [one for one in covered if test(one.properties.get(condition.key), operand)]
+    similarity = FUNCTIONS[f"vector.similarity.{index.similarity}"]
+    scores = {
+        one: similarity(one.properties[index.key], vector)
+        for one in covered
+        if vector is not None and index.key in one.properties
+    }
+    best = sorted(scores.items(), key=lambda scored: -scored[1])
+    return dict(best[: evaluate(context, search.limit, row)])

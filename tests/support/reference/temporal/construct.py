@@ -1,0 +1,358 @@
+"""Constructors from maps and from other temporal values (CIP2015-08-06, 3.2-3.3; TCK Temporal1, Temporal3)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any, NoReturn
+
+from tests.support.reference.errors import fail
+from tests.support.reference.temporal import parse
+from tests.support.reference.temporal.calendar import (
+    from_ordinal,
+    from_week,
+    from_year_month_day,
+    quarter_and_day,
+    week_year_week_day,
+    year_month_day,
+)
+from tests.support.reference.temporal.fractional import duration_of
+from tests.support.reference.temporal.parts import date_of, time_of
+from tests.support.reference.temporal.values import (
+    DAY_NS,
+    SECOND_NS,
+    Date,
+    DateTime,
+    Duration,
+    LocalDateTime,
+    LocalTime,
+    Time,
+)
+from tests.support.reference.temporal.zones import offset_at_instant, resolve_local
+
+__all__ = ["build_clock", "build_days", "construct", "construct_duration", "given"]
+
+#: An offset in seconds, the name of a zone, or none.
+Zone = int | str | None
+
+
+def _wrong(message: str) -> NoReturn:
+    fail("ArgumentError", "InvalidArgumentValue", message)
+
+
+def _whole(fields: Mapping[str, Any], name: str, default: int) -> int:
+    value = fields.get(name, default)
+    if isinstance(value, bool) or not isinstance(value, int):
+        _wrong(f"{name} must be an integer")
+    return value
+
+
+_FORMS = (("month", "day"), ("week", "dayOfWeek"), ("quarter", "dayOfQuarter"), ("ordinalDay",))
+
+
+def _same_day(days: int, year: int, month: int) -> int:
+    """That day of another month, or its last day."""
+    if not 1 <= month <= 12:
+        _wrong(f"month {month}")
+    first = from_year_month_day(year, month, 1)
+    last = from_year_month_day(year + month // 12, month % 12 + 1, 1) - 1
+    return min(first + year_month_day(days)[2] - 1, last)
+
+
+def _within(fields: Mapping[str, Any], name: str, default: int, most: int) -> int:
+    value = _whole(fields, name, default)
+    if not 1 <= value <= most:
+        _wrong(f"{name} {value} is not in 1..{most}")
+    return value
+
+
+def build_days(fields: Mapping[str, Any], base: int | None) -> int:
+    """The date that ``fields`` name, greater parts first; what they do not name comes from ``base`` or is 1.
+
+    A day that the new month has not becomes its last. Weeks and quarters that are too short go on into the next.
+    """
+    named = [form for form in _FORMS if any(part in fields for part in form)]
+    if len(named) > 1:
+        _wrong("parts of different forms of a date")
+    if base is None:
+        _need(fields, "year", *(named[0] if named else ()))
+    start = from_year_month_day(_whole(fields, "year", 0), 1, 1) if base is None else base
+    year, month, _ = year_month_day(start)
+    days = _same_day(start, _whole(fields, "year", year), month)
+    year, month, day = year_month_day(days)
+    if "week" in fields:
+        week_year, _, week_day = week_year_week_day(start)
+        monday = from_week(_whole(fields, "year", week_year), 1, 1)
+        week_day = _within(fields, "dayOfWeek", 1 if base is None else week_day, 7)
+        return monday + (_within(fields, "week", 1, 53) - 1) * 7 + week_day - 1
+    if "dayOfWeek" in fields:
+        return days - week_year_week_day(days)[2] + _within(fields, "dayOfWeek", 1, 7)
+    if "quarter" in fields or "dayOfQuarter" in fields:
+        first_month = (_within(fields, "quarter", quarter_and_day(days)[1], 4) - 1) * 3 + 1
+        if "dayOfQuarter" not in fields:
+            return _same_day(days, year, first_month + (month - 1) % 3)
+        return (
+            from_year_month_day(year, first_month, 1) + _within(fields, "dayOfQuarter", 1, 92) - 1
+        )
+    if "ordinalDay" in fields:
+        return from_ordinal(year, _whole(fields, "ordinalDay", 1))
+    days = _same_day(days, year, _whole(fields, "month", month))
+    year, month, day = year_month_day(days)
+    return from_year_month_day(year, month, _whole(fields, "day", day))
+
+
+_FRACTIONS = {"millisecond": 10**6, "microsecond": 10**3, "nanosecond": 1}
+_CLOCK_FIELDS = ("hour", "minute", "second", *_FRACTIONS)
+
+
+def _need(fields: Mapping[str, Any], *names: str) -> None:
+    """No gap: whoever names a part names all greater ones."""
+    given = [name in fields for name in names]
+    if not given[0] or given != sorted(given, reverse=True):
+        _wrong(f"{' and '.join(names)} are given from the greatest on, without a gap")
+
+
+def build_clock(fields: Mapping[str, Any], base: int | None) -> int:
+    """Nanoseconds of the day."""
+    if base is None and any(name in fields for name in _CLOCK_FIELDS):
+        _need(fields, "hour", "minute", "second")
+    whole, ns = divmod(base or 0, SECOND_NS)
+    hour = _whole(fields, "hour", whole // 3600)
+    minute = _whole(fields, "minute", whole // 60 % 60)
+    second = _whole(fields, "second", whole % 60)
+    for name, value, high in (("hour", hour, 23), ("minute", minute, 59), ("second", second, 59)):
+        if not 0 <= value <= high:
+            _wrong(f"{name} {value} is not in 0..{high}")
+    greater = SECOND_NS
+    for name, unit in _FRACTIONS.items():
+        if name in fields:
+            part = _whole(fields, name, 0)
+            if not 0 <= part < greater // unit:
+                _wrong(f"{name} {part} is out of its range")
+            ns = part * unit + (0 if greater == SECOND_NS else ns)
+            greater = unit
+    return (hour * 3600 + minute * 60 + second) * SECOND_NS + ns
+
+
+def zone_of(value: Any) -> Zone:
+    match value:
+        case Time():
+            return value.offset
+        case DateTime():
+            return value.offset if value.zone is None else value.zone
+    return None
+
+
+def in_zone(local_ns: int, zone: Zone) -> DateTime:
+    """The local clock reading in a zone; the default zone is UTC."""
+    if isinstance(zone, str):
+        return DateTime(*resolve_local(zone, local_ns), zone)
+    return DateTime(local_ns, zone or 0)
+
+
+def convert(value: DateTime, zone: Zone) -> DateTime:
+    """The same instant in another zone."""
+    if isinstance(zone, str):
+        offset = offset_at_instant(zone, value.instant)
+        return DateTime(value.instant + offset * SECOND_NS, offset, zone)
+    return DateTime(value.instant + (zone or 0) * SECOND_NS, zone or 0)
+
+
+def _source(fields: Mapping[str, Any], part: str) -> Any:
+    """The value that the date or the time is selected from."""
+    whole = fields.get("datetime")
+    if "epochSeconds" in fields or "epochMillis" in fields:
+        ns = _whole(fields, "epochSeconds", 0) * SECOND_NS
+        whole = DateTime(ns + _whole(fields, "epochMillis", 0) * 10**6, 0)
+    if whole is not None and ("date" in fields or "time" in fields):
+        _wrong("a whole moment together with a date or a time")
+    if whole is not None and (date_of(whole) is None or time_of(whole) is None):
+        fail("TypeError", "InvalidArgumentValue", "half a moment")
+    return fields.get(part, whole)
+
+
+def _days(fields: Mapping[str, Any]) -> int:
+    source = _source(fields, "date")
+    base = date_of(source)
+    if source is not None and base is None:
+        fail("TypeError", "InvalidArgumentValue", "a base without a date")
+    if base is None and any(name in fields for name in ("time", *_CLOCK_FIELDS)):
+        _check_whole_day(fields)
+    return build_days(fields, base)
+
+
+def _check_whole_day(fields: Mapping[str, Any]) -> None:
+    """A time of day belongs to a day, so the parts of the date are complete."""
+    for greater, lesser in (("week", "dayOfWeek"), ("quarter", "dayOfQuarter")):
+        if greater in fields and lesser not in fields:
+            _wrong(f"{lesser} must be specified")
+    if not {"week", "quarter", "ordinalDay", "day"} & set(fields):
+        _wrong("month and day must be specified")
+
+
+def _clock(fields: Mapping[str, Any]) -> int:
+    source = _source(fields, "time")
+    base = time_of(source)
+    if source is not None and base is None:
+        fail("TypeError", "InvalidArgumentValue", "a base without a time")
+    return build_clock(fields, base)
+
+
+def _wanted_zone(fields: Mapping[str, Any]) -> Zone:
+    text = fields.get("timezone")
+    if text is None:
+        return None
+    if not isinstance(text, str):
+        _wrong("timezone must be a text")
+    return parse.parse_zone(text)
+
+
+def _date_from_map(fields: Mapping[str, Any]) -> Date:
+    return Date(_days(fields))
+
+
+def _local_time_from_map(fields: Mapping[str, Any]) -> LocalTime:
+    return LocalTime(_clock(fields))
+
+
+def _local_datetime_from_map(fields: Mapping[str, Any]) -> LocalDateTime:
+    return LocalDateTime(_days(fields) * DAY_NS + _clock(fields))
+
+
+def _time_from_map(fields: Mapping[str, Any]) -> Time:
+    source = _source(fields, "time")
+    held, wanted, clock = zone_of(source), _wanted_zone(fields), _clock(fields)
+    day = date_of(source) or 0
+    if isinstance(source, DateTime):
+        value = in_zone(day * DAY_NS + clock, held)
+        value = convert(value, held if wanted is None else wanted)
+        return Time(value.ns % DAY_NS, value.offset)
+    if held is None:
+        offset = in_zone(day * DAY_NS + clock, wanted).offset
+        return Time(clock, offset)
+    assert isinstance(held, int), "a time has an offset"
+    offset = held if wanted is None else convert(DateTime(clock, held), wanted).offset
+    return Time((clock + (offset - held) * SECOND_NS) % DAY_NS, offset)
+
+
+def _datetime_from_map(fields: Mapping[str, Any]) -> DateTime:
+    local = _days(fields) * DAY_NS + _clock(fields)
+    held = zone_of(_source(fields, "time"))
+    wanted = _wanted_zone(fields)
+    if held is None:
+        return in_zone(local, wanted)
+    value = in_zone(local, held)
+    return value if wanted is None else convert(value, wanted)
+
+
+_FROM_MAP: dict[str, Callable[[Mapping[str, Any]], Any]] = {
+    "date": _date_from_map,
+    "localtime": _local_time_from_map,
+    "time": _time_from_map,
+    "localdatetime": _local_datetime_from_map,
+    "datetime": _datetime_from_map,
+}
+_FROM_TEXT: dict[str, Callable[[str], Any]] = {
+    "date": parse.parse_date,
+    "localtime": parse.parse_local_time,
+    "time": parse.parse_time,
+    "localdatetime": parse.parse_local_datetime,
+    "datetime": parse.parse_datetime,
+}
+
+
+#: What the parts that are not named come from; it cannot be null.
+_SOURCES = {"date", "time", "datetime", "epochSeconds", "epochMillis", "timezone"}
+
+
+def given(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Without parts that are null, which have their defaults."""
+    named = {name: value for name, value in fields.items() if value is not None}
+    if null := _SOURCES & (set(fields) - set(named)):
+        fail("TypeError", "InvalidArgumentValue", f"{min(null)} is null")
+    return named
+
+
+def _with_defaults(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """A part that is null has its least value, unless another value is selected from."""
+    if set(fields) & (_SOURCES - {"timezone"}):
+        return given(fields)
+    least = dict.fromkeys(_CLOCK_FIELDS, 0) | {name: 1 for form in _FORMS for name in form}
+    return given({name: least.get(name) if v is None else v for name, v in fields.items()})
+
+
+_DATED = ("date", "localdatetime", "datetime")
+
+
+def _check_names(kind: str, fields: Mapping[str, Any]) -> None:
+    """What a kind has not cannot be set on it."""
+    allowed = {"timezone"} if kind in ("time", "datetime") else set()
+    if kind in _DATED:
+        allowed |= {"date", "year", *(name for form in _FORMS for name in form)}
+    if kind != "date":
+        allowed |= {"time", *_CLOCK_FIELDS}
+    if kind in ("localdatetime", "datetime"):
+        allowed.add("datetime")
+    if kind == "datetime":
+        allowed |= {"epochSeconds", "epochMillis"}
+    if unknown := set(fields) - allowed:
+        _wrong(f"a {kind} has no {min(unknown)}")
+
+
+def construct(kind: str, argument: Any) -> Any:
+    """``date(...)``, ``time(...)`` and so on, of a text, a map or a temporal value; null of null."""
+    if argument is None:
+        return None
+    if isinstance(argument, str):
+        return _FROM_TEXT[kind](argument)
+    if isinstance(argument, dict):
+        if "year" in argument and argument["year"] is None:
+            return None
+        if not argument:
+            _wrong(f"a {kind} of nothing")
+        fields = _with_defaults(argument)
+        _check_names(kind, fields)
+        return _FROM_MAP[kind](fields)
+    if isinstance(argument, Date | LocalTime | Time | LocalDateTime | DateTime):
+        has_date, has_time = kind in _DATED, kind != "date"
+        if (has_date and date_of(argument) is None) or (has_time and time_of(argument) is None):
+            fail("TypeError", "InvalidArgumentValue", f"a {kind} of a value without it")
+        selected = (["date"] if has_date else []) + (["time"] if has_time else [])
+        return _FROM_MAP[kind](dict.fromkeys(selected, argument))
+    fail("TypeError", "InvalidArgumentValue", f"a {kind} of {argument!r}")
+
+
+_GROUPS = {
+    "years": ("months", 12),
+    "quarters": ("months", 3),
+    "months": ("months", 1),
+    "weeks": ("days", 7),
+    "days": ("days", 1),
+    "hours": ("seconds", 3600),
+    "minutes": ("seconds", 60),
+    "seconds": ("seconds", 1),
+    "milliseconds": ("ns", 10**6),
+    "microseconds": ("ns", 10**3),
+    "nanoseconds": ("ns", 1),
+}
+
+
+def construct_duration(argument: Any) -> Duration | None:
+    if argument is None:
+        return None
+    if isinstance(argument, str):
+        return parse.parse_duration(argument)
+    if isinstance(argument, Duration):
+        return argument
+    if not isinstance(argument, dict):
+        fail("TypeError", "InvalidArgumentValue", f"a duration of {argument!r}")
+    if not argument:
+        _wrong("a duration of nothing")
+    sums: dict[str, int | float] = {"months": 0, "days": 0, "seconds": 0, "ns": 0}
+    for name, number in argument.items():
+        if isinstance(number, bool) or not isinstance(number, int | float):
+            fail("TypeError", "InvalidArgumentValue", f"{name} must be a number")
+        if name not in _GROUPS:
+            _wrong(f"a duration has no {name}")
+        group, factor = _GROUPS[name]
+        sums[group] += number * factor
+    return duration_of(*sums.values())

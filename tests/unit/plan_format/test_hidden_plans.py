@@ -1,0 +1,44 @@
+"""The queries with which the executor is asked for what a user may not see.
+
+``crates/exec/tests/fixtures/hidden.cypher`` has one query a line, and ``hidden.plans`` beside it the plan of each, as
+hexadecimal digits. ``crates/exec/tests/hidden.rs`` runs them. ``--update`` writes the plans anew.
+"""
+
+from __future__ import annotations
+
+from tests.support.paths import ROOT
+
+from samyama._cypher import plan
+from samyama._cypher.catalog import Catalog, IndexInfo
+from samyama._cypher.compile import compile_plan
+from samyama._engine.procedures import built_in
+
+QUERIES = ROOT / "crates/exec/tests/fixtures/hidden.cypher"
+PLANS = QUERIES.with_suffix(".plans")
+
+#: What the graph of the test has, as far as plans depend on it.
+CATALOG = Catalog(
+    nodes=5000,
+    relationships=9000,
+    labels={"Person": 4000, "Secret": 1000},
+    types={"KNOWS": 6000, "OWNS": 3000},
+    keys=["name", "salary", "about", "vector"],
+    indexes=[
+        IndexInfo("names", "node", "Person", ["name"], entries=4000, distinct=4000),
+        IndexInfo("salaries", "node", "Person", ["salary"], entries=4000, distinct=400),
+    ],
+)
+
+
+def test_the_plans_are_what_the_front_end_makes_of_the_queries(update: bool) -> None:
+    made = [
+        compile_plan(text, catalog=CATALOG, registry=built_in())
+        for text in QUERIES.read_text("utf-8").splitlines()
+    ]
+    if update:
+        PLANS.write_text("".join(f"{plan.encode(one).hex()}\n" for one in made))
+    kept = PLANS.read_text().splitlines()
+    assert kept == [plan.encode(one).hex() for one in made], "run this test with --update"
+    operators = " ".join(map(repr, made))
+    for name in ("NodeIndexSeek", "CountStore", "ShortestPath", "VarLengthExpand"):
+        assert name in operators, f"no query uses {name}"

@@ -1,0 +1,217 @@
+"""Conventions that no linter checks: crate dependencies, links, declared dependencies and setting names."""
+
+from __future__ import annotations
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+from tests.support.paths import ROOT
+from tools import figures, modules, structure
+
+
+def _below(arrows: dict[str, list[str]], crate: str) -> set[str]:
+    return {lower for used in arrows.get(crate, []) for lower in {used} | _below(arrows, used)}
+
+
+def test_the_drawing_of_the_crates_is_true() -> None:
+    """A crate uses exactly those crates, directly or not, to which the arrows on the architecture page lead."""
+    page = (ROOT / "docs/architecture/index.md").read_text("utf-8")
+    drawn = {
+        crate: used.split(" & ")
+        for crate, used in re.findall(
+            r"^ +(\w+) --> (.+)$", page.replace("graph_", "graph"), re.MULTILINE
+        )
+    }
+    real = structure.crate_arrows()
+    assert {crate: _below(drawn, crate) for crate in real} == {
+        crate: _below(real, crate) for crate in real
+    }
+
+
+def test_no_crate_has_an_import_cycle_between_its_top_level_modules() -> None:
+    files = structure.read_files()
+    assert not {
+        crate: found
+        for crate in structure.crate_arrows(files)
+        if (found := modules.cycles(files, crate))
+    }
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "use crate::a::A;",
+        "use super::super::{a::A, c};",
+        "use self::super::super::a;",
+        "fn f(_: crate::A) {}",
+    ],
+)
+def test_a_cycle_is_found_however_it_is_written(line: str) -> None:
+    texts = {"lib": "pub use self::a::A;", "a": "use crate::b;", "b/mod": "", "b/inner": line}
+    files = {f"crates/x/src/{name}.rs": text for name, text in texts.items()}
+    assert modules.cycles(files, "x") == [["a", "b"]]
+
+
+def test_no_name_stands_for_three_rust_types() -> None:
+    assert not figures.shared_names(figures.product(structure.read_files()), ".rs")
+
+
+def test_the_rust_files_that_documents_and_comments_name_exist() -> None:
+    named = {
+        (str(path.relative_to(ROOT)), name)
+        for path in structure.tracked(".md", ".py", ".rs")
+        for name in re.findall(r"`(crates/[\w/]+(?:\.rs)?)`", path.read_text("utf-8"))
+    }
+    assert not {(where, name) for where, name in named if not (ROOT / name).exists()}
+
+
+def test_only_the_raft_crate_and_the_simulator_name_openraft() -> None:
+    for manifest in (ROOT / "crates").glob("*/Cargo.toml"):
+        if manifest.parent.name not in ("raft", "sim"):
+            assert "openraft" not in manifest.read_text("utf-8"), f"{manifest} names openraft"
+
+
+@pytest.mark.parametrize(
+    "word", ["TODO", "FIXME", "XXX", "unimplemented!", "todo!(", "NotImplementedError"]
+)
+def test_nothing_calls_itself_unfinished(word: str) -> None:
+    found = [
+        f"{path.relative_to(ROOT)}:{number}"
+        for path in structure.tracked(".py", ".rs")
+        if path != Path(__file__)
+        for number, line in enumerate(path.read_text("utf-8").splitlines(), 1)
+        if word in line
+    ]
+    assert not found, f"`{word}` stands in {found}"
+
+
+def test_no_machine_path_is_committed() -> None:
+    pattern = re.compile(r"/(work|farm)/\w|/tmp/bash_jobs")
+    found = [
+        f"{path.relative_to(ROOT)}:{number}"
+        for path in structure.tracked(".py", ".rs", ".md", ".toml", ".pyi", "Makefile", "run")
+        if path != Path(__file__)
+        for number, line in enumerate(path.read_text("utf-8").splitlines(), 1)
+        if pattern.search(line)
+    ]
+    assert not found, f"paths of one machine: {found}"
+
+
+def test_links_in_documents_lead_somewhere() -> None:
+    broken = []
+    for path in structure.tracked(".md"):
+        text = re.sub(r"```.*?```", "", path.read_text("utf-8"), flags=re.DOTALL)
+        for target in re.findall(r"\]\(([^)#\s]+)(?:#[^)]*)?\)", text):
+            if not re.match(r"[a-z]+:", target) and not (path.parent / target).exists():
+                broken.append(f"{path.relative_to(ROOT)} -> {target}")
+    assert not broken, broken
+
+
+def test_every_dependency_has_its_reason() -> None:
+    import tomllib
+
+    reasons = (ROOT / "docs/dependencies.md").read_text("utf-8")
+    cargo = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["dependencies"]
+    manifest = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))
+    project = manifest["project"]
+    names = {name for name in cargo if not name.startswith("samyama-")}
+    for group in (
+        project["dependencies"],
+        *project["optional-dependencies"].values(),
+        *manifest["dependency-groups"].values(),
+    ):
+        names |= {re.split(r"[=<>\[; ]", line)[0] for line in group}
+    console = json.loads((ROOT / "console/package.json").read_text("utf-8"))
+    names |= console["dependencies"].keys() | console["devDependencies"].keys()
+    missing = sorted(name for name in names if f"`{name}`" not in reasons)
+    assert not missing, f"docs/dependencies.md says nothing of {missing}"
+
+
+def test_packages_of_the_console_come_from_the_public_registry() -> None:
+    """npm may write the address of a cache on this machine into the lock file, which nobody else can reach."""
+    packages = json.loads((ROOT / "console/package-lock.json").read_text("utf-8"))["packages"]
+    registry = "https://registry.npmjs.org/"
+    elsewhere = [
+        name
+        for name, package in packages.items()
+        if not package.get("resolved", registry).startswith(registry)
+    ]
+    assert not elsewhere, f"packages from other places: {elsewhere}"
+    unchecked = [name for name, package in packages.items() if name and "integrity" not in package]
+    assert not unchecked, f"packages without a checksum: {unchecked}"
+
+
+#: Crates that are declared although no source names them.
+DECLARED_FOR_THEIR_VERSION = {
+    ("raft", "openraft-macros"): "openraft would accept a later pre-release, which may not fit",
+    ("raft", "openraft-rt"): "as openraft-macros",
+}
+
+
+def test_every_dependency_is_used() -> None:
+    import tomllib
+
+    declared = set()
+    unused = set()
+    for manifest in sorted((ROOT / "crates").glob("*/Cargo.toml")):
+        sources = {
+            path: re.sub(r"//.*", "", path.read_text("utf-8"))
+            for path in manifest.parent.rglob("*.rs")
+        }
+        product = [text for path, text in sources.items() if "src" in path.parts]
+        crate = tomllib.loads(manifest.read_text("utf-8"))
+        for table, texts in (("dependencies", product), ("dev-dependencies", sources.values())):
+            for name in crate.get(table, {}):
+                declared.add(name)
+                # The library of the package md-5 is called md5.
+                word = re.compile(rf"\b{name.replace('-', '_?')}\b")
+                if not any(word.search(text) for text in texts):
+                    unused.add((manifest.parent.name, name))
+    assert unused == DECLARED_FOR_THEIR_VERSION.keys(), (
+        f"declared but not used, or the reverse: {unused ^ DECLARED_FOR_THEIR_VERSION.keys()}"
+    )
+    workspace = tomllib.loads((ROOT / "Cargo.toml").read_text("utf-8"))["workspace"]["dependencies"]
+    assert not workspace.keys() - declared, "dependencies of the workspace that no crate declares"
+
+
+def test_numbers_in_the_configuration_say_their_unit() -> None:
+    import msgspec
+
+    from samyama._engine.config.schema import Settings
+
+    units = (
+        "_us",
+        "_ms",
+        "_ms_min",
+        "_ms_max",
+        "_bytes",
+        "_bytes_max",
+        "_max",
+        "_entries",
+        "_percent",
+        "id",
+        "id_min",
+    )
+    for section in msgspec.structs.fields(Settings):
+        kind = msgspec.inspect.type_info(section.type)
+        inner = kind.type if isinstance(kind, msgspec.inspect.Metadata) else kind
+        assert isinstance(inner, msgspec.inspect.StructType)
+        for field in inner.fields:
+            bare = (
+                field.type.type if isinstance(field.type, msgspec.inspect.Metadata) else field.type
+            )
+            if isinstance(bare, msgspec.inspect.IntType):
+                assert field.name.endswith(units), (
+                    f"{section.name}.{field.name}: the unit stands last in the name"
+                )
+
+
+def test_the_configuration_reference_is_what_the_schema_says() -> None:
+    from samyama._engine.config.reference import render
+
+    page = "docs/reference/configuration.md"
+    assert (ROOT / page).read_text("utf-8") == render(), (
+        f"run: python -m samyama._engine.config.reference > {page}"
+    )

@@ -1,0 +1,50 @@
+"""Pages whose blocks are run change only where a result has changed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from tests.support.markdown import Block, compare, read, with_results
+
+PAGE = """# Sums
+Some of them.
+
+```sum
+1 + 1
+```
+```result
+3
+```
+
+- In a list:
+
+  ```sum file=sum.txt
+  2 + 2
+
+  ```
+"""
+
+
+def answered(block: Block) -> list[Block]:
+    return [block, Block("result", f"{eval(block.text)}\n")]
+
+
+def test_results_are_replaced_and_the_rest_stays(tmp_path: Path) -> None:
+    path = tmp_path / "page.md"
+    path.write_text(PAGE, "utf-8")
+    assert with_results(path, [], lambda block: [block]) == PAGE
+    now = with_results(path, ["result"], answered)
+    assert now == PAGE.replace("\n3\n", "\n2\n") + "  ```result\n  4\n  ```\n"
+    with pytest.raises(AssertionError, match=r"page.md has changed(.|\n)*-3\n\+2"):
+        compare(path, now, update=False)
+    compare(path, now, update=True)
+    compare(path, now, update=False)
+    assert with_results(path, ["result"], answered) == now
+
+
+def test_a_block_without_an_end_is_refused(tmp_path: Path) -> None:
+    path = tmp_path / "page.md"
+    path.write_text(PAGE + "```sum\n", "utf-8")
+    with pytest.raises(ValueError, match=r"page.md:17: the block does not end"):
+        read(path)

@@ -1,0 +1,48 @@
+"""Golden scripts of the static pass: queries, and what is said of them before anything runs.
+
+A script is a page of Markdown with pairs of fenced blocks: `cypher` (one query) and either `error` (the words of the
+TCK, the GQL status, the message) or `variables` (the query is right: what each variable can hold). `--update` writes
+the second block of each pair anew; whoever does so reads the difference.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from tests.support import markdown
+from tests.support.markdown import Block
+
+from samyama._cypher.errors import CypherError
+from samyama._cypher.parser import parse
+from samyama._cypher.semantic import analyse
+from samyama._engine.procedures import built_in
+
+HERE = Path(__file__).parent
+SCRIPTS = sorted(HERE.glob("*.md"))
+
+
+def answer(query: str) -> Block:
+    try:
+        statement = parse(query)
+        types = analyse(query, statement, built_in(), {}).types
+    except CypherError as error:
+        words = f"{error.error_type} at {error.phase}: {error.detail} ({error.gql_status})"
+        return Block("error", f"{words}\n{error.message}\n")
+    lines = [f"{name.replace(chr(0), '#')} :: {kind}" for name, kind in types.items()]
+    return Block("variables", "\n".join(lines) + "\n")
+
+
+def run(block: Block) -> list[Block]:
+    """A query with its answer as it is now."""
+    return [block, answer(block.text.rstrip())] if block.language == "cypher" else [block]
+
+
+@pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)
+def test_script(path: Path, update: bool) -> None:
+    markdown.compare(path, markdown.with_results(path, ["error", "variables"], run), update)
+
+
+def test_there_is_a_gallery() -> None:
+    errors = sum(path.read_text("utf-8").count("```error") for path in SCRIPTS)
+    assert errors >= 100, "the gallery of wrong queries shrinks"
