@@ -7,10 +7,10 @@ use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
 use samyama_exec::ExecError;
 
-use crate::Outputs;
+use crate::adjacency::Topology;
 use crate::array::Array;
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::input;
 
 const CHUNK_NODES: usize = 256;
 
@@ -32,18 +32,32 @@ fn inverse_length(vector: &[f32]) -> f32 {
         .unwrap_or(0.0)
 }
 
-/// Takes a `graph`, the `ids` of its nodes, a `dimension`, a `seed`, the `round_weights`, a `self_weight`, and a `degree_power`
-/// that scales the first vectors. The last `feature_dimension` coordinates of these come from the arrays in `features`.
-pub fn fast_rp(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, dimension) = (given["graph"].topology()?, given["dimension"].count()?);
+input! {
+    pub struct FastRp<'a> {
+        graph: Topology<'a>,
+        ids: &'a [i64],
+        dimension: usize,
+        seed: i64,
+        round_weights: Vec<f64>,
+        self_weight: f64,
+        /// Scales the initial vectors.
+        degree_power: f64,
+        /// This many trailing coordinates of the initial vectors come from `features`.
+        feature_dimension: usize,
+        features: Vec<&'a Array>,
+    }
+}
+
+pub fn fast_rp(input: FastRp<'_>, job: &Computation<'_>) -> Result<Array, ExecError> {
+    let (graph, dimension) = (input.graph, input.dimension);
     if graph.weights.into_iter().flatten().any(|weight| !(*weight as f32).is_finite()) {
         return Err(
             job.failed("a weight is missing or too large. Project the property with a `defaultValue`")
         );
     }
-    let (round_weights, chunk) = (given["round_weights"].each(Operand::float)?, CHUNK_NODES * dimension);
+    let (round_weights, chunk) = (&input.round_weights, CHUNK_NODES * dimension);
     job.begin_round(0, round_weights.len() + 1)?;
-    let mut current = first_vectors(given, job)?;
+    let mut current = first_vectors(&input, job)?;
     let (mut embeddings, mut next) = (vec![0.0; current.len()], vec![0.0; current.len()]);
     let mut accumulate = |vectors: &[f32], weight: f64| {
         let add = |(): &mut (), first: usize, sums: &mut [f32]| {
@@ -53,7 +67,7 @@ pub fn fast_rp(given: &Operands, job: &Computation<'_>) -> Outputs {
         };
         if weight == 0.0 { Ok(()) } else { job.in_parallel(&mut embeddings, chunk, || (), add).map(drop) }
     };
-    accumulate(&current, given["self_weight"].float()?)?;
+    accumulate(&current, input.self_weight)?;
     for (round, weight) in round_weights.iter().enumerate() {
         job.begin_round(round + 1, round_weights.len() + 1)?;
         job.in_parallel(
@@ -74,15 +88,15 @@ pub fn fast_rp(given: &Operands, job: &Computation<'_>) -> Outputs {
         accumulate(&next, *weight)?;
         std::mem::swap(&mut current, &mut next);
     }
-    outputs!(Array::Embeddings { dimension, coordinates: embeddings })
+    Ok(Array::Embeddings { dimension, coordinates: embeddings })
 }
 
 /// The random part depends only on the seed and the id of a node, so that another projection gives comparable embeddings.
-fn first_vectors(given: &Operands, job: &Computation<'_>) -> Result<Vec<f32>, ExecError> {
-    let (adjacency, ids) = (given["graph"].topology()?.adjacency, given["ids"].integers()?);
-    let (dimension, feature_dimension) = (given["dimension"].count()?, given["feature_dimension"].count()?);
-    let (power, features) = (given["degree_power"].float()?, given["features"].each(Operand::array)?);
-    let mut random = Xoshiro256PlusPlus::seed_from_u64(given["seed"].integer()? as u64);
+fn first_vectors(input: &FastRp<'_>, job: &Computation<'_>) -> Result<Vec<f32>, ExecError> {
+    let (adjacency, ids) = (input.graph.adjacency, input.ids);
+    let (dimension, feature_dimension) = (input.dimension, input.feature_dimension);
+    let (power, features) = (input.degree_power, &input.features);
+    let mut random = Xoshiro256PlusPlus::seed_from_u64(input.seed as u64);
     let (salt, entry) = (random.random::<u64>(), (3.0 / dimension as f32).sqrt());
     let mut vectors = vec![0.0; ids.len() * dimension];
     job.in_parallel(

@@ -1,14 +1,16 @@
-//! What operations take and return.
+//! Converts between Python's values and the typed inputs and outputs of operations.
+//!
+//! Each conversion names its Python type. `samyama._engine.gds.operations` is generated from those, so mypy checks every call.
 
 use std::sync::Arc;
 
-use rustc_hash::FxHashMap;
 use samyama_exec::ExecError;
 use samyama_graph::Value;
 
 use crate::adjacency::{Adjacency, Topology};
 use crate::array::{Array, number_of};
 
+/// A value on its way to or from Python, where a list is a tuple.
 #[derive(Clone)]
 pub enum Operand {
     Value(Value),
@@ -17,129 +19,200 @@ pub enum Operand {
     List(Vec<Operand>),
 }
 
-macro_rules! conversions {
-    ($($from:ty => $convert:expr;)*) => {$(
-        impl From<$from> for Operand {
-            fn from(value: $from) -> Self {
-                $convert(value)
+/// An output that becomes a Python tuple. A `Vec` of numbers stays in the engine as an [`Array`].
+pub type OutputList<T> = Box<[T]>;
+
+pub trait FromOperand<'a>: Sized {
+    fn python_type() -> String;
+    fn from_operand(operand: &'a Operand) -> Option<Self>;
+}
+
+pub trait IntoOperand {
+    fn python_type() -> String;
+    fn into_operand(self) -> Operand;
+}
+
+impl Operand {
+    /// # Errors
+    /// The operand has another type. That is a bug, because Python validates what users pass.
+    pub fn read<'a, T: FromOperand<'a>>(&'a self, name: &str) -> Result<T, ExecError> {
+        T::from_operand(self)
+            .ok_or_else(|| ExecError::internal(format!("`{name}`: expected {}", T::python_type())))
+    }
+}
+
+/// The input of an operation. [`input`] implements it.
+pub trait OperationInput<'a>: Sized {
+    const NAME: &'static str;
+    /// Returns the name and the Python type of each field.
+    fn fields() -> Vec<(&'static str, String)>;
+    fn read(operands: &'a [Operand]) -> Result<Self, ExecError>;
+}
+
+macro_rules! input {
+    (pub struct $name:ident<$a:lifetime> { $($(#[$doc:meta])* $field:ident: $type:ty,)+ }) => {
+        pub struct $name<$a> { $($(#[$doc])* $field: $type,)+ }
+
+        impl<$a> $crate::operands::OperationInput<$a> for $name<$a> {
+            const NAME: &'static str = stringify!($name);
+
+            fn fields() -> Vec<(&'static str, String)> {
+                vec![$((stringify!($field), <$type as $crate::operands::FromOperand<$a>>::python_type())),+]
+            }
+
+            fn read(operands: &$a [$crate::operands::Operand]) -> Result<Self, samyama_exec::ExecError> {
+                let [$($field),+] = operands else {
+                    return Err(samyama_exec::ExecError::internal("wrong number of operands"));
+                };
+                Ok(Self { $($field: $field.read(stringify!($field))?),+ })
+            }
+        }
+    };
+}
+pub(crate) use input;
+
+macro_rules! from_operand {
+    ($($type:ty, $python:literal, $pattern:pat => $value:expr;)*) => {$(
+        impl<'a> FromOperand<'a> for $type {
+            fn python_type() -> String {
+                $python.into()
+            }
+
+            fn from_operand(operand: &'a Operand) -> Option<Self> {
+                if let $pattern = operand { $value } else { None }
             }
         }
     )*};
 }
 
-conversions! {
-    Value => Self::Value;
-    bool => |flag| Self::Value(Value::Boolean(flag));
-    usize => |count| Self::Value(Value::Integer(count as i64));
-    f64 => |number| Self::Value(Value::Float(number));
-    Array => |array| Self::Array(Arc::new(array));
-    Vec<i64> => |items| Array::Integers(items).into();
-    Vec<f64> => |items| Array::Floats(items).into();
-    Vec<u32> => |positions: Vec<u32>| Array::Integers(positions.into_iter().map(i64::from).collect()).into();
-    Adjacency => |adjacency| Self::Adjacency(Arc::new(adjacency));
-    Vec<Operand> => Self::List;
+from_operand! {
+    bool, "bool", Operand::Value(Value::Boolean(flag)) => Some(*flag);
+    i64, "int", Operand::Value(Value::Integer(number)) => Some(*number);
+    usize, "int", Operand::Value(Value::Integer(count)) => usize::try_from(*count).ok();
+    f64, "float", Operand::Value(value) => number_of(value);
+    &'a str, "str", Operand::Value(Value::String(string)) => Some(string);
+    &'a Value, "object", Operand::Value(value) => Some(value);
+    &'a Adjacency, "Array", Operand::Adjacency(adjacency) => Some(adjacency);
+    &'a Array, "Array", Operand::Array(array) => Some(array);
+    &'a [i64], "Array", Operand::Array(array) => if let Array::Integers(items) = &**array { Some(items) } else { None };
+    &'a [f64], "Array", Operand::Array(array) => if let Array::Floats(items) = &**array { Some(items) } else { None };
+    Topology<'a>, "tuple[Array, Array | None]", pair @ Operand::List(_) =>
+        FromOperand::from_operand(pair).map(|(adjacency, weights)| Topology { adjacency, weights });
 }
 
-/// Returns the results of an operation.
-macro_rules! outputs {
-    ($($value:expr),*) => { Ok(vec![$($crate::operands::Operand::from($value)),*]) };
+macro_rules! into_operand {
+    ($($type:ty, $python:literal, $own:ident => $operand:expr;)*) => {$(
+        impl IntoOperand for $type {
+            fn python_type() -> String {
+                $python.into()
+            }
+
+            fn into_operand(self) -> Operand {
+                let $own = self;
+                $operand
+            }
+        }
+    )*};
 }
-pub(crate) use outputs;
 
-/// Python has checked what the user gives, so an operand of another type is a fault of the caller.
-fn mistyped(expected: &str) -> ExecError {
-    ExecError::internal(format!("an operand of an algorithm is not {expected}"))
+into_operand! {
+    bool, "bool", flag => Operand::Value(Value::Boolean(flag));
+    usize, "int", count => Operand::Value(Value::Integer(count as i64));
+    f64, "float", number => Operand::Value(Value::Float(number));
+    Arc<str>, "str", string => Operand::Value(Value::String(string));
+    Adjacency, "Array", adjacency => Operand::Adjacency(Arc::new(adjacency));
+    Array, "Array", array => Operand::Array(Arc::new(array));
+    Vec<i64>, "Array", items => Array::Integers(items).into_operand();
+    Vec<f64>, "Array", items => Array::Floats(items).into_operand();
+    Vec<u32>, "Array", positions => Array::Integers(positions.into_iter().map(i64::from).collect()).into_operand();
 }
 
-impl Operand {
-    pub fn value(&self) -> Result<&Value, ExecError> {
-        if let Self::Value(value) = self { Ok(value) } else { Err(mistyped("a value")) }
+impl<'a, T: FromOperand<'a>> FromOperand<'a> for Option<T> {
+    fn python_type() -> String {
+        format!("{} | None", T::python_type())
     }
 
-    pub fn list(&self) -> Result<&[Operand], ExecError> {
-        if let Self::List(items) = self { Ok(items) } else { Err(mistyped("a list")) }
-    }
-
-    pub(crate) fn tuple<const N: usize>(&self) -> Result<&[Operand; N], ExecError> {
-        self.list()?.try_into().map_err(|_| mistyped("a list of the right length"))
-    }
-
-    pub(crate) fn each<'a, T>(
-        &'a self,
-        read: impl Fn(&'a Self) -> Result<T, ExecError>,
-    ) -> Result<Vec<T>, ExecError> {
-        self.list()?.iter().map(read).collect()
-    }
-
-    /// Returns None for null.
-    pub(crate) fn optional<'a, T>(
-        &'a self,
-        read: impl Fn(&'a Self) -> Result<T, ExecError>,
-    ) -> Result<Option<T>, ExecError> {
-        if matches!(self, Self::Value(Value::Null)) { Ok(None) } else { read(self).map(Some) }
-    }
-
-    pub(crate) fn flag(&self) -> Result<bool, ExecError> {
-        if let Value::Boolean(flag) = self.value()? { Ok(*flag) } else { Err(mistyped("a Boolean")) }
-    }
-
-    pub(crate) fn integer(&self) -> Result<i64, ExecError> {
-        if let Value::Integer(number) = self.value()? { Ok(*number) } else { Err(mistyped("an integer")) }
-    }
-
-    pub(crate) fn count(&self) -> Result<usize, ExecError> {
-        usize::try_from(self.integer()?).map_err(|_| mistyped("a count"))
-    }
-
-    pub(crate) fn float(&self) -> Result<f64, ExecError> {
-        number_of(self.value()?).ok_or_else(|| mistyped("a number"))
-    }
-
-    pub(crate) fn string(&self) -> Result<&str, ExecError> {
-        if let Value::String(text) = self.value()? { Ok(text) } else { Err(mistyped("a string")) }
-    }
-
-    pub(crate) fn array(&self) -> Result<&Array, ExecError> {
-        if let Self::Array(array) = self { Ok(array) } else { Err(mistyped("an array")) }
-    }
-
-    pub fn integers(&self) -> Result<&[i64], ExecError> {
-        if let Array::Integers(items) = self.array()? {
-            Ok(items)
+    fn from_operand(operand: &'a Operand) -> Option<Self> {
+        if matches!(operand, Operand::Value(Value::Null)) {
+            Some(None)
         } else {
-            Err(mistyped("an array of integers"))
+            T::from_operand(operand).map(Some)
         }
     }
+}
 
-    pub(crate) fn floats(&self) -> Result<&[f64], ExecError> {
-        if let Array::Floats(items) = self.array()? { Ok(items) } else { Err(mistyped("an array of floats")) }
+impl<T: IntoOperand> IntoOperand for Option<T> {
+    fn python_type() -> String {
+        format!("{} | None", T::python_type())
     }
 
-    pub(crate) fn adjacency(&self) -> Result<&Adjacency, ExecError> {
-        if let Self::Adjacency(adjacency) = self { Ok(adjacency) } else { Err(mistyped("an adjacency")) }
-    }
-
-    /// Reads a list of an adjacency, and its weights or null.
-    pub(crate) fn topology(&self) -> Result<Topology<'_>, ExecError> {
-        let [adjacency, weights] = self.tuple()?;
-        Ok(Topology { adjacency: adjacency.adjacency()?, weights: weights.optional(Self::floats)? })
+    fn into_operand(self) -> Operand {
+        self.map_or(Operand::Value(Value::Null), T::into_operand)
     }
 }
 
-/// Operands by their names. One that is missing is null.
-pub struct Operands(FxHashMap<String, Operand>);
+impl<'a, T: FromOperand<'a>> FromOperand<'a> for Vec<T> {
+    fn python_type() -> String {
+        format!("tuple[{}, ...]", T::python_type())
+    }
 
-impl FromIterator<(String, Operand)> for Operands {
-    fn from_iter<T: IntoIterator<Item = (String, Operand)>>(named: T) -> Self {
-        Self(named.into_iter().collect())
+    fn from_operand(operand: &'a Operand) -> Option<Self> {
+        if let Operand::List(items) = operand { items.iter().map(T::from_operand).collect() } else { None }
     }
 }
 
-impl std::ops::Index<&str> for Operands {
-    type Output = Operand;
+impl<T: IntoOperand> IntoOperand for OutputList<T> {
+    fn python_type() -> String {
+        format!("tuple[{}, ...]", T::python_type())
+    }
 
-    fn index(&self, name: &str) -> &Operand {
-        static NULL: Operand = Operand::Value(Value::Null);
-        self.0.get(name).unwrap_or(&NULL)
+    fn into_operand(self) -> Operand {
+        Operand::List(self.into_iter().map(T::into_operand).collect())
+    }
+}
+
+macro_rules! tuple {
+    ($($item:ident: $type:ident),+) => {
+        impl<'a, $($type: FromOperand<'a>),+> FromOperand<'a> for ($($type),+) {
+            fn python_type() -> String {
+                format!("tuple[{}]", [$($type::python_type()),+].join(", "))
+            }
+
+            fn from_operand(operand: &'a Operand) -> Option<Self> {
+                let Operand::List(items) = operand else { return None };
+                let [$($item),+] = &items[..] else { return None };
+                Some(($($type::from_operand($item)?),+))
+            }
+        }
+
+        impl<$($type: IntoOperand),+> IntoOperand for ($($type),+) {
+            fn python_type() -> String {
+                format!("tuple[{}]", [$($type::python_type()),+].join(", "))
+            }
+
+            fn into_operand(self) -> Operand {
+                let ($($item),+) = self;
+                Operand::List(vec![$($item.into_operand()),+])
+            }
+        }
+    };
+}
+
+tuple!(a: A, b: B);
+tuple!(a: A, b: B, c: C);
+tuple!(a: A, b: B, c: C, d: D);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_operand_of_another_type_is_an_error_and_not_null() {
+        let pair = (vec![1_i64], None::<f64>).into_operand();
+        assert_eq!(pair.read::<(&[i64], Option<f64>)>("pair").unwrap(), (&[1][..], None));
+        assert!(pair.read::<(Option<&[f64]>, Option<f64>)>("pair").is_err());
+        let error = pair.read::<(&[i64], f64)>("pair").unwrap_err();
+        assert!(error.message.contains("`pair`: expected tuple[Array, float]"));
+        assert!(Operand::Value(Value::Integer(-1)).read::<usize>("count").is_err());
     }
 }

@@ -8,38 +8,22 @@ use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor, copy_o
 use samyama_graph::{Copied, CopiedRelationship, Digest, Map, Value};
 
 use crate::array::Array;
-use crate::operands::{Operand, Operands};
+use crate::operands::{FromOperand, Operand};
 use crate::paths::{ForestView, as_lists};
 
 /// A batch has about this many numbers.
 const BATCH_VALUES: usize = 4096;
 
-/// Returns the cursor with a name, `table` or `paths`.
-///
-/// # Errors
-/// The operands are not those of that cursor.
-pub fn open(name: &str, given: Operands) -> Result<Box<dyn RowCursor>, ExecError> {
-    Ok(match name {
-        "paths" => Box::new(PathRows { left: 0..ForestView::of(&given["forest"])?.ends.len(), given }),
-        _ => Box::new(TableRows::new(&given)?),
-    })
-}
-
-/// Takes `columns`, each of which is an array or a value for all rows, and the `first` row and the `end` if it is not to have all.
+/// Each column is an array, or one value for all rows.
 pub struct TableRows {
     columns: Vec<Operand>,
     left: Range<usize>,
 }
 
 impl TableRows {
-    /// # Errors
-    /// The operands are others.
-    pub fn new(given: &Operands) -> Result<Self, ExecError> {
-        let columns = given["columns"].list()?.to_vec();
-        let count =
-            columns.iter().filter_map(|column| column.array().ok()).map(Array::len).min().unwrap_or(0);
-        let (first, end) = (given["first"].optional(Operand::count)?, given["end"].optional(Operand::count)?);
-        Ok(Self { columns, left: first.unwrap_or(0)..end.map_or(count, |end| end.min(count)) })
+    pub fn new(columns: Vec<Operand>, first: usize, end: Option<usize>) -> Self {
+        let count = columns.iter().filter_map(<&Array>::from_operand).map(Array::len).min().unwrap_or(0);
+        Self { columns, left: first..end.map_or(count, |end| end.min(count)) }
     }
 
     /// Returns the next rows, as many as have about `values_max` numbers.
@@ -70,22 +54,33 @@ impl RowCursor for TableRows {
     }
 }
 
-/// Takes a `forest`, whether its nodes `are_stored` in the database, and whether it `is_traversal`. The rows have the columns of
-/// GDS's shortest paths, or of its traversals.
-struct PathRows {
-    given: Operands,
-    left: Range<usize>,
+/// The rows of GDS's shortest paths, or of its traversals.
+pub struct PathRows {
+    forest: Operand,
+    is_traversal: bool,
+    /// Whether the ids are those of nodes in the database.
+    are_stored: bool,
+    next: usize,
+}
+
+impl PathRows {
+    pub fn new(forest: Operand, is_traversal: bool, are_stored: bool) -> Self {
+        Self { forest, is_traversal, are_stored, next: 0 }
+    }
 }
 
 impl RowCursor for PathRows {
     fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError> {
-        let Some(index) = self.left.next() else { return Ok(None) };
-        let (steps, is_traversal) =
-            (ForestView::of(&self.given["forest"])?.steps(index), self.given["is_traversal"].flag()?);
+        let (forest, index) = (self.forest.read::<ForestView<'_>>("forest")?, self.next);
+        if index == forest.ends.len() {
+            return Ok(None);
+        }
+        self.next += 1;
+        let (steps, is_traversal) = (forest.steps(index), self.is_traversal);
         context.ensure_memory(2 * steps.len() * size_of::<Value>())?;
         let ((source, _), (target, total), (nodes, costs)) =
             (steps[0], steps[steps.len() - 1], as_lists(&steps));
-        let path = if context.is_yielded("path") && self.given["are_stored"].flag()? {
+        let path = if context.is_yielded("path") && self.are_stored {
             virtual_path(&steps, (!is_traversal).then_some(index), context)?
         } else {
             Value::Null

@@ -172,3 +172,41 @@ pub fn broken_end(text: &[u8]) -> Vec<u8> {
     let length = i32::try_from(text.len() + 8).unwrap_or(i32::MAX);
     [&[0xff; 4], &length.to_le_bytes(), text].concat()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Encodes a column with one batch for each value, and decodes it.
+    fn round_trip(values: &[Value]) -> Result<Vec<Value>, ConversionError> {
+        let (mut encoder, memory) = (ArrowEncoder::new(&["x".into()], &[])?, &mut OutputMemory::default());
+        for value in values {
+            encoder.push(std::slice::from_ref(value), memory);
+            encoder.close_batch(memory);
+        }
+        let cell = |row| if let Value::Map(row) = row { row.get("x").cloned() } else { None };
+        Ok(decode_table(&encoder.encode(true, memory)?)?.into_iter().filter_map(cell).collect())
+    }
+
+    #[test]
+    fn a_later_batch_widens_the_earlier_ones() {
+        let decoded = round_trip(&[Value::Null, Value::Integer(1), Value::Float(2.5)]).unwrap();
+        assert!(matches!(decoded[..], [Value::Null, Value::Float(1.0), Value::Float(2.5)]), "{decoded:?}");
+    }
+
+    #[test]
+    fn a_value_that_does_not_fit_its_column_exactly_is_an_error() {
+        for value in [Value::Integer((1 << 53) + 1), Value::Boolean(true)] {
+            let error = round_trip(&[value, Value::Float(0.5)]).unwrap_err();
+            assert!(error.to_string().starts_with("column `x`"), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_failed_stream_cannot_be_read_as_a_complete_one() {
+        let mut encoder = ArrowEncoder::new(&["x".into()], &[]).unwrap();
+        let start = encoder.encode(false, &mut OutputMemory::default()).unwrap();
+        assert!(decode_table(&start).is_ok());
+        assert!(decode_table(&[start, broken_end(b"failed")].concat()).is_err());
+    }
+}

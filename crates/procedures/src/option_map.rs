@@ -105,3 +105,34 @@ pub fn string_of(value: &Value) -> Option<Arc<str>> {
 pub fn strings_of(value: &Value) -> Option<Vec<Arc<str>>> {
     if let Value::List(items) = value { items.iter().map(string_of).collect() } else { None }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn options(key: &str, value: Value) -> OptionMap {
+        OptionMap { procedure: "p".into(), unread: Map::from_pairs([(key.into(), value)]), known: Vec::new() }
+    }
+
+    #[test]
+    fn a_misspelled_option_is_rejected_with_the_valid_names() {
+        let mut options = options("batchsize", Value::Integer(5));
+        assert_eq!(options.count("batchSize", 9).unwrap(), 9);
+        let message = options.finish().unwrap_err().message;
+        assert!(message.contains("`batchsize`") && message.contains("batchSize"), "{message}");
+    }
+
+    #[test]
+    fn a_count_is_a_positive_whole_number() {
+        let values =
+            [Value::Integer(2), Value::Float(2.0), Value::Null, Value::Float(2.5), Value::Integer(0)];
+        let counts = values.map(|value| options("n", value).count("n", 9).ok());
+        assert_eq!(counts, [Some(2), Some(2), Some(9), None, None]);
+    }
+
+    #[test]
+    fn a_separator_is_one_byte_that_csv_does_not_reserve() {
+        let read = |string: &str| options("s", string.into()).separator("s", b',').ok();
+        assert_eq!([";", "TAB", "\"", "ä", ""].map(read), [Some(b';'), Some(b'\t'), None, None, None]);
+    }
+}

@@ -1,15 +1,17 @@
-//! Lets Python procedures run the operations of `samyama-algorithms`. `samyama._engine.gds.engine` explains the requests.
+//! Lets Python procedures run the operations of `samyama-algorithms`. `samyama._engine.gds.requests` declares the requests.
 //!
 //! Python only holds the arrays. Each operation runs on the thread of the statement, without the interpreter.
 
 use std::any::Any;
+use std::ffi::{c_int, c_void};
 use std::sync::Arc;
 
-use pyo3::IntoPyObjectExt;
+use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
-use pyo3::types::{PyDict, PyList, PyTuple};
-use samyama_algorithms::rows::{self, TableRows};
-use samyama_algorithms::{Array, Computation, Operand, Operands, TaskProgress};
+use pyo3::types::{PyMemoryView, PyTuple};
+use pyo3::{IntoPyObjectExt, ffi};
+use samyama_algorithms::rows::{PathRows, TableRows};
+use samyama_algorithms::{AlgorithmOperation, Array, Computation, OPERATIONS, Operand, TaskProgress};
 use samyama_base::allocator::untracked;
 use samyama_exec::ExecError;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
@@ -44,25 +46,68 @@ pub struct EngineArray {
     _charge: Option<Charge>,
 }
 
-#[pymethods]
 impl EngineArray {
-    /// Returns the address and the size in bytes of each buffer: the values, or the offsets and the targets of an adjacency. Lists of
-    /// any lengths have none. The buffers never change or move, and live as long as this object.
-    fn buffers(&self) -> Vec<(usize, usize)> {
-        fn buffer<T>(items: &[T]) -> (usize, usize) {
-            (items.as_ptr().expose_provenance(), size_of_val(items))
+    /// Returns the memory of the values, or of the offsets and the targets of an adjacency. Lists of varying length have none.
+    fn regions(&self) -> Vec<(*const c_void, usize)> {
+        fn region<T>(items: &[T]) -> (*const c_void, usize) {
+            (items.as_ptr().cast(), size_of_val(items))
         }
         match &self.operand {
-            Operand::Adjacency(adjacency) => vec![buffer(adjacency.offsets()), buffer(adjacency.targets())],
+            Operand::Adjacency(adjacency) => vec![region(adjacency.offsets()), region(adjacency.targets())],
             Operand::Array(array) => match &**array {
-                Array::Integers(items) => vec![buffer(items)],
-                Array::Floats(items) => vec![buffer(items)],
-                Array::Embeddings { coordinates, .. } => vec![buffer(coordinates)],
+                Array::Integers(items) => vec![region(items)],
+                Array::Floats(items) => vec![region(items)],
+                Array::Embeddings { coordinates, .. } => vec![region(coordinates)],
                 Array::Values(_) => Vec::new(),
             },
             Operand::Value(_) | Operand::List(_) => Vec::new(),
         }
     }
+}
+
+#[pymethods]
+impl EngineArray {
+    /// Returns read-only views of its memory, which keep it alive.
+    fn buffers<'py>(this: &Bound<'py, Self>) -> PyResult<Vec<Bound<'py, PyMemoryView>>> {
+        let view = |region| {
+            PyMemoryView::from(
+                &ArrayRegion { array: this.clone().unbind(), region }.into_bound_py_any(this.py())?,
+            )
+        };
+        (0..this.get().regions().len()).map(view).collect()
+    }
+}
+
+/// Exports one of [`EngineArray::regions`] through the buffer protocol.
+#[pyclass(frozen, module = "samyama._core")]
+struct ArrayRegion {
+    array: Py<EngineArray>,
+    region: usize,
+}
+
+#[pymethods]
+impl ArrayRegion {
+    unsafe fn __getbuffer__(this: Bound<'_, Self>, view: *mut ffi::Py_buffer, flags: c_int) -> PyResult<()> {
+        let (start, size_bytes) = this.get().array.get().regions()[this.get().region];
+        // SAFETY: Python passes a valid view. It gets a reference to `this`, which owns the array, whose memory is initialized and
+        // never changes or moves. The view is read-only, so a request for a writable one fails.
+        let status = unsafe {
+            ffi::PyBuffer_FillInfo(view, this.as_ptr(), start.cast_mut(), size_bytes.cast_signed(), 1, flags)
+        };
+        if status == 0 { Ok(()) } else { Err(PyErr::fetch(this.py())) }
+    }
+}
+
+/// The name of an operation, its fields with their types, and the type of its output.
+type OperationSignature = (&'static str, Vec<(&'static str, String)>, String);
+
+/// Returns what `samyama._engine.gds.operations` is generated from.
+#[pyfunction]
+pub fn algorithm_operations() -> Vec<OperationSignature> {
+    OPERATIONS
+        .iter()
+        .map(|operation| (operation.name, operation.fields.clone(), operation.output_type.clone()))
+        .collect()
 }
 
 /// The progress of the operation that a call runs at present.
@@ -110,19 +155,16 @@ pub enum AlgorithmRequest {
     /// The argument is an array of node ids in ascending order.
     HasNewNodes(Operand),
     Compute {
-        name: String,
-        operands: Vec<(String, Operand)>,
+        operation: &'static AlgorithmOperation,
+        operands: Vec<Operand>,
         memory_bytes: usize,
         threads: usize,
         progress: Arc<TaskProgress>,
     },
-    Emit {
-        name: String,
-        operands: Operands,
-    },
-    /// The first `id_columns` of the `columns` have node ids.
+    Emit(Box<dyn RowCursor>),
+    /// The first `id_columns` have node ids.
     Batch {
-        operands: Operands,
+        table: TableRows,
         id_columns: usize,
     },
 }
@@ -153,44 +195,46 @@ fn operand_of(object: &Bound<'_, PyAny>) -> PyResult<Operand> {
     }
 }
 
-fn operands_of<T: FromIterator<(String, Operand)>>(named: &Bound<'_, PyAny>) -> PyResult<T> {
-    named.cast::<PyDict>()?.iter().map(|(name, object)| Ok((name.extract()?, operand_of(&object)?))).collect()
-}
-
 impl AlgorithmRequest {
-    /// Returns None if there is no such kind of request.
-    pub fn from_python(kind: &str, name: String, data: &Bound<'_, PyAny>) -> PyResult<Option<Self>> {
-        Ok(Some(match kind {
-            "caller" => Self::Caller(data.clone().unbind()),
-            "is on leader" => Self::IsOnLeader,
-            "may terminate" => Self::MayTerminate(name),
-            "is yielded" => Self::IsYielded(name),
-            "has new nodes" => Self::HasNewNodes(operand_of(data)?),
-            "compute" => {
-                let (named, memory_bytes, threads, gauge): (
-                    Bound<'_, PyAny>,
-                    _,
-                    _,
-                    Bound<'_, ProgressGauge>,
-                ) = data.extract()?;
+    pub fn from_python(request: &Bound<'_, PyAny>) -> PyResult<Self> {
+        let field = |name: &str| request.getattr(name);
+        let table = |end| -> PyResult<_> {
+            let columns = field("columns")?.try_iter()?.map(|column| operand_of(&column?));
+            Ok(TableRows::new(columns.collect::<PyResult<_>>()?, field("first")?.extract()?, end))
+        };
+        Ok(match request.get_type().name()?.to_str()? {
+            "DescribeCaller" => Self::Caller(field("new_catalog")?.unbind()),
+            "IsOnLeader" => Self::IsOnLeader,
+            "MayTerminate" => Self::MayTerminate(field("user")?.extract()?),
+            "IsYielded" => Self::IsYielded(field("column")?.extract()?),
+            "HasNewNodes" => Self::HasNewNodes(operand_of(&field("ids")?)?),
+            "Compute" => {
+                let input = field("operation")?;
+                let name = input.get_type().name()?;
+                let operation = OPERATIONS.iter().find(|operation| name == operation.name);
+                let operation =
+                    operation.ok_or_else(|| PyTypeError::new_err(format!("unknown operation {name}")))?;
+                let operands = operation.fields.iter().map(|(name, _)| operand_of(&input.getattr(*name)?));
                 Self::Compute {
-                    name,
-                    operands: operands_of(&named)?,
-                    memory_bytes,
-                    threads,
-                    progress: Arc::clone(&gauge.get().0),
+                    operation,
+                    operands: operands.collect::<PyResult<_>>()?,
+                    memory_bytes: field("memory_bytes")?.extract()?,
+                    threads: field("threads")?.extract()?,
+                    progress: Arc::clone(&field("gauge")?.cast::<ProgressGauge>()?.get().0),
                 }
             }
-            "emit" => Self::Emit { name, operands: operands_of(data)? },
-            "batch" => Self::Batch {
-                operands: operands_of(data)?,
-                id_columns: data.get_item("id_columns")?.extract()?,
-            },
-            _ => return Ok(None),
-        }))
+            "EmitTable" => Self::Emit(Box::new(table(field("end")?.extract()?)?)),
+            "EmitPaths" => Self::Emit(Box::new(PathRows::new(
+                operand_of(&field("forest")?)?,
+                field("is_traversal")?.extract()?,
+                field("are_stored")?.extract()?,
+            ))),
+            "TakeBatch" => Self::Batch { table: table(None)?, id_columns: field("id_columns")?.extract()? },
+            name => return Err(PyTypeError::new_err(format!("unknown request {name}"))),
+        })
     }
 
-    /// `kept` are the arguments of the call that have stayed in the engine. An operation gets them as further operands.
+    /// `kept` are the arguments of the call that have stayed in the engine. They replace the operands of the same names.
     pub fn perform(
         self,
         kept: &[(Arc<str>, Value)],
@@ -202,13 +246,13 @@ impl AlgorithmRequest {
             Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(context, &user)?.into()),
             Self::IsYielded(column) => AlgorithmReply::Value(context.is_yielded(&column).into()),
             Self::HasNewNodes(ids) => {
-                let last_and_first = ids.integers()?.last().zip(context.first_created_node());
+                let last_and_first = ids.read::<&[i64]>("ids")?.last().zip(context.first_created_node());
                 let has_new = last_and_first.is_some_and(|(last, first)| *last >= first.0.cast_signed());
                 AlgorithmReply::Value(has_new.into())
             }
-            Self::Emit { name, operands } => return rows::open(&name, operands).map(Performed::Rows),
-            Self::Batch { operands, id_columns } => {
-                let taken = TableRows::new(&operands)?.take(WRITE_BATCH_VALUES);
+            Self::Emit(rows) => return Ok(Performed::Rows(rows)),
+            Self::Batch { mut table, id_columns } => {
+                let taken = table.take(WRITE_BATCH_VALUES);
                 let count = AlgorithmReply::Value(Value::Integer(taken.len() as i64));
                 let is_node = |id| context.graph_for(samyama_exec::Read::Node(id)).node_exists(id);
                 let exists =
@@ -224,14 +268,17 @@ impl AlgorithmRequest {
                 ])
             }
             // The arrays outlive the statement, so they count towards the memory of the node and not towards its limit.
-            Self::Compute { name, operands, memory_bytes, threads, progress } => untracked(|| {
-                let kept = kept.iter().map(|(name, value)| (name.to_string(), Operand::Value(value.clone())));
-                let operands = operands.into_iter().chain(kept).collect();
+            Self::Compute { operation, mut operands, memory_bytes, threads, progress } => untracked(|| {
+                for ((field, _), operand) in operation.fields.iter().zip(&mut operands) {
+                    if let Some((_, value)) = kept.iter().find(|(name, _)| **name == **field) {
+                        *operand = Operand::Value(value.clone());
+                    }
+                }
                 let mut job = Computation::new(context, &progress, threads);
                 job.grow_by(memory_bytes)?;
-                let outputs = samyama_algorithms::run(&name, &operands, &mut job)?;
+                let output = (operation.run)(&operands, &mut job)?;
                 drop(job);
-                AlgorithmReply::of(Operand::List(outputs), SessionState::of(context.caller().resources)?)
+                AlgorithmReply::of(output, SessionState::of(context.caller().resources)?)
             })?,
         }))
     }
@@ -294,7 +341,7 @@ impl AlgorithmReply {
             Self::Shared(shared) => {
                 shared.downcast_ref().and_then(|OwnedObject(object)| object.as_ref()).into_bound_py_any(py)
             }
-            Self::List(items) => PyList::new(
+            Self::List(items) => PyTuple::new(
                 py,
                 items.into_iter().map(|item| item.into_python(py)).collect::<PyResult<Vec<_>>>()?,
             )?

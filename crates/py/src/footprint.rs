@@ -211,6 +211,16 @@ fn remainder(object: &Bound<'_, PyAny>, bytes: usize, depth: usize) -> Option<us
         dict.iter().flat_map(<[_; 2]>::from).try_fold(bytes, of_item)
     } else if object.is_instance_of::<PyList>() || object.is_instance_of::<PyTuple>() {
         object.try_iter().into_iter().flatten().map_while(Result::ok).try_fold(bytes, of_item)
+    } else if depth < 2
+        && let Ok(Some(names)) = object.getattr_opt("__struct_fields__")
+    {
+        // A request, or the operation in it.
+        names
+            .extract::<Vec<String>>()
+            .iter()
+            .flatten()
+            .flat_map(|name| object.getattr(name))
+            .try_fold(bytes, of_item)
     } else {
         Some(bytes)
     }

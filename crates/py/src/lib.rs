@@ -105,7 +105,7 @@ fn reserve_standard_streams() {
 #[pymodule]
 mod _core {
     #[pymodule_export]
-    use super::algorithms::{EngineArray, ProgressGauge, ReadScope};
+    use super::algorithms::{EngineArray, ProgressGauge, ReadScope, algorithm_operations};
     #[pymodule_export]
     use super::arrow::ArrowEncoder;
     #[pymodule_export]

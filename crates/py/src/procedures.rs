@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
-use pyo3::types::{PyCFunction, PyDict};
+use pyo3::types::PyCFunction;
 use samyama_api::RecordSink;
 use samyama_exec::procedure::{
     Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
@@ -102,7 +102,7 @@ struct PythonCall {
     _permit: Option<Box<dyn Any + Send + Sync>>,
 }
 
-/// What a function asks for. `samyama._engine.procedures.Context` explains the requests.
+/// The counterpart of the classes in `samyama._engine.procedures.requests`.
 enum HostRequest {
     Rows {
         rows: ProcedureRows,
@@ -261,33 +261,38 @@ impl HostReply {
 
 impl HostRequest {
     fn from_python(request: &Bound<'_, PyAny>) -> PyResult<Self> {
-        let (kind, text, data): (String, String, Bound<'_, PyAny>) = request.extract()?;
+        let field = |name: &str| request.getattr(name);
         let values = |list: &Bound<'_, PyAny>| list.try_iter()?.map(|item| from_procedure(&item?)).collect();
-        let query = || match from_procedure(data.cast::<PyDict>()?)? {
-            Value::Map(parameters) => Ok(HostQuery { text: text.as_str().into(), parameters }),
-            _ => Err(invalid("the parameters of a query are a dictionary")),
-        };
-        Ok(match kind.as_str() {
-            "rows" | "last rows" => Self::Rows {
-                rows: data.try_iter()?.map(|row| values(&row?)).collect::<PyResult<_>>()?,
-                is_last: kind != "rows",
-            },
-            "columns" => Self::Columns(query()?),
-            "run" => Self::Run(query()?),
-            "stream" => Self::Stream(query()?),
-            "fetch" => Self::Fetch,
-            "allocate" => Self::Allocate(data.extract()?),
-            "commit" => Self::Commit(query()?),
-            "call" => Self::Call { arguments: values(&data)?, name: text },
-            "refuse" => {
-                let (code, status): (String, String) = data.extract()?;
-                Self::Refuse(ExecError::database_error(interned(&code), interned(&status), text))
+        let query = || match from_procedure(&field("parameters")?)? {
+            Value::Map(parameters) => {
+                Ok(HostQuery { text: field("query")?.extract::<String>()?.into(), parameters })
             }
-            "fail" => Self::Fail(text),
-            _ => Self::Algorithm(
-                AlgorithmRequest::from_python(&kind, text, &data)?
-                    .ok_or_else(|| invalid(format!("`{kind}` is no request")))?,
-            ),
+            _ => Err(invalid("the parameters of a query must be a dictionary")),
+        };
+        Ok(match request.get_type().name()?.to_str()? {
+            "Yield" => Self::Rows {
+                rows: field("rows")?.try_iter()?.map(|row| values(&row?)).collect::<PyResult<_>>()?,
+                is_last: field("is_last")?.extract()?,
+            },
+            "Columns" => Self::Columns(query()?),
+            "Run" => Self::Run(query()?),
+            "OpenStream" => Self::Stream(query()?),
+            "Fetch" => Self::Fetch,
+            "Allocate" => Self::Allocate(field("size_bytes")?.extract()?),
+            "Commit" => Self::Commit(query()?),
+            "CallProcedure" => {
+                Self::Call { name: field("name")?.extract()?, arguments: values(&field("arguments")?)? }
+            }
+            "Fail" => {
+                let message: String = field("message")?.extract()?;
+                match field("status")?.extract::<Option<(String, String)>>()? {
+                    Some((code, status)) => {
+                        Self::Refuse(ExecError::database_error(interned(&code), interned(&status), message))
+                    }
+                    None => Self::Fail(message),
+                }
+            }
+            _ => Self::Algorithm(AlgorithmRequest::from_python(request)?),
         })
     }
 }

@@ -85,7 +85,7 @@ pub fn several_graphs(name: &str, is_dynamic: bool) -> Failure {
 /// Returns the failure for a transaction on a composite database if one of its graphs has become another database.
 pub fn graph_changed(name: &str) -> Failure {
     let message = format!(
-        "Run the transaction again: `{name}` stands for another database than when it was first used; nothing of it was committed."
+        "Run the transaction again: `{name}` now refers to a different database; nothing was committed."
     );
     Failure::new("Neo.TransientError.Transaction.Outdated", "25N11", message)
 }
@@ -96,7 +96,7 @@ pub fn changed_since_read() -> Failure {
     Failure::new(
         "Neo.TransientError.Transaction.Outdated",
         "25N11",
-        "Run the transaction again: what it had read in the graph to which it writes has changed; nothing of it was committed.",
+        "Run the transaction again: data that it read in the graph it writes to has changed; nothing was committed.",
     )
 }
 
@@ -163,8 +163,8 @@ pub fn of_execution(error: &ExecError, client_timeout: bool) -> Failure {
 /// Returns the failure for a write that has panicked and may have been committed.
 pub fn panicked_in_commit(id: PanicId) -> Failure {
     let what = format!(
-        "Samyama has met a bug of its own while it answered, and whether the transaction was committed is not known: look before you \
-         run it again. The node's log says where, under {id}: please report that with the statement."
+        "An internal error occurred, and the outcome of the transaction is unknown. Check before you run it again. \
+         Please report this bug with the statement and entry {id} of the node's log."
     );
     Failure::new(COMMIT_FAILED, "08007", what)
 }
@@ -175,8 +175,8 @@ pub fn unknown_batches(node: u64, why: &str) -> Failure {
         COMMIT_FAILED,
         "08007",
         format!(
-            "Node {node}, which ran the batches, was lost ({why}). Those that it had reported are committed; whether the one that \
-             was running is, is not known."
+            "Node {node}, which ran the batches, was lost ({why}). The reported batches are committed; the outcome of the \
+             running batch is unknown."
         ),
     )
 }
@@ -187,8 +187,8 @@ pub fn rows_lost(sent: u64) -> Failure {
         COMMIT_FAILED,
         "08007",
         format!(
-            "The node that sent the result was lost behind row {sent}, and the rest of its rows is not kept. What the statement \
-             changed is committed: do not run it again."
+            "The node that sent the result was lost after row {sent}, and the remaining rows were not retained. The \
+             statement is committed: do not run it again."
         ),
     )
 }
@@ -198,7 +198,7 @@ pub fn rows_too_large() -> Failure {
     Failure::new(
         COMMIT_FAILED,
         "08007",
-        "This node has no memory left for the answer of the leader. The statement is probably committed: check that \
+        "This node has no memory left for the leader's response. The statement is probably committed: check that \
          before you run it again. Return smaller rows, or connect with neo4j:// so that writes go to the leader.",
     )
 }
@@ -217,14 +217,15 @@ pub fn after_commit(cause: &Failure, pipelined: usize) -> Failure {
 
 /// Returns the failure for a write that was committed before it was interrupted.
 pub fn terminated_after_commit() -> Failure {
-    let message = "The statement was ended while its rows were sent. What it changed is committed: do not run it again.";
+    let message =
+        "The statement was terminated while its rows were being sent. It is committed: do not run it again.";
     Failure::new(COMMIT_FAILED, "08007", message)
 }
 
 /// Returns the failure for a write that was interrupted after it was passed to the writer or to another member.
 pub fn terminated_in_flight() -> Failure {
-    let message = "The statement was ended while the leader ran it. Whether it was committed is not known. Look before you \
-                   run it again.";
+    let message = "The statement was terminated while it ran on the leader, and its outcome is unknown. Check before you run it \
+     again.";
     Failure::new(COMMIT_FAILED, "08007", message)
 }
 
@@ -234,9 +235,9 @@ pub fn rows_not_kept(index: LogIndex) -> Failure {
         "Neo.DatabaseError.Statement.ExecutionFailed",
         "50N42",
         format!(
-            "The statement was committed before, under the same key, at log index {index}. Its rows are not kept: they take more \
-             than {ANSWERS_ROWS_BYTES_MAX} bytes, or nest too deeply, or the user's privileges to read have changed since. \
-             Its counters can be had by discarding the rows."
+            "The statement was committed before, under the same key, at log index {index}. Its rows were not retained: \
+             they exceed {ANSWERS_ROWS_BYTES_MAX} bytes or nest too deeply, or the user's read privileges have changed. \
+             Discard the rows to get its counters."
         ),
     )
     .reporting_commit()
@@ -248,8 +249,8 @@ pub fn key_misused(key: &str) -> Failure {
         "Neo.ClientError.Statement.ArgumentError",
         "22G03",
         format!(
-            "The idempotency key `{key}` was used before, for a transaction with other statements or parameters. That one is \
-             committed; nothing of this one was done."
+            "The idempotency key `{key}` was used before, by a committed transaction with different statements or \
+             parameters. This transaction was not run."
         ),
     )
 }
@@ -257,17 +258,14 @@ pub fn key_misused(key: &str) -> Failure {
 /// Returns the failure for an idempotency key on a query that is many transactions.
 pub fn key_on_batches() -> Failure {
     invalid(
-        "samyama.idempotency_key names one transaction, and CALL { } IN TRANSACTIONS is many: give each batch a key of its own.",
+        "samyama.idempotency_key identifies one transaction, but CALL { } IN TRANSACTIONS runs many. Send each batch \
+         with its own key.",
     )
 }
 
 /// Returns the answer to another member that nothing with its key has taken effect, and nothing will.
 pub fn abandoned() -> Failure {
-    Failure::new(
-        ABANDONED,
-        "25N11",
-        "The transaction was given up by the member that forwarded it; nothing was done.",
-    )
+    Failure::new(ABANDONED, "25N11", "The forwarding member abandoned the transaction; nothing was done.")
 }
 
 /// Returns the failure for a transaction that is lost together with its leader.
@@ -275,7 +273,7 @@ pub fn leader_lost() -> Failure {
     Failure::new(
         LEASE_EXPIRED,
         "25N11",
-        "Run the transaction again: the node on which it was open is lost; nothing of it was committed.",
+        "Run the transaction again: its leader was lost; nothing was committed.",
     )
 }
 
@@ -285,13 +283,13 @@ pub fn another_answer() -> Failure {
     Failure::new(
         "Neo.TransientError.Transaction.Outdated",
         "25N11",
-        "Run the transaction again: the node on which it was open is lost, and what was told of it before is not what \
-         another run gives; nothing of it was committed.",
+        "Run the transaction again: its leader was lost, and replaying it on the new leader gave different results; \
+         nothing was committed.",
     )
 }
 
 pub fn not_a_leader(node: u64, leader: u64) -> Failure {
-    Failure::new(NOT_A_LEADER, "08N07", format!("Node {node} does not lead; node {leader} does."))
+    Failure::new(NOT_A_LEADER, "08N07", format!("Node {node} is not the leader; node {leader} is."))
 }
 
 /// Returns whether the failure of another node says that nothing was done there and nothing will be, and that
@@ -307,17 +305,17 @@ pub fn is_not_done(failure: &Failure) -> bool {
 /// Returns the failure for clients that begin something on a node that is being stopped. Another node can do
 /// it.
 pub fn stopping() -> Failure {
-    Failure::new(
-        UNAVAILABLE,
-        "08N09",
-        "This node is being stopped. Nothing was done here; another node of the cluster will do it.",
-    )
+    Failure::new(UNAVAILABLE, "08N09", "This node is shutting down. Nothing was done; use another node.")
 }
 
 /// Returns the failure for clients of a server that has failed. Its process is about to end, so drivers and
 /// forwarding members have to try another node.
 pub fn server_failed(why: &Fatal) -> Failure {
-    Failure::new(UNAVAILABLE, "08N09", format!("Nothing was done: this node has failed and is ending: {why}"))
+    Failure::new(
+        UNAVAILABLE,
+        "08N09",
+        format!("Nothing was done: this node has failed and is shutting down: {why}"),
+    )
 }
 
 /// Returns the failure for a program whose embedded database has failed. Trying again would not help.
@@ -342,18 +340,20 @@ pub fn of_read(error: &ReadError) -> Failure {
             UNAVAILABLE,
             "08N09",
             format!(
-                "A linearizable read is not possible now: {error}. Reads with samyama.read = \"stale\" are."
+                "A linearizable read is not possible now: {error}. Reads with samyama.read = \"stale\" are still available."
             ),
         ),
         // The node is ending, in order or after a failure. Another member can answer.
-        ReadError::Fatal(why) => Failure::new(UNAVAILABLE, "08N09", format!("This node is ending: {why}")),
+        ReadError::Fatal(why) => {
+            Failure::new(UNAVAILABLE, "08N09", format!("This node is shutting down: {why}"))
+        }
     }
 }
 
 /// Returns the failure for a client that has to log on first.
 pub fn not_logged_on() -> Failure {
     let what =
-        "This database requires authentication: log on with a user name and a password (scheme `basic`).";
+        "This database requires authentication: log in with a user name and a password (scheme `basic`).";
     Failure::new(UNAUTHORIZED, FORBIDDEN_STATUS, what)
 }
 
@@ -368,7 +368,7 @@ pub fn wrong_token() -> Failure {
     Failure::new(
         UNAUTHORIZED,
         FORBIDDEN_STATUS,
-        "The token is not accepted. The audit log of the server says why.",
+        "The token was rejected. The server's audit log has the reason.",
     )
 }
 
@@ -397,7 +397,7 @@ pub fn too_many_attempts() -> Failure {
     Failure::new(
         "Neo.ClientError.Security.AuthenticationRateLimit",
         FORBIDDEN_STATUS,
-        "Too many wrong passwords in a row were given for this user. Wait five seconds before the next attempt.",
+        "Too many failed login attempts for this user. Wait five seconds before the next attempt.",
     )
 }
 
@@ -410,15 +410,16 @@ pub fn user_gone(name: &str) -> Failure {
 
 /// Returns the failure for a transaction whose user has lost a privilege. It may not need that one, so drivers try it again.
 pub fn rights_changed() -> Failure {
-    let what = "Run the transaction again: its user has lost a privilege since it began. Nothing of it was committed.";
+    let what =
+        "Run the transaction again: its user has lost a privilege since it began. Nothing was committed.";
     Failure::new("Neo.TransientError.Transaction.Outdated", FORBIDDEN_STATUS, what)
 }
 
 /// Returns the failure of a node whose lease on its copy of `system` has ended.
 pub fn users_outdated(staleness_max: Duration) -> Failure {
     let what = format!(
-        "This node refuses users, because they may have been changed: it has not heard from the leader of `system` within \
-         security.staleness_max_ms ({}), or not since its start. Use another node.",
+        "This node cannot authorize users: it has not heard from the leader of `system` within \
+         security.staleness_max_ms ({}), or since it started. Use another node.",
         staleness_max.as_millis()
     );
     Failure::new(UNAVAILABLE, FORBIDDEN_STATUS, what)
@@ -478,7 +479,7 @@ pub fn not_initialised() -> Failure {
     Failure::new(
         DATABASE_UNAVAILABLE,
         "08N09",
-        "This node knows no databases yet: all members of a new cluster have to run and reach each other once.",
+        "The cluster is not initialized yet: all initial members must start and reach each other once.",
     )
 }
 #[cfg(test)]

@@ -358,7 +358,7 @@ def test_a_key_on_many_transactions_is_refused(cluster: Cluster) -> None:
     query = with_key("UNWIND [1, 2] AS x CALL (x) { CREATE (:T {id: x}) } IN TRANSACTIONS")
     for node in cluster:
         with cluster.driver(node) as driver, driver.session() as session:
-            with pytest.raises(ClientError, match="names one transaction"):
+            with pytest.raises(ClientError, match="identifies one transaction"):
                 session.run(query).consume()
             assert ids(driver) == []
 
@@ -376,7 +376,7 @@ def test_rows_that_are_not_kept_are_missed_by_name(cluster: Cluster) -> None:
             connection.summary()
             counters = connection.summary()["stats"]
             assert counters["nodes-created"] == 2000, "its counters are kept"
-            with pytest.raises(BoltFailure, match="Its rows are not kept") as caught:
+            with pytest.raises(BoltFailure, match="Its rows were not retained") as caught:
                 connection.run(query, parameters, tx_metadata=key)
             assert caught.value.code.startswith("Neo.DatabaseError"), "no driver tries it again"
     with cluster.driver() as driver:

@@ -81,7 +81,7 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_met(tmp_path: 
             leader = cluster.leader(database="system")
             with (
                 BoltConnection(leader.bolt, timeout_s=60) as connection,
-                pytest.raises(BoltFailure, match="all members of a new cluster"),
+                pytest.raises(BoltFailure, match="not initialized yet"),
             ):
                 connection.run("CREATE ()")
             other.kill()
@@ -148,7 +148,7 @@ def test_a_password_is_not_called_wrong_before_the_cluster_has_users() -> None:
         (node := cluster.nodes[0]).start()
         wait_until("it to listen", lambda: "the node runs" in node.log_text(), 60)
         auth = {"scheme": "basic", "principal": "neo4j", "credentials": "a long password"}
-        with pytest.raises(BoltFailure, match="all members of a new cluster"):
+        with pytest.raises(BoltFailure, match="not initialized yet"):
             BoltConnection(node.bolt, auth=auth, timeout_s=60)
 
 

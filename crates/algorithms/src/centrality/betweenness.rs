@@ -4,19 +4,27 @@ use std::collections::BinaryHeap;
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use samyama_exec::ExecError;
 
-use crate::Outputs;
 use crate::adjacency::Topology;
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::input;
 use crate::paths::Cheapest;
 
 /// Scores are summed up as integers in this unit, so that the order of the sources does not matter.
 const UNITS_PER_PATH: f64 = (1u64 << 31) as f64;
 
-/// Takes the number of `samples` or null, and a `seed`. A sample prefers sources with a high degree, and is not scaled up.
-pub fn betweenness(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let graph = given["graph"].topology()?.require_plain_weights(job)?;
+input! {
+    pub struct Betweenness<'a> {
+        graph: Topology<'a>,
+        /// Sampling prefers sources with a high degree, and does not scale the scores.
+        samples: Option<usize>,
+        seed: i64,
+    }
+}
+
+pub fn betweenness(input: Betweenness<'_>, job: &Computation<'_>) -> Result<Vec<f64>, ExecError> {
+    let graph = input.graph.require_plain_weights(job)?;
     if graph.weights.is_some_and(|weights| weights.contains(&0.0)) {
         return Err(
             job.failed("a relationship has the weight 0, with which shortest paths cannot be counted")
@@ -24,11 +32,9 @@ pub fn betweenness(given: &Operands, job: &Computation<'_>) -> Outputs {
     }
     let mut sources: Vec<_> =
         (0..graph.node_count()).filter(|node| graph.adjacency.degree(*node) > 0).collect();
-    if let Some(samples) =
-        given["samples"].optional(Operand::count)?.filter(|samples| *samples < sources.len())
-    {
+    if let Some(samples) = input.samples.filter(|samples| *samples < sources.len()) {
         // Efraimidis and Spirakis, "Weighted random sampling with a reservoir", 2006.
-        let mut random = Xoshiro256PlusPlus::seed_from_u64(given["seed"].integer()? as u64);
+        let mut random = Xoshiro256PlusPlus::seed_from_u64(input.seed as u64);
         let key = |node: &usize| (random.random::<f64>().ln() / graph.adjacency.degree(*node) as f64, *node);
         let mut keyed: Vec<_> = sources.iter().map(key).collect();
         keyed.sort_unstable_by(|one, other| other.0.total_cmp(&one.0));
@@ -42,7 +48,7 @@ pub fn betweenness(given: &Operands, job: &Computation<'_>) -> Outputs {
     }
     let unit = UNITS_PER_PATH * if graph.adjacency.is_undirected { 2.0 } else { 1.0 };
     let score = |node: usize| searches.iter().map(|search| search.sums[node]).sum::<u128>() as f64 / unit;
-    outputs!((0..graph.node_count()).map(score).collect::<Vec<_>>())
+    Ok((0..graph.node_count()).map(score).collect())
 }
 
 #[derive(Clone, Copy)]

@@ -2,16 +2,24 @@
 //!
 //! One breadth-first search serves 64 sources (Then et al., "The more the merrier: efficient multi-source graph traversal", 2014).
 
-use crate::Outputs;
-use crate::adjacency::Adjacency;
+use samyama_exec::ExecError;
+
+use crate::adjacency::{Adjacency, Topology};
 use crate::computation::Computation;
-use crate::operands::{Operands, outputs};
+use crate::operands::input;
 
 const SOURCES: usize = u64::BITS as usize;
 
-/// Takes whether it `is_wasserman_faust`, which scales a score by the part of the graph that reaches the node.
-pub fn closeness(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (adjacency, is_scaled) = (given["graph"].topology()?.adjacency, given["is_wasserman_faust"].flag()?);
+input! {
+    pub struct Closeness<'a> {
+        graph: Topology<'a>,
+        /// Scales a score by the fraction of the graph that reaches the node.
+        is_wasserman_faust: bool,
+    }
+}
+
+pub fn closeness(input: Closeness<'_>, job: &Computation<'_>) -> Result<Vec<f64>, ExecError> {
+    let (adjacency, is_scaled) = (input.graph.adjacency, input.is_wasserman_faust);
     let count = adjacency.node_count();
     let search =
         |sums: &mut DistanceSums, first: usize, sources: &mut [()]| sums.add(adjacency, first, sources.len());
@@ -22,7 +30,7 @@ pub fn closeness(given: &Operands, job: &Computation<'_>) -> Outputs {
         let scale = if is_scaled { sources / (count - 1) as f64 } else { 1.0 };
         if distance > 0.0 { sources / distance * scale } else { 0.0 }
     };
-    outputs!((0..count).map(score).collect::<Vec<_>>())
+    Ok((0..count).map(score).collect())
 }
 
 struct DistanceSums {

@@ -1,12 +1,20 @@
 //! The number of a node's relationships, or the sum of their positive weights.
 
-use crate::Outputs;
-use crate::computation::Computation;
-use crate::operands::{Operands, outputs};
+use samyama_exec::ExecError;
 
-/// Takes an `orientation`.
-pub fn degree(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, orientation) = (given["graph"].topology()?, given["orientation"].string()?);
+use crate::adjacency::Topology;
+use crate::computation::Computation;
+use crate::operands::input;
+
+input! {
+    pub struct DegreeCentrality<'a> {
+        graph: Topology<'a>,
+        orientation: &'a str,
+    }
+}
+
+pub fn degree(input: DegreeCentrality<'_>, job: &Computation<'_>) -> Result<Vec<f64>, ExecError> {
+    let (graph, orientation) = (input.graph, input.orientation);
     let mut scores = vec![0.0; graph.node_count()];
     if orientation != "REVERSE" {
         job.fill(&mut scores, |node| graph.strength(node))?;
@@ -20,5 +28,5 @@ pub fn degree(given: &Operands, job: &Computation<'_>) -> Outputs {
                 .for_each(|(target, weight)| scores[target] += weight);
         }
     }
-    outputs!(scores)
+    Ok(scores)
 }

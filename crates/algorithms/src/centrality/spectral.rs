@@ -2,22 +2,20 @@
 
 use samyama_exec::ExecError;
 
-use crate::Outputs;
 use crate::adjacency::{OwnedTopology, Topology};
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::input;
 
 /// A score divided by a smaller sum of weights could overflow.
 const STRENGTH_MIN: f64 = 1e-290;
 
 /// Returns `value` for the `sources`, or for all nodes if there are none, and 0 for the others.
-fn initial(given: &Operands, count: usize, value: impl Fn(usize) -> f64) -> Result<Vec<f64>, ExecError> {
-    let mut sources = given["sources"].each(Operand::count)?;
+fn initial(mut sources: Vec<usize>, count: usize, value: impl Fn(usize) -> f64) -> Vec<f64> {
     sources.sort_unstable();
     sources.dedup();
     let mut values = vec![if sources.is_empty() { value(count) } else { 0.0 }; count];
     sources.iter().for_each(|source| values[*source] = value(sources.len()));
-    Ok(values)
+    values
 }
 
 fn strengths(graph: Topology<'_>, job: &Computation<'_>) -> Result<Vec<f64>, ExecError> {
@@ -36,24 +34,33 @@ fn share(amount: f64, divisor: f64) -> f64 {
     if divisor > 0.0 { amount / divisor } else { 0.0 }
 }
 
-/// Takes `damping`, `rounds`, `tolerance`, `sources`, and whether it `is_article_rank`. Returns also the number of rounds, and
-/// whether the scores have converged.
+input! {
+    pub struct PageRank<'a> {
+        graph: Topology<'a>,
+        damping: f64,
+        rounds: usize,
+        tolerance: f64,
+        sources: Vec<usize>,
+        is_article_rank: bool,
+    }
+}
+
+/// Returns the scores, the number of rounds, and whether the scores converged.
 ///
 /// As in GDS, scores are not normalized, and the first round only starts them. A node passes on the increase of its score, unless
 /// that is within the tolerance.
-pub fn page_rank(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, damping) = (given["graph"].topology()?, given["damping"].float()?);
-    let (count, rounds, tolerance) =
-        (graph.node_count(), given["rounds"].count()?, given["tolerance"].float()?);
+pub fn page_rank(input: PageRank<'_>, job: &Computation<'_>) -> Result<(Vec<f64>, usize, bool), ExecError> {
+    let (graph, damping) = (input.graph, input.damping);
+    let (count, rounds, tolerance) = (graph.node_count(), input.rounds, input.tolerance);
     job.begin_round(0, rounds)?;
     let reversed = graph.reversed(job)?;
     let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
     let mut divisors = strengths(graph, job)?;
-    if given["is_article_rank"].flag()? {
+    if input.is_article_rank {
         let mean = graph.adjacency.relationship_count() as f64 / count as f64;
         divisors.iter_mut().filter(|divisor| **divisor > 0.0).for_each(|divisor| *divisor += mean);
     }
-    let mut scores = initial(given, count, |_| 1.0 - damping)?;
+    let mut scores = initial(input.sources, count, |_| 1.0 - damping);
     let mut sent: Vec<_> =
         scores.iter().zip(&divisors).map(|(score, divisor)| share(*score, *divisor)).collect();
     let mut increases = vec![0.0; count];
@@ -67,10 +74,10 @@ pub fn page_rank(given: &Operands, job: &Computation<'_>) -> Outputs {
             sent[node] = if increase > tolerance { share(increase, divisors[node]) } else { 0.0 };
         }
         if !is_active {
-            return outputs!(scores, round, true);
+            return Ok((scores, round, true));
         }
     }
-    outputs!(scores, rounds, false)
+    Ok((scores, rounds, false))
 }
 
 fn normalize(values: &mut [f64]) {
@@ -78,17 +85,28 @@ fn normalize(values: &mut [f64]) {
     values.iter_mut().for_each(|value| *value = share(*value, norm));
 }
 
-/// Takes `rounds`, `tolerance` and `sources`, and returns the same as [`page_rank`].
+input! {
+    pub struct Eigenvector<'a> {
+        graph: Topology<'a>,
+        rounds: usize,
+        tolerance: f64,
+        sources: Vec<usize>,
+    }
+}
+
+/// Returns the same as [`page_rank`].
 ///
 /// As in GDS, a node keeps its own score in each round, and passes on its score from before the normalization.
-pub fn eigenvector(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, rounds, tolerance) =
-        (given["graph"].topology()?, given["rounds"].count()?, given["tolerance"].float()?);
+pub fn eigenvector(
+    input: Eigenvector<'_>,
+    job: &Computation<'_>,
+) -> Result<(Vec<f64>, usize, bool), ExecError> {
+    let (graph, rounds, tolerance) = (input.graph, input.rounds, input.tolerance);
     let reversed = graph.reversed(job)?;
     let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
     let divisors =
         if graph.weights.is_some() { strengths(graph, job)? } else { vec![1.0; graph.node_count()] };
-    let mut scores = initial(given, graph.node_count(), |count| 1.0 / count as f64)?;
+    let mut scores = initial(input.sources, graph.node_count(), |count| 1.0 / count as f64);
     let (mut next, mut sent) = (scores.clone(), vec![0.0; scores.len()]);
     for round in 0..rounds {
         job.begin_round(round, rounds)?;
@@ -100,15 +118,22 @@ pub fn eigenvector(given: &Operands, job: &Computation<'_>) -> Outputs {
         normalize(&mut next);
         std::mem::swap(&mut scores, &mut next);
         if round > 0 && scores.iter().zip(&next).all(|(new, old)| (new - old).abs() <= tolerance) {
-            return outputs!(scores, round, true);
+            return Ok((scores, round, true));
         }
     }
-    outputs!(scores, rounds, false)
+    Ok((scores, rounds, false))
 }
 
-/// Takes `rounds`. Returns the authority scores, and the hub scores (Kleinberg, 1999).
-pub fn hits(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, rounds) = (given["graph"].topology()?, given["rounds"].count()?);
+input! {
+    pub struct Hits<'a> {
+        graph: Topology<'a>,
+        rounds: usize,
+    }
+}
+
+/// Returns the authority scores and the hub scores (Kleinberg, 1999).
+pub fn hits(input: Hits<'_>, job: &Computation<'_>) -> Result<(Vec<f64>, Vec<f64>), ExecError> {
+    let (graph, rounds) = (input.graph, input.rounds);
     let reversed = graph.reversed(job)?;
     let incoming = reversed.as_ref().map_or(graph, OwnedTopology::borrow);
     let (mut authorities, mut hubs) = (vec![1.0; graph.node_count()], vec![1.0; graph.node_count()]);
@@ -120,5 +145,5 @@ pub fn hits(given: &Operands, job: &Computation<'_>) -> Outputs {
         update(&mut authorities, incoming, &hubs)?;
         update(&mut hubs, graph, &authorities)?;
     }
-    outputs!(authorities, hubs)
+    Ok((authorities, hubs))
 }

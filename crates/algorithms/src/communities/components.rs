@@ -3,19 +3,26 @@
 use samyama_exec::ExecError;
 
 use super::{Seeds, community_ids};
-use crate::Outputs;
 use crate::adjacency::Topology;
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::input;
 
-/// Takes `seeds`, and a `threshold` or null. Only relationships with a greater weight connect their nodes.
-pub fn weak(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, seeds) = (given["graph"].topology()?, Seeds::of(given, job)?);
-    let threshold = given["threshold"].optional(Operand::float)?;
+input! {
+    pub struct WeakComponents<'a> {
+        graph: Topology<'a>,
+        seeds: Option<&'a [i64]>,
+        /// Only relationships with a greater weight connect their nodes.
+        threshold: Option<f64>,
+    }
+}
+
+pub fn weak(input: WeakComponents<'_>, job: &Computation<'_>) -> Result<Vec<i64>, ExecError> {
+    let (graph, seeds) = (input.graph, Seeds::of(input.seeds, job)?);
+    let threshold = input.threshold;
     let parents = seeds.map_or_else(|| (0..graph.node_count() as u32).collect(), Seeds::partition);
     let components =
         union_find(graph, parents, |_, _, weight| threshold.is_none_or(|least| weight > least), job)?;
-    outputs!(community_ids(&components, seeds))
+    Ok(community_ids(&components, seeds))
 }
 
 /// Joins the trees of `parents`, in which no parent is greater than its child, along the relationships that `connects` accepts.
@@ -48,12 +55,18 @@ pub fn union_find(
     Ok(parents)
 }
 
+input! {
+    pub struct StrongComponents<'a> {
+        graph: Topology<'a>,
+    }
+}
+
 /// Gabow, "Path-based depth-first search for strong and biconnected components", 2000. It has a stack of its own, because a path
 /// can have all nodes.
-pub fn strong(given: &Operands, job: &Computation<'_>) -> Outputs {
+pub fn strong(input: StrongComponents<'_>, job: &Computation<'_>) -> Result<Vec<i64>, ExecError> {
     const NEW: u32 = u32::MAX;
     const DONE: u32 = u32::MAX - 1;
-    let adjacency = given["graph"].topology()?.adjacency;
+    let adjacency = input.graph.adjacency;
     // `places` has the index of each node in `open`, and `starts` the indexes at which a component may begin.
     let (mut places, mut components) = (vec![NEW; adjacency.node_count()], vec![0; adjacency.node_count()]);
     let (mut open, mut starts, mut path) = (Vec::<u32>::new(), Vec::new(), Vec::new());
@@ -82,5 +95,5 @@ pub fn strong(given: &Operands, job: &Computation<'_>) -> Outputs {
             path.pop();
         }
     }
-    outputs!(community_ids(&components, None))
+    Ok(community_ids(&components, None))
 }

@@ -2,12 +2,20 @@
 //!
 //! Batagelj and Zaveršnik, "An O(m) algorithm for cores decomposition of networks", 2003.
 
-use crate::Outputs;
-use crate::computation::Computation;
-use crate::operands::{Operands, outputs};
+use samyama_exec::ExecError;
 
-pub fn k_core(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let adjacency = given["graph"].topology()?.adjacency;
+use crate::adjacency::Topology;
+use crate::computation::Computation;
+use crate::operands::input;
+
+input! {
+    pub struct KCore<'a> {
+        graph: Topology<'a>,
+    }
+}
+
+pub fn k_core(input: KCore<'_>, job: &Computation<'_>) -> Result<Vec<i64>, ExecError> {
+    let adjacency = input.graph.adjacency;
     let count = adjacency.node_count();
     let mut degrees: Vec<usize> = (0..count).map(|node| adjacency.degree(node)).collect();
     // `order` has the nodes by their remaining degree, and `starts` the index of the first node of each degree.
@@ -35,5 +43,5 @@ pub fn k_core(given: &Operands, job: &Computation<'_>) -> Outputs {
             }
         }
     }
-    outputs!(degrees.into_iter().map(|core| core as i64).collect::<Vec<_>>())
+    Ok(degrees.into_iter().map(|core| core as i64).collect())
 }

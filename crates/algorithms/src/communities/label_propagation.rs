@@ -1,24 +1,38 @@
 //! Each node in turn takes the label that has the most weight among the targets of its relationships (Raghavan et al., 2007).
 
-use super::{Seeds, Votes};
-use crate::Outputs;
-use crate::array::NO_INTEGER;
-use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
+use samyama_exec::ExecError;
 
-/// Takes the `ids` of the nodes, `seeds`, `node_weights` or null, and `rounds`. Returns also the number of rounds, and whether the
-/// last one has changed nothing. Of labels with the same weight, the least one wins.
-pub fn propagate(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, rounds) = (given["graph"].topology()?.require_plain_weights(job)?, given["rounds"].count()?);
-    let node_weights = given["node_weights"].optional(Operand::array)?;
+use super::{Seeds, Votes};
+use crate::adjacency::Topology;
+use crate::array::{Array, NO_INTEGER};
+use crate::computation::Computation;
+use crate::operands::input;
+
+input! {
+    pub struct LabelPropagation<'a> {
+        graph: Topology<'a>,
+        ids: &'a [i64],
+        seeds: Option<&'a [i64]>,
+        node_weights: Option<&'a Array>,
+        rounds: usize,
+    }
+}
+
+/// Returns the labels, the number of rounds, and whether they converged. The smallest label wins a tie.
+pub fn propagate(
+    input: LabelPropagation<'_>,
+    job: &Computation<'_>,
+) -> Result<(Vec<i64>, usize, bool), ExecError> {
+    let (graph, rounds) = (input.graph.require_plain_weights(job)?, input.rounds);
+    let node_weights = input.node_weights;
     let node_weight = |node| {
         node_weights.map(|weights| weights.number(node)).filter(|weight| !weight.is_nan()).unwrap_or(1.0)
     };
     if (0..graph.node_count()).any(|node| !(0.0..=1e150).contains(&node_weight(node))) {
         return Err(job.failed("the weight of a node must be from 0 to 1e150"));
     }
-    let initial = match Seeds::of(given, job)? {
-        None => given["ids"].integers()?.to_vec(),
+    let initial = match Seeds::of(input.seeds, job)? {
+        None => input.ids.to_vec(),
         Some(Seeds { values, first_free }) => values
             .iter()
             .zip(first_free..)
@@ -44,5 +58,5 @@ pub fn propagate(given: &Operands, job: &Computation<'_>) -> Outputs {
             }
         }
     }
-    outputs!(labels.into_iter().map(|label| names[label as usize]).collect::<Vec<_>>(), round, !has_changed)
+    Ok((labels.into_iter().map(|label| names[label as usize]).collect(), round, !has_changed))
 }

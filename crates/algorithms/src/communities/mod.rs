@@ -1,4 +1,4 @@
-//! Finds groups of nodes. Each operation takes a `graph`, and returns a number for each node first.
+//! Community detection.
 
 pub mod components;
 pub mod k_core;
@@ -12,7 +12,6 @@ use samyama_exec::ExecError;
 
 use crate::array::NO_INTEGER;
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands};
 
 /// The communities in which nodes begin. A node may have none.
 #[derive(Clone, Copy)]
@@ -23,9 +22,8 @@ struct Seeds<'a> {
 }
 
 impl<'a> Seeds<'a> {
-    /// Reads the operand `seeds`, which may be null.
-    fn of(given: &'a Operands, job: &Computation<'_>) -> Result<Option<Self>, ExecError> {
-        let Some(values) = given["seeds"].optional(Operand::integers)? else { return Ok(None) };
+    fn of(seeds: Option<&'a [i64]>, job: &Computation<'_>) -> Result<Option<Self>, ExecError> {
+        let Some(values) = seeds else { return Ok(None) };
         if let Some(seed) = values.iter().find(|seed| **seed != NO_INTEGER && !(0..1 << 62).contains(*seed)) {
             return Err(job.failed(&format!("a seed must be from 0 to 2^62, and one is {seed}")));
         }

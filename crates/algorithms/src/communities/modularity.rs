@@ -8,39 +8,46 @@ use samyama_exec::ExecError;
 use super::components::union_find;
 use super::moving::{Level, renumber};
 use super::{Seeds, community_ids};
-use crate::Outputs;
 use crate::adjacency::{OwnedTopology, Topology};
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::{OutputList, input};
 
-/// Takes `seeds`, the most `levels`, the most `rounds` on each, a `tolerance` and a `resolution`. With a `randomness` and a `seed`
-/// it is Leiden, whose communities are connected. Returns the list of the communities after each level, the list of their
-/// modularities, and whether a further level would gain nothing.
-///
+/// The communities and the modularity of each level, and whether another level would gain nothing.
+type Hierarchy = (OutputList<Vec<i64>>, OutputList<f64>, bool);
+
+input! {
+    pub struct ModularityLevels<'a> {
+        graph: Topology<'a>,
+        seeds: Option<&'a [i64]>,
+        levels: usize,
+        rounds: usize,
+        tolerance: f64,
+        resolution: f64,
+        /// Selects Leiden instead of Louvain.
+        randomness: Option<f64>,
+        seed: Option<i64>,
+    }
+}
+
 /// A directed graph is treated as an undirected one.
-pub fn levels(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (directed, seeds) = (given["graph"].topology()?.require_plain_weights(job)?, Seeds::of(given, job)?);
+pub fn levels(input: ModularityLevels<'_>, job: &Computation<'_>) -> Result<Hierarchy, ExecError> {
+    let (directed, seeds) = (input.graph.require_plain_weights(job)?, Seeds::of(input.seeds, job)?);
     let undirected =
         directed.reversed(job)?.map(|reversed| directed.joined(reversed.borrow(), job)).transpose()?;
     let graph = undirected.as_ref().map_or(directed, OwnedTopology::borrow);
     let search = ModularitySearch {
-        levels: given["levels"].count()?,
-        rounds: given["rounds"].count()?,
-        tolerance: given["tolerance"].float()?,
-        resolution: given["resolution"].float()?,
-        randomness: given["randomness"].optional(Operand::float)?,
-        seed: given["seed"].optional(Operand::integer)?.unwrap_or(0) as u64,
+        levels: input.levels,
+        rounds: input.rounds,
+        tolerance: input.tolerance,
+        resolution: input.resolution,
+        randomness: input.randomness,
+        seed: input.seed.unwrap_or(0) as u64,
     };
     let start = seeds.map_or_else(|| singletons(graph.node_count()), Seeds::partition);
     let (mut found, has_converged) = search.ascend(graph, start, job)?;
     search.correct(graph, &mut found, job)?;
-    let ids: Vec<_> =
-        found.iter().map(|(communities, _)| Operand::from(community_ids(communities, seeds))).collect();
-    outputs!(
-        ids,
-        found.iter().map(|(_, modularity)| Operand::from(*modularity)).collect::<Vec<_>>(),
-        has_converged
-    )
+    let ids = found.iter().map(|(communities, _)| community_ids(communities, seeds)).collect();
+    Ok((ids, found.iter().map(|(_, modularity)| *modularity).collect(), has_converged))
 }
 
 /// The community of each original node, and the modularity.

@@ -1,17 +1,28 @@
 //! Counts the triangles of each node. Loops and parallel relationships make no further triangles.
 
-use crate::Outputs;
-use crate::adjacency::Adjacency;
+use samyama_exec::ExecError;
+
+use crate::adjacency::{Adjacency, Topology};
 use crate::computation::Computation;
-use crate::operands::{Operands, outputs};
+use crate::operands::input;
 
 /// A node can take the square of its degree.
 const CHUNK_NODES: usize = 128;
 
-/// Takes a `degree_max`. A node with more relationships is in no triangle, and has the count -1. Returns also the local clustering
-/// coefficients, and the number of all triangles.
-pub fn triangles(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (adjacency, degree_max) = (given["graph"].topology()?.adjacency, given["degree_max"].count()?);
+input! {
+    pub struct Triangles<'a> {
+        graph: Topology<'a>,
+        /// A node with a higher degree is in no triangle, and has the count -1.
+        degree_max: usize,
+    }
+}
+
+/// Returns the triangle counts, the local clustering coefficients and the total.
+pub fn triangles(
+    input: Triangles<'_>,
+    job: &Computation<'_>,
+) -> Result<(Vec<i64>, Vec<f64>, usize), ExecError> {
+    let (adjacency, degree_max) = (input.graph.adjacency, input.degree_max);
     let count = adjacency.node_count();
     let distinct = |node: usize| adjacency.neighbors(node).chunk_by(u32::eq).map(|run| run[0]);
     // Each relationship is kept at the end with the lower degree, so that no list is longer than the root of their number.
@@ -59,5 +70,5 @@ pub fn triangles(given: &Operands, job: &Computation<'_>) -> Outputs {
         if counts[node] > 0 { 2.0 * counts[node] as f64 / (degree * (degree - 1.0)) } else { 0.0 }
     })?;
     let total = counts.iter().map(|own| (*own).max(0) as usize).sum::<usize>() / 3;
-    outputs!(counts, coefficients, total)
+    Ok((counts, coefficients, total))
 }

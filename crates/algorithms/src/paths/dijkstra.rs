@@ -5,11 +5,11 @@ use std::collections::BinaryHeap;
 use rustc_hash::FxHashSet;
 use samyama_exec::ExecError;
 
-use super::{Cheapest, PathForest};
-use crate::Outputs;
+use super::{Cheapest, ForestOutput, PathForest};
 use crate::adjacency::Topology;
+use crate::array::Array;
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands};
+use crate::operands::input;
 
 #[derive(Clone, Copy)]
 pub struct Arrival {
@@ -83,12 +83,21 @@ fn haversine([latitude, longitude]: [f64; 2], [other_latitude, other_longitude]:
     2.0 * EARTH_RADIUS_NAUTICAL_MILES * chord.sqrt().min(1.0).asin()
 }
 
-/// Takes a list of `targets`, or null for all nodes. For A* with one target, it takes `coordinates`: the latitudes and the longitudes.
-/// Returns a forest whose paths ascend by cost.
-pub fn dijkstra(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let graph = given["graph"].topology()?.require_plain_weights(job)?;
-    let targets = given["targets"].optional(|targets| targets.each(Operand::count))?;
-    let coordinates = given["coordinates"].optional(|pair| pair.each(Operand::array))?;
+input! {
+    pub struct Dijkstra<'a> {
+        graph: Topology<'a>,
+        source: usize,
+        /// None means all nodes.
+        targets: Option<Vec<usize>>,
+        /// Latitudes and longitudes, for A* with one target.
+        coordinates: Option<Vec<&'a Array>>,
+    }
+}
+
+/// Returns the paths in order of cost.
+pub fn dijkstra(input: Dijkstra<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecError> {
+    let graph = input.graph.require_plain_weights(job)?;
+    let Dijkstra { targets, coordinates, .. } = input;
     let goal = coordinates.as_ref().zip(targets.as_ref().and_then(|targets| targets.first().copied()));
     // A node without coordinates has the estimate 0, which is never too much.
     let estimate = |node: usize| {
@@ -104,7 +113,7 @@ pub fn dijkstra(given: &Operands, job: &Computation<'_>) -> Outputs {
     let mut missing: Option<FxHashSet<usize>> = targets.map(FxHashSet::from_iter);
     let (mut search, mut forest) = (DijkstraSearch::new(graph), PathForest::default());
     let mut steps = vec![0; graph.node_count()];
-    search.start(given["source"].count()?, 0.0);
+    search.start(input.source, 0.0);
     while missing.as_ref().is_none_or(|missing| !missing.is_empty())
         && let Some(node) = search.settle(|_, _| true, estimate, job)?
     {
@@ -114,5 +123,5 @@ pub fn dijkstra(given: &Operands, job: &Computation<'_>) -> Outputs {
             forest.ends.push(steps[node]);
         }
     }
-    forest.into_outputs()
+    Ok(forest.into_output())
 }

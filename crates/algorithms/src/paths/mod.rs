@@ -1,4 +1,4 @@
-//! Finds paths. Each operation takes a `graph`, and the position of a `source`.
+//! Path finding. Sources and targets are positions.
 
 pub mod dijkstra;
 pub mod traversal;
@@ -9,10 +9,9 @@ use std::cmp::Ordering;
 use samyama_exec::ExecError;
 use samyama_graph::Value;
 
-use crate::Outputs;
 use crate::array::Array;
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::{FromOperand, IntoOperand, Operand, input};
 
 /// An entry of a `BinaryHeap` that yields the least cost first, and of equal costs the least node.
 pub struct Cheapest(pub f64, pub usize);
@@ -58,11 +57,12 @@ impl PathForest {
         self.nodes.len() as i64 - 1
     }
 
-    /// Returns the four arrays.
-    fn into_outputs(self) -> Outputs {
-        outputs!(self.nodes, self.previous, self.costs, self.ends)
+    fn into_output(self) -> ForestOutput {
+        (self.nodes, self.previous, self.costs, self.ends)
     }
 }
+
+type ForestOutput = (Vec<i64>, Vec<i64>, Vec<f64>, Vec<i64>);
 
 /// Reads the arrays of a [`PathForest`], in which the nodes are ids.
 pub struct ForestView<'a> {
@@ -72,17 +72,18 @@ pub struct ForestView<'a> {
     pub ends: &'a [i64],
 }
 
-impl<'a> ForestView<'a> {
-    pub fn of(forest: &'a Operand) -> Result<Self, ExecError> {
-        let [nodes, previous, costs, ends] = forest.tuple()?;
-        Ok(Self {
-            nodes: nodes.integers()?,
-            previous: previous.integers()?,
-            costs: costs.floats()?,
-            ends: ends.integers()?,
-        })
+impl<'a> FromOperand<'a> for ForestView<'a> {
+    fn python_type() -> String {
+        <ForestOutput as IntoOperand>::python_type()
     }
 
+    fn from_operand(operand: &'a Operand) -> Option<Self> {
+        let (nodes, previous, costs, ends) = FromOperand::from_operand(operand)?;
+        Some(Self { nodes, previous, costs, ends })
+    }
+}
+
+impl ForestView<'_> {
     /// Returns the nodes of a path from its start, each with the cost up to it.
     pub fn steps(&self, path: usize) -> Vec<(i64, f64)> {
         let backwards = std::iter::successors(Some(self.ends[path] as usize), |step| {
@@ -101,9 +102,15 @@ pub fn as_lists(steps: &[(i64, f64)]) -> (Value, Value) {
     (nodes.into(), costs.into())
 }
 
-/// Takes a `forest`. Returns the list of the nodes of each path, and that of its costs.
-pub fn lists(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (forest, mut all_nodes, mut all_costs) = (ForestView::of(&given["forest"])?, Vec::new(), Vec::new());
+input! {
+    pub struct PathLists<'a> {
+        forest: ForestView<'a>,
+    }
+}
+
+/// Returns the list of nodes and the list of costs of each path.
+pub fn lists(input: PathLists<'_>, job: &Computation<'_>) -> Result<(Array, Array), ExecError> {
+    let (forest, mut all_nodes, mut all_costs) = (input.forest, Vec::new(), Vec::new());
     for path in 0..forest.ends.len() {
         let steps = forest.steps(path);
         job.step(steps.len())?;
@@ -112,17 +119,23 @@ pub fn lists(given: &Operands, job: &Computation<'_>) -> Outputs {
         all_nodes.push(nodes);
         all_costs.push(costs);
     }
-    outputs!(Array::Values(all_nodes), Array::Values(all_costs))
+    Ok((Array::Values(all_nodes), Array::Values(all_costs)))
 }
 
-/// Takes a `forest`. Returns the first node, the last node and the cost of each path. If it `is_traversal`, it returns these for
-/// each step instead.
-pub fn ends(given: &Operands) -> Outputs {
-    let ForestView { nodes, costs, ends, .. } = ForestView::of(&given["forest"])?;
-    if given["is_traversal"].flag()? {
-        return outputs!(nodes[..nodes.len() - 1].to_vec(), nodes[1..].to_vec(), costs[1..].to_vec());
+input! {
+    pub struct PathEnds<'a> {
+        forest: ForestView<'a>,
+        is_traversal: bool,
+    }
+}
+
+/// Returns the first node, the last node and the cost of each path, or of each step of a traversal.
+pub fn ends(input: PathEnds<'_>) -> (Vec<i64>, Vec<i64>, Vec<f64>) {
+    let ForestView { nodes, costs, ends, .. } = input.forest;
+    if input.is_traversal {
+        return (nodes[..nodes.len() - 1].to_vec(), nodes[1..].to_vec(), costs[1..].to_vec());
     }
     let (targets, totals): (Vec<_>, Vec<_>) =
         ends.iter().map(|end| (nodes[*end as usize], costs[*end as usize])).unzip();
-    outputs!(vec![nodes.first().copied().unwrap_or(0); ends.len()], targets, totals)
+    (vec![nodes.first().copied().unwrap_or(0); ends.len()], targets, totals)
 }

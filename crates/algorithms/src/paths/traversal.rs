@@ -3,19 +3,28 @@
 use std::collections::VecDeque;
 
 use rustc_hash::FxHashSet;
+use samyama_exec::ExecError;
 
-use super::PathForest;
-use crate::Outputs;
+use super::{ForestOutput, PathForest};
+use crate::adjacency::Topology;
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands};
+use crate::operands::input;
 
-/// Takes whether it `is_depth_first`, a `depth_max` or null, and `targets`. It ends at the first target. Returns a forest with one
-/// path through all visited nodes, in which the cost of a step is its depth.
-pub fn traverse(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (adjacency, source) = (given["graph"].topology()?.adjacency, given["source"].count()?);
-    let (is_depth_first, depth_max) =
-        (given["is_depth_first"].flag()?, given["depth_max"].optional(Operand::count)?);
-    let targets = FxHashSet::from_iter(given["targets"].each(Operand::count)?);
+input! {
+    pub struct Traverse<'a> {
+        graph: Topology<'a>,
+        source: usize,
+        targets: Vec<usize>,
+        depth_max: Option<usize>,
+        is_depth_first: bool,
+    }
+}
+
+/// Returns one path through all nodes visited up to the first target. The cost of a step is its depth.
+pub fn traverse(input: Traverse<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecError> {
+    let (adjacency, source) = (input.graph.adjacency, input.source);
+    let (is_depth_first, depth_max) = (input.is_depth_first, input.depth_max);
+    let targets = FxHashSet::from_iter(input.targets);
     let (mut is_seen, mut pending) =
         (vec![false; adjacency.node_count()], VecDeque::from([(source as u32, 0u32)]));
     let (mut forest, mut last) = (PathForest::default(), -1);
@@ -35,5 +44,5 @@ pub fn traverse(given: &Operands, job: &Computation<'_>) -> Outputs {
         }
     }
     forest.ends.push(last);
-    forest.into_outputs()
+    Ok(forest.into_output())
 }

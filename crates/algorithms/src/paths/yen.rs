@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use samyama_exec::ExecError;
 
-use super::PathForest;
 use super::dijkstra::DijkstraSearch;
-use crate::Outputs;
+use super::{ForestOutput, PathForest};
+use crate::adjacency::Topology;
 use crate::computation::Computation;
-use crate::operands::Operands;
+use crate::operands::input;
 
 /// A node, the index of the relationship that leads to it, and the cost so far. Parallel relationships make different paths.
 #[derive(Clone, Copy)]
@@ -25,10 +25,19 @@ struct YenCandidate {
     excluded: Vec<usize>,
 }
 
-/// Takes a `target` and `k`. Returns a forest whose paths ascend by cost.
-pub fn yen(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let graph = given["graph"].topology()?.require_plain_weights(job)?;
-    let (target, wanted) = (given["target"].count()?, given["k"].count()?);
+input! {
+    pub struct Yen<'a> {
+        graph: Topology<'a>,
+        source: usize,
+        target: usize,
+        k: usize,
+    }
+}
+
+/// Returns the paths in order of cost.
+pub fn yen(input: Yen<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecError> {
+    let graph = input.graph.require_plain_weights(job)?;
+    let (target, wanted) = (input.target, input.k);
     let (mut search, mut is_used) = (DijkstraSearch::new(graph), vec![false; graph.node_count()]);
     let mut complete = |start: &[YenStep], excluded: Vec<usize>| -> Result<Option<YenCandidate>, ExecError> {
         let spur = start[start.len() - 1];
@@ -54,7 +63,7 @@ pub fn yen(given: &Operands, job: &Computation<'_>) -> Outputs {
     };
     // The key has the bits of the cost, which have its order, the length, and a serial number.
     let (mut candidates, mut serial, mut forest) = (BTreeMap::new(), 0, PathForest::default());
-    let mut next = complete(&[YenStep { node: given["source"].count()?, by: 0, cost: 0.0 }], Vec::new())?;
+    let mut next = complete(&[YenStep { node: input.source, by: 0, cost: 0.0 }], Vec::new())?;
     while let Some(YenCandidate { steps, fixed, excluded }) = next {
         job.begin_round(forest.ends.len(), wanted)?;
         job.grow_by(2 * size_of_val(&steps[..]))?;
@@ -85,5 +94,5 @@ pub fn yen(given: &Operands, job: &Computation<'_>) -> Outputs {
         }
         next = candidates.pop_first().filter(|_| missing > 0).map(|(_, candidate)| candidate);
     }
-    forest.into_outputs()
+    Ok(forest.into_output())
 }

@@ -10,10 +10,10 @@ use samyama_exec::expression::functions::excerpt;
 use samyama_graph::{Map, Value};
 
 use super::{check_node_count, node_property_array, relationship_weight};
-use crate::Outputs;
+use crate::array::Array;
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
-use crate::transform::relationships::{ParallelMerge, RelationshipArrays};
+use crate::operands::{OutputList, input};
+use crate::transform::relationships::{ParallelMerge, RelationshipArrays, RelationshipOutput};
 
 /// The name of the label of nodes that have none, and of the type of relationships that have none.
 const ALL: &str = "__ALL__";
@@ -39,9 +39,26 @@ struct RowProjection {
     types: BTreeMap<Arc<str>, TypeRows>,
 }
 
-/// Takes `rows`, which are lists of a source id, a target id and GDS's `dataConfig`, and the types that are `undirected`.
-/// Returns what [`RowProjection::finish`] does.
-pub fn of_aggregation(given: &Operands, job: &Computation<'_>) -> Outputs {
+type ProjectionOutput = (
+    // The node ids.
+    Vec<i64>,
+    // Labels with their positions.
+    OutputList<(Arc<str>, Vec<u32>)>,
+    // Node property keys with their values and labels.
+    OutputList<(Arc<str>, Array, OutputList<Arc<str>>)>,
+    // Types with their relationships and property keys.
+    OutputList<(Arc<str>, RelationshipOutput, OutputList<Arc<str>>)>,
+);
+
+input! {
+    pub struct ReadRows<'a> {
+        /// Lists of a source id, a target id and a GDS `dataConfig`.
+        rows: &'a Value,
+        undirected: Vec<&'a str>,
+    }
+}
+
+pub fn of_aggregation(input: ReadRows<'_>, job: &Computation<'_>) -> Result<ProjectionOutput, ExecError> {
     const KEYS: [&str; 6] = [
         "sourceNodeLabels",
         "sourceNodeProperties",
@@ -51,7 +68,7 @@ pub fn of_aggregation(given: &Operands, job: &Computation<'_>) -> Outputs {
         "relationshipProperties",
     ];
     let (mut projection, empty) = (RowProjection::default(), Map::new());
-    for row in items_of(given["rows"].value()?) {
+    for row in items_of(input.rows) {
         let (source, target, data) = match items_of(row) {
             [source, target, Value::Map(data)] => (source, target, &**data),
             [source, target, Value::Null] => (source, target, &empty),
@@ -74,21 +91,28 @@ pub fn of_aggregation(given: &Operands, job: &Computation<'_>) -> Outputs {
             projection.add_relationship((source, target), type_name, map_of(properties, job)?, job)?;
         }
     }
-    projection.finish(&given["undirected"].each(Operand::string)?, job)
+    projection.finish(&input.undirected, job)
 }
 
-/// Takes a `node_query`, a `relationship_query`, their `parameters`, and whether a relationship to another node `is_error`.
-/// Returns what [`RowProjection::finish`] does.
-pub fn of_queries(given: &Operands, job: &mut Computation<'_>) -> Outputs {
-    let (mut projection, validates) = (RowProjection::default(), given["is_error"].flag()?);
-    let parameters =
-        if let Value::Map(map) = given["parameters"].value()? { Arc::clone(map) } else { Arc::default() };
+input! {
+    pub struct ReadQueries<'a> {
+        node_query: &'a str,
+        relationship_query: &'a str,
+        parameters: &'a Value,
+        /// Whether a relationship to a node outside the projection is an error.
+        validates: bool,
+    }
+}
+
+pub fn of_queries(input: ReadQueries<'_>, job: &mut Computation<'_>) -> Result<ProjectionOutput, ExecError> {
+    let (mut projection, validates) = (RowProjection::default(), input.validates);
+    let parameters = if let Value::Map(map) = input.parameters { Arc::clone(map) } else { Arc::default() };
     let take = |row: &mut Map, column| row.remove(column).unwrap_or_default();
-    each_row(given["node_query"].string()?, &parameters, job, |mut row, job| {
+    each_row(input.node_query, &parameters, job, |mut row, job| {
         let (id, labels) = (take(&mut row, "id"), take(&mut row, "labels"));
         projection.add_node(&id, &labels, Some(&row), job).map(drop)
     })?;
-    each_row(given["relationship_query"].string()?, &parameters, job, |mut row, job| {
+    each_row(input.relationship_query, &parameters, job, |mut row, job| {
         let ends = (id_of(&take(&mut row, "source"), job)?, id_of(&take(&mut row, "target"), job)?);
         match [ends.0, ends.1].into_iter().find(|id| !projection.nodes.contains_key(id)) {
             None => projection.add_relationship(ends, &take(&mut row, "type"), Some(&row), job),
@@ -209,14 +233,11 @@ impl RowProjection {
         job.grow_by(ENTRY_BYTES)
     }
 
-    /// Returns the ids, and three lists: of a label and its positions; of a key, its values and the labels of the nodes that have
-    /// it; and of a type, its adjacency, its properties and their keys.
-    fn finish(self, undirected: &[&str], job: &Computation<'_>) -> Outputs {
+    fn finish(self, undirected: &[&str], job: &Computation<'_>) -> Result<ProjectionOutput, ExecError> {
         check_node_count(self.nodes.len(), job)?;
         let mut ids: Vec<i64> = self.nodes.into_keys().collect();
         ids.sort_unstable();
         let position = |id: &i64| ids.partition_point(|other| other < id);
-        let named = |name: &Arc<str>| Operand::Value(Value::String(Arc::clone(name)));
         let mut labels: BTreeMap<_, Vec<u32>> = self
             .labels
             .into_iter()
@@ -241,10 +262,9 @@ impl RowProjection {
                 .for_each(|(id, value)| (values[position(&id)], is_given[position(&id)]) = (value, true));
             let owners =
                 labels.iter().filter(|(_, own)| own.iter().any(|position| is_given[*position as usize]));
-            let owners: Vec<_> = owners.map(|(name, _)| named(name)).collect();
-            properties.push(
-                vec![named(&key), node_property_array(&key, values, job)?.into(), owners.into()].into(),
-            );
+            let owners = owners.map(|(name, _)| Arc::clone(name)).collect();
+            let values = node_property_array(&key, values, job)?;
+            properties.push((key, values, owners));
         }
         let mut types = Vec::new();
         for (name, rows) in self.types {
@@ -264,11 +284,8 @@ impl RowProjection {
                 &ParallelMerge::default(),
                 job,
             )?;
-            let keys: Vec<_> = rows.properties.keys().map(named).collect();
-            types.push([vec![named(&name)], arrays.into_outputs()?, vec![keys.into()]].concat().into());
+            types.push((name, arrays.into_output(), rows.properties.into_keys().collect()));
         }
-        let labels: Vec<Operand> =
-            labels.into_iter().map(|(name, own)| vec![named(&name), own.into()].into()).collect();
-        outputs!(ids, labels, Operand::List(properties), Operand::List(types))
+        Ok((ids, labels.into_iter().collect(), properties.into(), types.into()))
     }
 }

@@ -4,18 +4,29 @@ use samyama_exec::ExecError;
 use samyama_graph::{Direction, Graph, KeyId, NodeId, RelationshipId, TypeId, Value};
 
 use super::{check_node_count, node_property_array, relationship_weight};
-use crate::Outputs;
 use crate::adjacency::Adjacency;
+use crate::array::Array;
 use crate::computation::{CHUNK_NODES, Computation};
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::{OutputList, input};
 use crate::transform::nodes::sorted_union;
-use crate::transform::relationships::{ParallelMerge, RelationshipArrays};
+use crate::transform::relationships::{ParallelMerge, RelationshipArrays, RelationshipOutput};
 
-/// Takes `labels`, in which `*` stands for all nodes. Returns the ids of all their nodes, and for each label the positions of its own.
-pub fn nodes(given: &Operands, job: &Computation<'_>) -> Outputs {
+input! {
+    pub struct ReadNodes<'a> {
+        /// `*` means all nodes.
+        labels: Vec<&'a str>,
+    }
+}
+
+/// Returns the ids of all nodes with these labels, and the positions for each label.
+pub fn nodes(
+    input: ReadNodes<'_>,
+    job: &Computation<'_>,
+) -> Result<(Vec<i64>, OutputList<Vec<u32>>), ExecError> {
     let graph = job.context.graph();
-    let by_label = given["labels"].each(|name| {
-        let (name, mut found, mut next) = (name.string()?, Vec::new(), Some(NodeId(0)));
+    let mut by_label = Vec::new();
+    for name in input.labels {
+        let (mut found, mut next) = (Vec::new(), Some(NodeId(0)));
         while let Some(from) = next {
             job.step(CHUNK_NODES)?;
             next = match name {
@@ -25,26 +36,31 @@ pub fn nodes(given: &Operands, job: &Computation<'_>) -> Outputs {
                     .and_then(|label| graph.nodes_with_label_from(label, from, CHUNK_NODES, &mut found)),
             };
         }
-        Ok(found.into_iter().map(|id| id.0 as i64).collect::<Vec<_>>())
-    })?;
+        by_label.push(found.into_iter().map(|id| id.0 as i64).collect::<Vec<_>>());
+    }
     let ids = sorted_union(by_label.iter().map(Vec::as_slice));
     check_node_count(ids.len(), job)?;
     let index = PositionIndex::new(&ids);
-    let positions =
-        |own: Vec<i64>| own.into_iter().filter_map(|id| index.find(id)).collect::<Vec<_>>().into();
-    let positions: Vec<Operand> = by_label.into_iter().map(positions).collect();
-    outputs!(ids, positions)
+    let positions = |own: Vec<i64>| own.into_iter().filter_map(|id| index.find(id)).collect();
+    let positions = by_label.into_iter().map(positions).collect();
+    Ok((ids, positions))
 }
 
-/// Takes `ids`, the `name` of a property in the projection, and its `sources`: lists of positions, a key and a default value.
-/// Returns the values of all nodes.
-pub fn node_property(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, ids) = (job.context.graph(), given["ids"].integers()?);
+input! {
+    pub struct ReadNodeProperty<'a> {
+        ids: &'a [i64],
+        name: &'a str,
+        /// Positions, with their property key and default value.
+        sources: Vec<(&'a [i64], &'a str, &'a Value)>,
+    }
+}
+
+pub fn node_property(input: ReadNodeProperty<'_>, job: &Computation<'_>) -> Result<Array, ExecError> {
+    let (graph, ids) = (job.context.graph(), input.ids);
     let mut values = vec![Value::Null; ids.len()];
-    for source in given["sources"].list()? {
-        let [positions, key, default] = source.tuple()?;
-        let (key, default) = (graph.property_key(key.string()?), default.value()?);
-        for &position in positions.integers()? {
+    for (positions, key, default) in input.sources {
+        let key = graph.property_key(key);
+        for &position in positions {
             let id = NodeId(ids[position as usize] as u64);
             let stored = key.map(|key| graph.node_property(id, key)).filter(|value| !value.is_null());
             job.step(if let Some(Value::List(items)) = &stored { items.len() } else { 0 })?;
@@ -53,7 +69,7 @@ pub fn node_property(given: &Operands, job: &Computation<'_>) -> Outputs {
             *value = stored.unwrap_or_else(|| if value.is_null() { default.clone() } else { value.clone() });
         }
     }
-    outputs!(node_property_array(given["name"].string()?, values, job)?)
+    node_property_array(input.name, values, job)
 }
 
 /// Finds the position of a node by its id.
@@ -102,27 +118,44 @@ struct ProjectedType<'a> {
     validates: bool,
 }
 
-/// Takes `ids`, a `type` or `*`, an `orientation`, `properties` (lists of a key and a default), the operands of [`ParallelMerge`], and
-/// whether a relationship to another node `is_error`. Returns the adjacency and the list of the properties.
-pub fn relationships(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graph, ids, type_name) = (job.context.graph(), given["ids"].integers()?, given["type"].string()?);
+input! {
+    pub struct ReadRelationships<'a> {
+        ids: &'a [i64],
+        /// `*` means all types.
+        type_name: &'a str,
+        orientation: &'a str,
+        /// Keys with their defaults.
+        properties: Vec<(&'a str, f64)>,
+        /// The GDS aggregation of each property, or None to keep parallel relationships.
+        aggregations: Option<Vec<&'a str>>,
+        /// Whether a relationship to a node outside the projection is an error.
+        validates: bool,
+    }
+}
+
+pub fn relationships(
+    input: ReadRelationships<'_>,
+    job: &Computation<'_>,
+) -> Result<RelationshipOutput, ExecError> {
+    let (graph, ids, type_name) = (job.context.graph(), input.ids, input.type_name);
     let type_id = graph.relationship_type(type_name).filter(|_| type_name != "*");
     let scan = ProjectedType {
         graph,
         index: PositionIndex::new(ids),
         type_id,
-        directions: match given["orientation"].string()? {
+        directions: match input.orientation {
             _ if type_id.is_none() && type_name != "*" => &[],
             "NATURAL" => &[Direction::Outgoing],
             "REVERSE" => &[Direction::Incoming],
             _ => &[Direction::Outgoing, Direction::Incoming],
         },
-        properties: given["properties"].each(|property| {
-            let [key, default] = property.tuple()?;
-            Ok((key.string()?, graph.property_key(key.string()?), default.float()?))
-        })?,
-        merge: ParallelMerge::of(given)?,
-        validates: given["is_error"].flag()?,
+        properties: input
+            .properties
+            .iter()
+            .map(|&(key, default)| (key, graph.property_key(key), default))
+            .collect(),
+        merge: ParallelMerge::new(input.aggregations.as_deref()),
+        validates: input.validates,
     };
     let mut pieces: Vec<_> = ids.chunks(CHUNK_NODES).map(|_| Err(String::new())).collect();
     job.in_parallel(
@@ -134,8 +167,8 @@ pub fn relationships(given: &Operands, job: &Computation<'_>) -> Outputs {
         },
     )?;
     let pieces = pieces.into_iter().collect::<Result<Vec<_>, _>>().map_err(|why| job.failed(&why))?;
-    let is_undirected = given["orientation"].string()? == "UNDIRECTED";
-    concatenated(pieces, is_undirected, scan.properties.len(), job)?.into_outputs()
+    let is_undirected = input.orientation == "UNDIRECTED";
+    concatenated(pieces, is_undirected, scan.properties.len(), job).map(RelationshipArrays::into_output)
 }
 
 impl ProjectedType<'_> {

@@ -6,12 +6,13 @@
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
+use samyama_exec::ExecError;
 
 use super::metrics::ComparedProperty;
-use super::{Similar, pairs};
-use crate::Outputs;
+use super::{Similar, SimilarPairs, pairs};
+use crate::array::Array;
 use crate::computation::Computation;
-use crate::operands::Operands;
+use crate::operands::input;
 
 /// A node takes the square of the length of its list.
 const CHUNK_NODES: usize = 32;
@@ -31,18 +32,30 @@ struct KnnWorker {
     changes: usize,
 }
 
-/// Takes the `count` of the nodes, `properties` (lists of a name, values and a metric), `top_k`, `cutoff`, `rounds`, `seed`,
-/// `sample_rate`, `random_joins` and `change_min`. Returns also the numbers of rounds and of comparisons, and whether the last
-/// round has changed less than `change_min` of all entries.
-pub fn knn(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let properties = given["properties"].each(|property| {
-        let [name, values, metric] = property.tuple()?;
-        ComparedProperty::new(name.string()?, values.array()?, metric.string()?, job)
-    })?;
-    let (count, top_k, rounds) = (given["count"].count()?, given["top_k"].count()?, given["rounds"].count()?);
+input! {
+    pub struct Knn<'a> {
+        count: usize,
+        /// Names with their values and metrics.
+        properties: Vec<(&'a str, &'a Array, &'a str)>,
+        top_k: usize,
+        cutoff: f64,
+        rounds: usize,
+        seed: i64,
+        sample_rate: f64,
+        random_joins: usize,
+        /// The search has converged when a round changes at most this fraction of the entries.
+        change_min: f64,
+    }
+}
+
+/// Also returns the numbers of rounds and of comparisons, and whether the search converged.
+pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize, usize, bool), ExecError> {
+    let compare = |(name, values, metric)| ComparedProperty::new(name, values, metric, job);
+    let properties = input.properties.into_iter().map(compare).collect::<Result<Vec<_>, _>>()?;
+    let (count, top_k, rounds) = (input.count, input.top_k, input.rounds);
     let length = top_k.max(LIST_LENGTH_MIN).min(count.saturating_sub(1));
-    let samples = (2.0 * length as f64 * given["sample_rate"].float()?).ceil() as usize;
-    let (seed, random_joins) = (given["seed"].integer()? as u64, given["random_joins"].count()?.min(count));
+    let samples = (2.0 * length as f64 * input.sample_rate).ceil() as usize;
+    let (seed, random_joins) = (input.seed as u64, input.random_joins.min(count));
     let mut lists = vec![NeighborList::new(); count];
     let (mut round, mut comparisons, mut has_converged) = (0, 0, false);
     // The round before the first fills the lists with random nodes.
@@ -80,18 +93,14 @@ pub fn knn(given: &Operands, job: &Computation<'_>) -> Outputs {
         })?;
         comparisons += workers.iter().map(|worker| worker.comparisons).sum::<usize>();
         let changes = workers.iter().map(|worker| worker.changes).sum::<usize>();
-        has_converged = round > 0 && changes as f64 <= given["change_min"].float()? * (count * length) as f64;
+        has_converged = round > 0 && changes as f64 <= input.change_min * (count * length) as f64;
         round += 1;
     }
-    let cutoff = given["cutoff"].float()?;
+    let cutoff = input.cutoff;
     let best = |list: NeighborList| {
         list.into_iter().take(top_k).map(|(other, _)| other).filter(move |other| other.similarity >= cutoff)
     };
-    Ok([
-        pairs(lists.into_iter().map(best), 0),
-        vec![(round - 1).into(), comparisons.into(), has_converged.into()],
-    ]
-    .concat())
+    Ok((pairs(lists.into_iter().map(best), 0), round - 1, comparisons, has_converged))
 }
 
 /// Returns for each node its neighbors and at most `samples` of the nodes that have it as a neighbor, and clears the flags.

@@ -6,8 +6,6 @@ pub mod neighborhoods;
 
 use std::cmp::Ordering;
 
-use crate::operands::Operand;
-
 /// Another node, with its similarity.
 #[derive(Clone, Copy)]
 struct Similar {
@@ -22,17 +20,20 @@ impl Similar {
     }
 }
 
-/// Returns the three arrays of pairs. If `count_max` is not 0, these are only so many of the best pairs, in descending order.
-fn pairs(lists: impl Iterator<Item = impl Iterator<Item = Similar>>, count_max: usize) -> Vec<Operand> {
+/// The positions of both nodes of each pair, and its similarity.
+type SimilarPairs = (Vec<u32>, Vec<u32>, Vec<f64>);
+
+/// Unless `count_max` is 0, returns only that many of the best pairs, in descending order.
+fn pairs(lists: impl Iterator<Item = impl Iterator<Item = Similar>>, count_max: usize) -> SimilarPairs {
     let mut all: Vec<(u32, Similar)> =
         lists.zip(0..).flat_map(|(list, node)| list.map(move |other| (node, other))).collect();
     if count_max > 0 {
         all.sort_by(|(_, one), (_, other)| other.similarity.total_cmp(&one.similarity));
         all.truncate(count_max);
     }
-    vec![
-        all.iter().map(|(node, _)| *node).collect::<Vec<_>>().into(),
-        all.iter().map(|(_, other)| other.node).collect::<Vec<_>>().into(),
-        all.iter().map(|(_, other)| other.similarity).collect::<Vec<_>>().into(),
-    ]
+    (
+        all.iter().map(|(node, _)| *node).collect(),
+        all.iter().map(|(_, other)| other.node).collect(),
+        all.iter().map(|(_, other)| other.similarity).collect(),
+    )
 }

@@ -1,22 +1,35 @@
 //! Compares nodes by the targets of their relationships. A node is only compared with those that share a target.
 
-use super::{Similar, pairs};
-use crate::Outputs;
-use crate::adjacency::OwnedTopology;
+use samyama_exec::ExecError;
+
+use super::{Similar, SimilarPairs, pairs};
+use crate::adjacency::{OwnedTopology, Topology};
 use crate::computation::Computation;
-use crate::operands::Operands;
+use crate::operands::input;
 
 /// A node can take as long as the whole graph.
 const CHUNK_NODES: usize = 16;
 
-/// Takes a `graph`, a `metric`, a `cutoff`, `top_k`, `top_n`, and the `degree_min` and `degree_max` of the compared nodes.
-/// Returns also the number of these nodes.
-pub fn node_similarity(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let original = given["graph"].topology()?.require_plain_weights(job)?;
-    let (metric, cutoff, top_k) =
-        (given["metric"].string()?, given["cutoff"].float()?, given["top_k"].count()?);
-    let (count, degrees) =
-        (original.node_count(), given["degree_min"].count()?..=given["degree_max"].count()?);
+input! {
+    pub struct NodeSimilarity<'a> {
+        graph: Topology<'a>,
+        metric: &'a str,
+        cutoff: f64,
+        top_k: usize,
+        top_n: usize,
+        degree_min: usize,
+        degree_max: usize,
+    }
+}
+
+/// Also returns the number of compared nodes.
+pub fn node_similarity(
+    input: NodeSimilarity<'_>,
+    job: &Computation<'_>,
+) -> Result<(SimilarPairs, usize), ExecError> {
+    let original = input.graph.require_plain_weights(job)?;
+    let (metric, cutoff, top_k) = (input.metric, input.cutoff, input.top_k);
+    let (count, degrees) = (original.node_count(), input.degree_min..=input.degree_max);
     let simple = original.simplified(job)?;
     let graph = simple.borrow();
     let reversed = graph.reversed(job)?;
@@ -83,7 +96,6 @@ pub fn node_similarity(given: &Operands, job: &Computation<'_>) -> Outputs {
             }
         },
     )?;
-    let mut outputs = pairs(lists.into_iter().map(Vec::into_iter), given["top_n"].count()?);
-    outputs.push(sizes.iter().filter(|size| !size.is_nan()).count().into());
-    Ok(outputs)
+    let compared = sizes.iter().filter(|size| !size.is_nan()).count();
+    Ok((pairs(lists.into_iter().map(Vec::into_iter), input.top_n), compared))
 }

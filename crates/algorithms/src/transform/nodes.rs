@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use samyama_graph::{Map, Value};
 
-use crate::Outputs;
 use crate::array::Array;
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::{OutputList, input};
 
 pub fn sorted_union<'a>(sets: impl Iterator<Item = &'a [i64]>) -> Vec<i64> {
     let mut all = Vec::new();
@@ -19,52 +18,82 @@ pub fn sorted_union<'a>(sets: impl Iterator<Item = &'a [i64]>) -> Vec<i64> {
     all
 }
 
-/// Takes sorted `arrays` of positions. Returns those that are in any of them.
-pub fn union(given: &Operands) -> Outputs {
-    outputs!(sorted_union(given["arrays"].each(Operand::integers)?.into_iter()))
-}
-
-/// Takes sorted `ids`, and a list of `wanted` ones. Returns the list of their positions, with null for one that is missing.
-pub fn find(given: &Operands) -> Outputs {
-    let ids = given["ids"].integers()?;
-    outputs!(
-        given["wanted"]
-            .each(|id| Ok(ids.binary_search(&id.integer()?).map_or(Value::Null.into(), Operand::from)))?
-    )
-}
-
-/// Returns the `values` at some `positions`.
-pub fn gather(given: &Operands) -> Outputs {
-    outputs!(
-        given["values"]
-            .array()?
-            .pick(given["positions"].integers()?.iter().map(|position| Some(*position as usize)))
-    )
-}
-
-/// Returns `count` values: the given `values` at their sorted `positions`, and missing ones elsewhere.
-pub fn scatter(given: &Operands) -> Outputs {
-    let positions = given["positions"].integers()?;
-    let indexes =
-        (0..given["count"].count()?).map(|position| positions.binary_search(&(position as i64)).ok());
-    outputs!(given["values"].array()?.pick(indexes))
-}
-
-/// Takes the `count` of the nodes, and `labels`: lists of a name and its positions. Returns the list of the labels of each node.
-pub fn label_lists(given: &Operands) -> Outputs {
-    let mut lists = vec![Vec::new(); given["count"].count()?];
-    for label in given["labels"].list()? {
-        let [name, positions] = label.tuple()?;
-        let name = name.value()?;
-        positions.integers()?.iter().for_each(|position| lists[*position as usize].push(name.clone()));
+input! {
+    pub struct SortedUnion<'a> {
+        arrays: Vec<&'a [i64]>,
     }
-    outputs!(Array::Values(lists.into_iter().map(Value::from).collect()))
 }
 
-/// Takes `arrays` of one length. Returns for each index the list of their values, or with `keys` a map.
-pub fn zip(given: &Operands) -> Outputs {
-    let arrays = given["arrays"].each(Operand::array)?;
-    let keys = given["keys"].optional(|keys| keys.each(|key| key.string().map(Arc::<str>::from)))?;
+pub fn union(input: SortedUnion<'_>) -> Vec<i64> {
+    sorted_union(input.arrays.into_iter())
+}
+
+input! {
+    pub struct FindPositions<'a> {
+        /// Sorted.
+        ids: &'a [i64],
+        wanted: Vec<i64>,
+    }
+}
+
+pub fn find(input: FindPositions<'_>) -> OutputList<Option<usize>> {
+    input.wanted.iter().map(|id| input.ids.binary_search(id).ok()).collect()
+}
+
+input! {
+    pub struct Gather<'a> {
+        values: &'a Array,
+        positions: &'a [i64],
+    }
+}
+
+pub fn gather(input: Gather<'_>) -> Array {
+    input.values.pick(input.positions.iter().map(|position| Some(*position as usize)))
+}
+
+input! {
+    pub struct Scatter<'a> {
+        values: &'a Array,
+        positions: &'a [i64],
+        count: usize,
+    }
+}
+
+/// Returns `count` values: `values` at their sorted `positions`, and missing values elsewhere.
+pub fn scatter(input: Scatter<'_>) -> Array {
+    let positions = input.positions;
+    let indexes = (0..input.count).map(|position| positions.binary_search(&(position as i64)).ok());
+    input.values.pick(indexes)
+}
+
+input! {
+    pub struct LabelLists<'a> {
+        count: usize,
+        /// Names with their positions.
+        labels: Vec<(&'a Value, &'a [i64])>,
+    }
+}
+
+/// Returns the list of labels of each node.
+pub fn label_lists(input: LabelLists<'_>) -> Array {
+    let mut lists = vec![Vec::new(); input.count];
+    for (name, positions) in input.labels {
+        positions.iter().for_each(|position| lists[*position as usize].push(name.clone()));
+    }
+    Array::Values(lists.into_iter().map(Value::from).collect())
+}
+
+input! {
+    pub struct ZipArrays<'a> {
+        arrays: Vec<&'a Array>,
+        keys: Option<Vec<&'a str>>,
+    }
+}
+
+/// Returns the values at each index as a list, or as a map if there are keys.
+pub fn zip(input: ZipArrays<'_>) -> Array {
+    let arrays = input.arrays;
+    let keys = input.keys.map(|keys| keys.into_iter().map(Arc::<str>::from).collect::<Vec<_>>());
     let zipped = (0..arrays.first().map_or(0, |first| first.len())).map(|index| {
         let values = arrays.iter().map(|array| array.value(index));
         match &keys {
@@ -72,5 +101,5 @@ pub fn zip(given: &Operands) -> Outputs {
             None => values.collect::<Vec<_>>().into(),
         }
     });
-    outputs!(Array::Values(zipped.collect()))
+    Array::Values(zipped.collect())
 }

@@ -1,12 +1,10 @@
 //! Builds adjacencies, and takes them apart.
 
 use samyama_exec::ExecError;
-use samyama_graph::Value;
 
-use crate::Outputs;
-use crate::adjacency::{Adjacency, OwnedTopology};
+use crate::adjacency::{Adjacency, OwnedTopology, Topology};
 use crate::computation::Computation;
-use crate::operands::{Operand, Operands, outputs};
+use crate::operands::{OutputList, input};
 
 /// Combines the value so far with that of a further parallel relationship.
 type Combine = fn(f64, f64) -> f64;
@@ -20,24 +18,26 @@ pub struct ParallelMerge {
 }
 
 impl ParallelMerge {
-    /// Reads the operand `aggregations`: null, or GDS's name of an aggregation for each property.
-    pub fn of(given: &Operands) -> Result<Self, ExecError> {
-        let named = |name: &Operand| {
-            let combine: Combine = match name.string()? {
+    pub fn new(aggregations: Option<&[&str]>) -> Self {
+        let named = |&name: &&str| {
+            let combine: Combine = match name {
                 "SUM" | "COUNT" => |one, other| one + other,
                 "MIN" => |one, other| if one.is_nan() || one < other { one } else { other },
                 "MAX" => |one, other| if one.is_nan() || one > other { one } else { other },
                 _ => |first, _| first,
             };
-            Ok((name.string()? == "COUNT", combine))
+            (name == "COUNT", combine)
         };
-        Ok(Self { properties: given["aggregations"].optional(|names| names.each(named))? })
+        Self { properties: aggregations.map(|names| names.iter().map(named).collect()) }
     }
 
     pub fn counts(&self, property: usize) -> bool {
         self.properties.as_ref().is_some_and(|all| all[property].0)
     }
 }
+
+/// An adjacency and the values of each relationship property.
+pub type RelationshipOutput = (Adjacency, OutputList<Vec<f64>>);
 
 pub struct RelationshipArrays {
     pub adjacency: Adjacency,
@@ -109,48 +109,74 @@ impl RelationshipArrays {
         Ok(arrays)
     }
 
-    /// Returns the adjacency, and the list of the properties.
-    pub fn into_outputs(mut self) -> Outputs {
+    pub fn into_output(mut self) -> RelationshipOutput {
         self.adjacency.offsets.shrink_to_fit();
         self.adjacency.targets.shrink_to_fit();
         self.properties.iter_mut().for_each(Vec::shrink_to_fit);
-        outputs!(self.adjacency, self.properties.into_iter().map(Operand::from).collect::<Vec<_>>())
+        (self.adjacency, self.properties.into())
     }
 }
 
-/// Takes the `count` of the nodes, the positions of the `sources` and `targets` of relationships, their `properties`, whether they
-/// become `undirected`, and the operands of [`ParallelMerge`]. Returns the adjacency and the list of the properties.
-pub fn connect(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (sources, targets) = (given["sources"].integers()?, given["targets"].integers()?);
+input! {
+    pub struct Connect<'a> {
+        count: usize,
+        sources: &'a [i64],
+        targets: &'a [i64],
+        properties: Vec<&'a [f64]>,
+        undirected: bool,
+        /// The GDS aggregation of each property, or None to keep parallel relationships.
+        aggregations: Option<Vec<&'a str>>,
+    }
+}
+
+/// Builds an adjacency on `count` nodes from the positions of sources and targets.
+pub fn connect(input: Connect<'_>, job: &Computation<'_>) -> Result<RelationshipOutput, ExecError> {
+    let (sources, targets) = (input.sources, input.targets);
     let ends: Vec<_> =
         sources.iter().zip(targets).map(|(source, target)| (*source as u32, *target as u32)).collect();
-    let (properties, is_undirected) =
-        (given["properties"].each(Operand::floats)?, given["undirected"].flag()?);
+    let (properties, is_undirected) = (input.properties, input.undirected);
     RelationshipArrays::of_ends(
-        given["count"].count()?,
+        input.count,
         &ends,
         &properties,
         is_undirected,
-        &ParallelMerge::of(given)?,
+        &ParallelMerge::new(input.aggregations.as_deref()),
         job,
-    )?
-    .into_outputs()
+    )
+    .map(RelationshipArrays::into_output)
 }
 
-/// Returns the positions of the sources and of the targets of an `adjacency`.
-pub fn edges(given: &Operands) -> Outputs {
-    let adjacency = given["adjacency"].adjacency()?;
+input! {
+    pub struct Edges<'a> {
+        adjacency: &'a Adjacency,
+    }
+}
+
+/// Returns the positions of the sources and of the targets.
+pub fn edges(input: Edges<'_>) -> (Vec<i64>, Vec<i64>) {
+    let adjacency = input.adjacency;
     let mut sources = Vec::with_capacity(adjacency.relationship_count());
     (0..adjacency.node_count()).for_each(|node| sources.resize(adjacency.range(node).end, node as i64));
-    outputs!(sources, adjacency.targets.iter().map(|target| i64::from(*target)).collect::<Vec<_>>())
+    (sources, adjacency.targets.iter().map(|target| i64::from(*target)).collect())
 }
 
-/// Takes the `count` of the nodes, `graphs` on them, and the sorted `positions` of some nodes or null. Returns the adjacency of all
-/// relationships between those nodes, which are numbered anew, and their weights or null.
-pub fn select(given: &Operands, job: &Computation<'_>) -> Outputs {
-    let (graphs, count) = (given["graphs"].each(Operand::topology)?, given["count"].count()?);
+input! {
+    pub struct InducedSubgraph<'a> {
+        count: usize,
+        graphs: Vec<Topology<'a>>,
+        /// Sorted. None means all `count` nodes.
+        positions: Option<&'a [i64]>,
+    }
+}
+
+/// Returns the relationships between the selected nodes, which are renumbered, and their weights.
+pub fn select(
+    input: InducedSubgraph<'_>,
+    job: &Computation<'_>,
+) -> Result<(Adjacency, Option<Vec<f64>>), ExecError> {
+    let (graphs, count) = (input.graphs, input.count);
     let mut new_position: Vec<_> = (0..count as u32).map(Some).collect();
-    if let Some(positions) = given["positions"].optional(Operand::integers)? {
+    if let Some(positions) = input.positions {
         new_position.fill(None);
         positions.iter().zip(0..).for_each(|(old, new)| new_position[*old as usize] = Some(new));
     }
@@ -166,5 +192,24 @@ pub fn select(given: &Operands, job: &Computation<'_>) -> Outputs {
         edges.sort_by_key(|(target, _)| *target);
         selected.push_node(edges.drain(..));
     }
-    outputs!(selected.adjacency, selected.weights.map_or(Value::Null.into(), Operand::from))
+    Ok((selected.adjacency, selected.weights))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parallel_relationships_are_merged_only_with_an_aggregation() {
+        let project = |aggregations| {
+            let (mut arrays, found) = (RelationshipArrays::new(false, 1), [(0, 2.0), (0, 5.0), (1, 1.0)]);
+            arrays
+                .push_node(&found, &ParallelMerge::new(aggregations), |_, weight| Ok::<_, ()>(weight))
+                .unwrap();
+            (edges(Edges { adjacency: &arrays.adjacency }).1, arrays.properties.remove(0))
+        };
+        assert_eq!(project(None), (vec![0, 0, 1], vec![2.0, 5.0, 1.0]));
+        assert_eq!(project(Some(&["SUM"])), (vec![0, 1], vec![7.0, 1.0]));
+        assert_eq!(project(Some(&["MAX"])), (vec![0, 1], vec![5.0, 1.0]));
+    }
 }

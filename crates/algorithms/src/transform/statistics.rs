@@ -2,38 +2,46 @@
 
 use rustc_hash::FxHashMap;
 
-use crate::Outputs;
-use crate::operands::{Operand, Operands, outputs};
+use crate::array::Array;
+use crate::operands::{OutputList, input};
 
 fn mean_and_deviation(values: &[f64]) -> (f64, f64) {
     let mean = values.iter().sum::<f64>() / values.len() as f64;
     (mean, (values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / values.len() as f64).sqrt())
 }
 
-/// Takes numbers as `values`, and a list of `fractions` from 0 to 1. Returns their sum, their standard deviation, and the list of
-/// the quantiles by the nearest rank. Without values all are 0.
-pub fn distribution(given: &Operands) -> Outputs {
-    let array = given["values"].array()?;
+input! {
+    pub struct Distribution<'a> {
+        values: &'a Array,
+        fractions: Vec<f64>,
+    }
+}
+
+/// Returns the sum, the standard deviation and the nearest-rank quantiles. All are 0 for an empty array.
+pub fn distribution(input: Distribution<'_>) -> (f64, f64, OutputList<f64>) {
+    let array = input.values;
     let mut values: Vec<f64> = (0..array.len()).map(|index| array.number(index)).collect();
     values.extend(values.is_empty().then_some(0.0));
     let (sum, (_, deviation)) = (values.iter().sum::<f64>(), mean_and_deviation(&values));
     values.sort_unstable_by(f64::total_cmp);
     let rank = |fraction: f64| ((fraction * values.len() as f64).round() as usize).clamp(1, values.len());
-    outputs!(
-        sum,
-        deviation,
-        given["fractions"].each(|fraction| Ok(Operand::from(values[rank(fraction.float()?) - 1])))?
-    )
+    (sum, deviation, input.fractions.iter().map(|fraction| values[rank(*fraction) - 1]).collect())
 }
 
-/// Takes `values`, and the name of a `scaler` of GDS. Returns the scaled values.
-pub fn scale(given: &Operands) -> Outputs {
-    let values = given["values"].floats()?;
+input! {
+    pub struct Scale<'a> {
+        values: &'a [f64],
+        scaler: &'a str,
+    }
+}
+
+pub fn scale(input: Scale<'_>) -> Vec<f64> {
+    let values = input.values;
     let (mean, deviation) = mean_and_deviation(values);
     let least = values.iter().copied().fold(f64::INFINITY, f64::min);
     let greatest = values.iter().copied().fold(f64::NEG_INFINITY, f64::max);
-    let (shift, divisor) = match given["scaler"].string()? {
-        "LOG" => return outputs!(values.iter().map(|value| value.ln()).collect::<Vec<_>>()),
+    let (shift, divisor) = match input.scaler {
+        "LOG" => return values.iter().map(|value| value.ln()).collect(),
         "MINMAX" => (least, greatest - least),
         "MAX" => (0.0, greatest.abs().max(least.abs())),
         "MEAN" => (mean, greatest - least),
@@ -44,12 +52,18 @@ pub fn scale(given: &Operands) -> Outputs {
         _ => (0.0, 1.0),
     };
     let scaled = |value: &f64| if divisor < 1e-15 { 0.0 } else { (value - shift) / divisor };
-    outputs!(values.iter().map(scaled).collect::<Vec<_>>())
+    values.iter().map(scaled).collect()
 }
 
-/// Takes the `communities` of the nodes, and a `size_min`. Returns the communities numbered from 0 in the order of their first
-/// nodes, the size of each, and the positions of the nodes whose community has at least that size.
-pub fn group(given: &Operands) -> Outputs {
+input! {
+    pub struct GroupCommunities<'a> {
+        communities: &'a [i64],
+        size_min: i64,
+    }
+}
+
+/// Returns the communities renumbered from 0, their sizes, and the positions of the nodes in those of at least `size_min`.
+pub fn group(input: GroupCommunities<'_>) -> (Vec<i64>, Vec<i64>, Vec<i64>) {
     let (mut numbers, mut sizes) = (FxHashMap::default(), Vec::<i64>::new());
     let renumber = |community: &i64| {
         let number = *numbers.entry(*community).or_insert(sizes.len());
@@ -57,12 +71,38 @@ pub fn group(given: &Operands) -> Outputs {
         sizes[number] += 1;
         number as i64
     };
-    let consecutive: Vec<_> = given["communities"].integers()?.iter().map(renumber).collect();
-    let size_min = given["size_min"].integer()?;
+    let consecutive: Vec<_> = input.communities.iter().map(renumber).collect();
+    let size_min = input.size_min;
     let kept: Vec<i64> = (0..)
         .zip(&consecutive)
         .filter(|(_, number)| sizes[**number as usize] >= size_min)
         .map(|(at, _)| at)
         .collect();
-    outputs!(consecutive, sizes, kept)
+    (consecutive, sizes, kept)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quantiles_use_the_nearest_rank() {
+        let of = |values| {
+            distribution(Distribution { values: &Array::Integers(values), fractions: vec![0.0, 0.5, 1.0] })
+        };
+        assert_eq!(of(vec![9, 2, 4, 4, 4, 5, 5, 7]), (40.0, 2.0, [2.0, 4.0, 9.0].into()));
+        assert_eq!(of(vec![]), (0.0, 0.0, [0.0; 3].into()));
+    }
+
+    #[test]
+    fn scaling_equal_values_does_not_divide_by_zero() {
+        assert_eq!(scale(Scale { values: &[1.0, 2.0, 5.0], scaler: "MINMAX" }), [0.0, 0.25, 1.0]);
+        assert_eq!(scale(Scale { values: &[3.0, 3.0], scaler: "MINMAX" }), [0.0, 0.0]);
+    }
+
+    #[test]
+    fn communities_are_numbered_in_the_order_of_their_first_nodes() {
+        let grouped = group(GroupCommunities { communities: &[7, 3, 7, 9], size_min: 2 });
+        assert_eq!(grouped, (vec![0, 1, 0, 2], vec![2, 1, 1], vec![0, 2]));
+    }
 }

@@ -16,7 +16,7 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
         Refusal::LostBase => Failure::new(
             LEASE_EXPIRED,
             "25N11",
-            "Run the transaction again: leadership changed while it was open; nothing of it was committed.",
+            "Run the transaction again: leadership changed while it was open; nothing was committed.",
         ),
         Refusal::Outdated(why) => {
             Failure::new(OUTDATED, "25N11", format!("Run the transaction again: {why}."))
@@ -24,7 +24,7 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
         Refusal::Deadlock => Failure::new(
             "Neo.TransientError.Transaction.DeadlockDetected",
             "50N05",
-            "Transactions waited for each other; this one was ended so that the others go on. Run it again.",
+            "Deadlock detected. This transaction was rolled back so that the others can continue. Run it again.",
         ),
         Refusal::LockTimeout => Failure::new(
             "Neo.TransientError.Transaction.LockAcquisitionTimeout",
@@ -44,26 +44,25 @@ pub fn of_refusal(refusal: &Refusal) -> Failure {
         Refusal::Overloaded => Failure::new(
             "Neo.TransientError.Request.NoThreadsAvailable",
             "51N73",
-            "Too many statements wait to be executed. Nothing of this one was done.",
+            "The write queue is full. Nothing was committed; retry later.",
         ),
         Refusal::NoTurn => Failure::new(
             "Neo.TransientError.Request.NoThreadsAvailable",
             "51N73",
-            "The statement has waited too long for its turn: the leader is overloaded, or its uncommitted \
-             entries have reached limits.uncommitted_bytes_max. Nothing of it was done.",
+            "The statement waited too long in the write queue: the leader is overloaded, or its uncommitted entries have \
+             reached limits.uncommitted_bytes_max. Nothing was committed.",
         ),
         Refusal::KeyStale => Failure::new(
             STALE_KEY,
             "08N07",
-            "The forwarding member has a key that was resolved, or is of a process that is gone. Nothing was done.",
+            "The forwarding key was already resolved, or belongs to a process that has exited. Nothing was done.",
         ),
         Refusal::KeysFull => Failure::new(
             "Neo.TransientError.Request.NoThreadsAvailable",
             "51N73",
             format!(
-                "As many idempotency keys as this database can remember were used within the {} s for \
-                 which each is remembered at least. Nothing of this transaction was done. Run it again later, and return less \
-                 from writes that have a key.",
+                "The table of idempotency keys is full, and each key is retained for at least {} s. Nothing was committed. \
+                 Retry later, and return less data from writes that have a key.",
                 CLIENT_KEY_AGE_MS_MIN / 1_000
             ),
         ),
@@ -123,8 +122,8 @@ pub fn timed_out_waiting() -> Failure {
     Failure::new(
         "Neo.ClientError.Transaction.LockClientStopped",
         "25N14",
-        "The transaction has reached its time limit while it waited for another transaction. Nothing of it was \
-         done: run it again, or give it a longer timeout.",
+        "The transaction timed out while waiting for another transaction. Nothing was committed: run it again, or \
+         increase its timeout.",
     )
 }
 
@@ -136,11 +135,7 @@ pub fn timed_out(by_client: bool) -> Failure {
     } else {
         "Neo.ClientError.Transaction.TransactionTimedOut"
     };
-    Failure::new(
-        code,
-        "25N14",
-        "The transaction has run for longer than it may. Give it a longer timeout, or do less in it.",
-    )
+    Failure::new(code, "25N14", "The transaction timed out. Increase its timeout, or split it.")
 }
 
 /// Returns the failure for a transaction of which it could not be found out whether it was committed.
@@ -148,8 +143,8 @@ pub fn unknown() -> Failure {
     Failure::new(
         COMMIT_FAILED,
         "08007",
-        "No majority confirmed the transaction in time (limits.commit_timeout_ms), or leadership was lost while it was being \
-         committed. Whether it was could not be found out, and it may still be. Look before you run it again; with \
-         samyama.idempotency_key it can be run again without looking.",
+        "The outcome is unknown: no majority confirmed the transaction in time (limits.commit_timeout_ms), or \
+         leadership was lost during the commit. It may still commit. Check before you run it again; with \
+         samyama.idempotency_key, a retry is always safe.",
     )
 }

@@ -97,9 +97,11 @@ pub(super) fn after_some(mut failure: Failure) -> Failure {
     if is_retried || failure.is_terminated() {
         failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
     }
-    let message = failure.message.replace("Nothing was done", "This batch was not committed");
-    let message = message.replace("Nothing of this statement was done", "This batch was not committed");
-    let message = message.replace("Run the transaction again", "A batch has failed");
+    let mut message = failure.message.replace("Run the transaction again", "A batch has failed");
+    for claim in ["Nothing was done", "Nothing of this statement was done", "Nothing was committed"] {
+        message = message.replace(claim, "This batch was not committed");
+    }
+    let message = message.replace("nothing was committed", "this batch was not committed");
     failure.message = format!("{message} (Batches before this one are committed.)");
     failure.reporting_commit()
 }

@@ -4,13 +4,19 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Callable, Mapping
-from typing import Any, ClassVar, NamedTuple
+from typing import Any, ClassVar, NamedTuple, TypeVar
 
 from samyama._engine.gds.configuration import Keys, Name
+from samyama._engine.gds.engine import Array
 from samyama._engine.gds.projection import Subgraph
+from samyama._engine.gds.requests import (
+    Operation,
+)
 from samyama._engine.gds.results import NodeResult, Result
 
 __all__ = ["Algorithm", "Outcome", "Size", "Weighted", "seed_or_random"]
+
+T = TypeVar("T")
 
 
 class Size(NamedTuple):
@@ -50,11 +56,13 @@ class Algorithm(Keys, kw_only=True):
         """Computes the result. Each algorithm has its own."""
         raise TypeError(f"{type(self).__name__} cannot run on {graph}")
 
-    def compute(self, graph: Subgraph, operation: str, /, **operands: object) -> Any:
-        """Runs the operation of the algorithm with its memory, and with the operand ``graph``."""
+    def compute(self, graph: Subgraph, operation: Operation[T]) -> T:
+        """Runs an operation with the memory of this algorithm."""
         size = Size(graph.node_count, graph.relationship_count, graph.engine.threads)
-        topology = graph.topology(self.weight_key())
-        return graph.engine.compute(operation, self.memory_bytes(size), graph=topology, **operands)
+        return graph.engine.compute(operation, self.memory_bytes(size))
+
+    def topology(self, graph: Subgraph) -> tuple[Array, Array | None]:
+        return graph.topology(self.weight_key())
 
     def weight_key(self) -> str | None:
         return None

@@ -2,44 +2,41 @@
 
 from __future__ import annotations
 
-import ctypes
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import groupby
 from operator import itemgetter
 from pickle import PickleBuffer
 from typing import Any
 
+from msgspec.structs import asdict
+
 from samyama._engine.gds.catalog import Caller
 from samyama._engine.gds.declaration import gds
 from samyama._engine.gds.engine import Array
 from samyama._engine.gds.projection import Subgraph
+from samyama._engine.gds.requests import (
+    IsOnLeader,
+)
 from samyama._engine.procedures import Context, Map, ProcedureError
-from samyama._engine.procedures.graph_arrays import Buffer
+from samyama._engine.procedures.graph_arrays import Buffer, ProjectionBuffers
+from samyama._engine.procedures.requests import (
+    ReadProjection,
+)
 
 __all__ = ["lend", "stream_arrays"]
-
-#: The arrays of the graph, those of node properties, and whether the ids are those of stored nodes.
-_Arrays = tuple[dict[str, Buffer], dict[str, Buffer], bool]
 
 _PIECE_BYTES = 16 << 10
 _STREAM = "CALL gds.graph.arrays.stream($name, $labels, $types, $keys, $weight)"
 
 
-def lend(
-    context: Context,
-    name: str,
-    labels: Sequence[str],
-    types: Sequence[str],
-    keys: Sequence[str],
-    weight_key: str | None,
-) -> _Arrays:
+def lend(context: Context, request: ReadProjection) -> ProjectionBuffers:
     """Returns the engine's own memory on the leader. Another member gets a copy, which counts towards its statement."""
-    given = {"name": name, "labels": labels, "types": types, "keys": keys, "weight": weight_key}
-    if not context.request("is on leader", "", None):
+    given = asdict(request)
+    if not context.send(IsOnLeader()):
         return _joined(context.run(_STREAM, **given))
     # This checks the privilege to execute it, so that all members give the same answer.
     context.columns(_STREAM, **given)
-    return _arrays(Caller(context), name, labels, types, keys, weight_key)
+    return _arrays(Caller(context), request)
 
 
 @gds(
@@ -56,7 +53,9 @@ def stream_arrays(
     weight_key: str | None,
 ) -> Iterator[Map]:
     """The arrays that a procedure in Python gets of a projection, in pieces. GDS does not have this procedure."""
-    arrays, properties, are_stored = _arrays(caller, name, labels, types, keys, weight_key)
+    arrays, properties, are_stored = _arrays(
+        caller, ReadProjection(name, labels, types, keys, weight_key)
+    )
     for is_property, buffers in ((False, arrays), (True, properties)):
         for key, (item_type, shape, buffer) in buffers.items():
             about = {"name": key, "isProperty": is_property, "type": item_type, "shape": shape}
@@ -66,7 +65,7 @@ def stream_arrays(
                 yield about | {"hasStoredIds": are_stored, "bytes": piece}
 
 
-def _joined(rows: list[dict[str, Any]]) -> _Arrays:
+def _joined(rows: list[dict[str, Any]]) -> ProjectionBuffers:
     arrays: dict[str, Buffer] = {}
     properties: dict[str, Buffer] = {}
     for (is_property, key), group in groupby(rows, itemgetter("isProperty", "name")):
@@ -77,16 +76,9 @@ def _joined(rows: list[dict[str, Any]]) -> _Arrays:
     return arrays, properties, rows[0]["hasStoredIds"]
 
 
-def _arrays(
-    caller: Caller,
-    name: str,
-    labels: Sequence[str],
-    types: Sequence[str],
-    keys: Sequence[str],
-    weight_key: str | None,
-) -> _Arrays:
-    graph = Subgraph(caller.engine, caller.get(name), labels, types)
-    adjacency, weights = graph.topology(weight_key)
+def _arrays(caller: Caller, request: ReadProjection) -> ProjectionBuffers:
+    graph = Subgraph(caller.engine, caller.get(request.name), request.labels, request.types)
+    adjacency, weights = graph.topology(request.weight)
     offsets, targets = _views(adjacency)
     arrays = {
         "ids": _buffer(graph.ids, "ids"),
@@ -95,7 +87,7 @@ def _arrays(
     }
     if weights is not None:
         arrays["weights"] = _buffer(weights, "weights")
-    properties = {key: _buffer(graph.node_property(key), key) for key in keys}
+    properties = {key: _buffer(graph.node_property(key), key) for key in request.keys}
     return arrays, properties, graph.projection.are_stored
 
 
@@ -112,9 +104,4 @@ def _buffer(array: Array, name: str) -> Buffer:
 
 def _views(array: Array) -> list[PickleBuffer]:
     """Returns the memory of an array without copying it. Each view keeps the array alive."""
-    views = []
-    for address, size_bytes in array.buffers():
-        memory = (ctypes.c_char * size_bytes).from_address(address)
-        vars(memory)["owner"] = array
-        views.append(PickleBuffer(memoryview(memory).toreadonly()))
-    return views
+    return [PickleBuffer(view) for view in array.buffers()]

@@ -11,6 +11,11 @@ from datetime import UTC, datetime
 from samyama._engine.gds.configuration import JobKeys
 from samyama._engine.gds.engine import Engine, ProgressGauge, ReadScope
 from samyama._engine.gds.projection import Projection
+from samyama._engine.gds.requests import (
+    DescribeCaller,
+    HasNewNodes,
+    MayTerminate,
+)
 from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["Caller", "Entry", "Job"]
@@ -51,10 +56,9 @@ class Caller:
 
     def __init__(self, context: Context) -> None:
         self.engine = Engine(context)
-        catalog, scope, *facts = context.request("caller", "", _Catalog())
-        self._catalog: _Catalog = catalog
-        self._scope: ReadScope = scope
-        self.database, self._user_id, self.user, self.memory_bytes_max = facts
+        reply = context.send(DescribeCaller(_Catalog()))
+        self._catalog, self._scope = reply[:2]
+        self.database, self._user_id, self.user, self.memory_bytes_max = reply[2:]
 
     def find(self, name: str) -> Entry | None:
         return self._catalog.entries.get((self._user_id, name))
@@ -101,9 +105,7 @@ class Caller:
         The ids of the nodes that such a run has created go to other nodes, so the projection must not have them.
         """
         self.check_new(name)
-        if projection.are_stored and self.engine.context.request(
-            "has new nodes", "", projection.ids
-        ):
+        if projection.are_stored and self.engine.context.send(HasNewNodes(projection.ids)):
             raise ProcedureError(
                 f"`{name}` would have nodes that this statement has created. Create them in one statement,"
                 " and project them in the next"
@@ -113,9 +115,7 @@ class Caller:
             raise ProcedureError(f"A graph with name '{name}' already exists.")
 
     def _may_manage(self, user_id: str, user: str) -> bool:
-        return user_id == self._user_id or bool(
-            self.engine.context.request("may terminate", user, None)
-        )
+        return user_id == self._user_id or self.engine.context.send(MayTerminate(user))
 
     def entries(self) -> list[Entry]:
         """Returns the user's own projections, and those of the users whose transactions it may terminate."""

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Annotated, Any, ClassVar
+from typing import Annotated, ClassVar
 
 import msgspec
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted, seed_or_random
 from samyama._engine.gds.configuration import Count, Keys, Name, NodeId, NotNegative, Positive
 from samyama._engine.gds.distribution import distribution
@@ -44,23 +45,19 @@ class _Iterative(Weighted, kw_only=True):
     source_nodes: NodeId | list[NodeId] = msgspec.field(default_factory=list)
     scaler: str | dict[str, str] = "NONE"
 
-    def iterate(self, graph: Subgraph, operation: str, **operands: object) -> Outcome:
+    def sources(self, graph: Subgraph) -> tuple[int, ...]:
+        ids = self.source_nodes if isinstance(self.source_nodes, list) else [self.source_nodes]
+        return graph.find(ids, "sourceNodes")
+
+    def iterate(self, graph: Subgraph, operation: ops.PageRank | ops.Eigenvector) -> Outcome:
         if isinstance(self.scaler, dict) and self.scaler.keys() != {"type"}:
             raise ProcedureError("`scaler` is a name, or a map with only the key `type`")
         self.scaler = choice(
             self.scaler if isinstance(self.scaler, str) else self.scaler["type"], _SCALERS, "scaler"
         )
-        sources = self.source_nodes if isinstance(self.source_nodes, list) else [self.source_nodes]
-        scores, rounds, has_converged = self.compute(
-            graph,
-            operation,
-            rounds=self.max_iterations,
-            tolerance=self.tolerance,
-            sources=graph.find(sources, "sourceNodes"),
-            **operands,
-        )
+        scores, rounds, has_converged = self.compute(graph, operation)
         if self.scaler != "NONE":
-            (scores,) = graph.engine.compute("scale", values=scores, scaler=self.scaler)
+            scores = graph.engine.compute(ops.Scale(values=scores, scaler=self.scaler))
         return _scored(graph, scores, ranIterations=rounds, didConverge=has_converged)
 
 
@@ -72,10 +69,15 @@ class PageRank(_Iterative, kw_only=True):
     damping_factor: Annotated[float, msgspec.Meta(ge=0.0, lt=1.0)] = 0.85
 
     def run(self, graph: Subgraph) -> Outcome:
-        is_article_rank = isinstance(self, ArticleRank)
-        return self.iterate(
-            graph, "page_rank", damping=self.damping_factor, is_article_rank=is_article_rank
+        operation = ops.PageRank(
+            graph=self.topology(graph),
+            rounds=self.max_iterations,
+            tolerance=self.tolerance,
+            sources=self.sources(graph),
+            damping=self.damping_factor,
+            is_article_rank=isinstance(self, ArticleRank),
         )
+        return self.iterate(graph, operation)
 
 
 class ArticleRank(PageRank, kw_only=True):
@@ -90,7 +92,13 @@ class Eigenvector(_Iterative, kw_only=True):
     NAME = "eigenvector"
 
     def run(self, graph: Subgraph) -> Outcome:
-        return self.iterate(graph, "eigenvector")
+        operation = ops.Eigenvector(
+            graph=self.topology(graph),
+            rounds=self.max_iterations,
+            tolerance=self.tolerance,
+            sources=self.sources(graph),
+        )
+        return self.iterate(graph, operation)
 
 
 class Degree(Weighted, kw_only=True):
@@ -102,7 +110,13 @@ class Degree(Weighted, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         self.orientation = choice(self.orientation, ORIENTATIONS, "orientation")
-        return _scored(graph, *self.compute(graph, "degree", orientation=self.orientation))
+        return _scored(
+            graph,
+            self.compute(
+                graph,
+                ops.DegreeCentrality(graph=self.topology(graph), orientation=self.orientation),
+            ),
+        )
 
 
 class Betweenness(Weighted, kw_only=True):
@@ -118,7 +132,11 @@ class Betweenness(Weighted, kw_only=True):
             raise ProcedureError("the relationship types must all be UNDIRECTED, or none")
         seed = seed_or_random(self.sampling_seed)
         return _scored(
-            graph, *self.compute(graph, "betweenness", samples=self.sampling_size, seed=seed)
+            graph,
+            self.compute(
+                graph,
+                ops.Betweenness(graph=self.topology(graph), samples=self.sampling_size, seed=seed),
+            ),
         )
 
 
@@ -131,7 +149,13 @@ class Closeness(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         return _scored(
-            graph, *self.compute(graph, "closeness", is_wasserman_faust=self.use_wasserman_faust)
+            graph,
+            self.compute(
+                graph,
+                ops.Closeness(
+                    graph=self.topology(graph), is_wasserman_faust=self.use_wasserman_faust
+                ),
+            ),
         )
 
 
@@ -164,11 +188,17 @@ class Hits(Algorithm, kw_only=True):
         self.partitioning = choice(self.partitioning, ("AUTO", "RANGE", "DEGREE"), "partitioning")
         if self.auth_property == self.hub_property:
             raise ProcedureError("`authProperty` and `hubProperty` must differ")
-        arrays = tuple(self.compute(graph, "hits", rounds=self.hits_iterations))
+        arrays = self.compute(
+            graph, ops.Hits(graph=self.topology(graph), rounds=self.hits_iterations)
+        )
         keys = (self.auth_property, self.hub_property)
 
-        def streamed() -> Any:
-            return graph.engine.compute("zip", 192 * graph.node_count, arrays=arrays, keys=keys)
+        def streamed() -> list[Array]:
+            return [
+                graph.engine.compute(
+                    ops.ZipArrays(arrays=arrays, keys=keys), 192 * graph.node_count
+                )
+            ]
 
         # GDS counts four steps for each iteration.
         statistics = {"ranIterations": 4 * self.hits_iterations, "didConverge": False}

@@ -8,6 +8,7 @@ from typing import Annotated, Any
 
 import msgspec
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted, seed_or_random
 from samyama._engine.gds.configuration import Name, NotNegative, Positive
 from samyama._engine.gds.distribution import distribution
@@ -34,9 +35,9 @@ def _grouped(
 ) -> tuple[NodeResult, Any]:
     """Returns the result for the group of each node, and the function for its statistics."""
 
-    def group() -> Any:
+    def group() -> tuple[Array, Array, Array]:
         return graph.engine.compute(
-            "group", 72 * ids.count, communities=ids, size_min=size_min or 0
+            ops.GroupCommunities(communities=ids, size_min=size_min or 0), 72 * ids.count
         )
 
     consecutive, _, kept = group() if is_consecutive or size_min else (ids, None, None)
@@ -81,8 +82,13 @@ class Wcc(_Seeded, kw_only=True):
             raise ProcedureError(
                 "Specifying a threshold requires `relationshipWeightProperty` to be set."
             )
-        (ids,) = self.compute(
-            graph, "wcc", seeds=self.seeds(graph), threshold=self.threshold or None
+        ids = self.compute(
+            graph,
+            ops.WeakComponents(
+                graph=self.topology(graph),
+                seeds=self.seeds(graph),
+                threshold=self.threshold or None,
+            ),
         )
         return Outcome(
             *_grouped(
@@ -103,7 +109,7 @@ class Scc(Algorithm, kw_only=True):
     consecutive_ids: bool = False
 
     def run(self, graph: Subgraph) -> Outcome:
-        (ids,) = self.compute(graph, "scc")
+        ids = self.compute(graph, ops.StrongComponents(graph=self.topology(graph)))
         return Outcome(
             *_grouped(graph, ids, "component", None, is_consecutive=self.consecutive_ids)
         )
@@ -127,11 +133,13 @@ class LabelPropagation(_Seeded, kw_only=True):
         key = self.node_weight_property
         ids, rounds, has_converged = self.compute(
             graph,
-            "label_propagation",
-            ids=graph.ids,
-            seeds=self.seeds(graph),
-            node_weights=graph.node_property(key, "Integer", "Float") if key else None,
-            rounds=self.max_iterations,
+            ops.LabelPropagation(
+                graph=self.topology(graph),
+                ids=graph.ids,
+                seeds=self.seeds(graph),
+                node_weights=graph.node_property(key, "Integer", "Float") if key else None,
+                rounds=self.max_iterations,
+            ),
         )
         statistics = {"ranIterations": rounds, "didConverge": has_converged}
         size_min = self.min_community_size
@@ -154,18 +162,30 @@ class _Hierarchical(_Seeded, kw_only=True):
     include_intermediate_communities: bool = False
     min_community_size: Positive | None = None
 
-    def find_levels(self, graph: Subgraph, **operands: object) -> Outcome:
+    def find_levels(
+        self,
+        graph: Subgraph,
+        rounds: int,
+        resolution: float,
+        randomness: float | None = None,
+        seed: int | None = None,
+    ) -> Outcome:
         if self.include_intermediate_communities and self.consecutive_ids:
             raise ProcedureError(
                 "`includeIntermediateCommunities` and `consecutiveIds` cannot be used at the same time."
             )
         levels, modularities, has_converged = self.compute(
             graph,
-            "modularity_levels",
-            seeds=self.seeds(graph),
-            levels=self.max_levels,
-            tolerance=self.tolerance,
-            **operands,
+            ops.ModularityLevels(
+                graph=self.topology(graph),
+                seeds=self.seeds(graph),
+                levels=self.max_levels,
+                tolerance=self.tolerance,
+                rounds=rounds,
+                resolution=resolution,
+                randomness=randomness,
+                seed=seed,
+            ),
         )
         result, statistics = _grouped(
             graph,
@@ -182,7 +202,7 @@ class _Hierarchical(_Seeded, kw_only=True):
         columns: Sequence[Array | None] = (result.properties[""], None)
         if self.include_intermediate_communities:
             memory_bytes = graph.node_count * (96 + 32 * len(levels))
-            (lists,) = graph.engine.compute("zip", memory_bytes, arrays=tuple(levels))
+            lists = graph.engine.compute(ops.ZipArrays(arrays=levels), memory_bytes)
             columns, result = (levels[-1], lists), replace(result, properties={"": lists})
         return Outcome(replace(result, streamed=lambda: columns), statistics)
 
@@ -226,7 +246,9 @@ class TriangleCount(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         graph.require_undirected()
-        counts, _, total = self.compute(graph, "triangles", degree_max=self.max_degree)
+        counts, _, total = self.compute(
+            graph, ops.Triangles(graph=self.topology(graph), degree_max=self.max_degree)
+        )
         return Outcome(
             NodeResult(graph, {"": counts}),
             lambda: {"globalTriangleCount": total, "nodeCount": graph.node_count},
@@ -242,7 +264,9 @@ class LocalClusteringCoefficient(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         graph.require_undirected()
-        _, values, _ = self.compute(graph, "triangles", degree_max=2**63 - 1)
+        _, values, _ = self.compute(
+            graph, ops.Triangles(graph=self.topology(graph), degree_max=2**63 - 1)
+        )
 
         def statistics() -> dict[str, object]:
             mean = distribution(graph.engine, values, "scores")["mean"]
@@ -263,7 +287,7 @@ class KCore(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         graph.require_undirected()
-        (cores,) = self.compute(graph, "k_core")
+        cores = self.compute(graph, ops.KCore(graph=self.topology(graph)))
         return Outcome(
             NodeResult(graph, {"": cores}),
             lambda: {"degeneracy": distribution(graph.engine, cores, "degrees")["max"]},

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from datetime import UTC, datetime
 from typing import Any
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.catalog import Caller
 from samyama._engine.gds.configuration import JobKeys, Keys, Name, as_map, names_in, read, read_all
 from samyama._engine.gds.declaration import Stopwatch, gds
@@ -53,8 +54,8 @@ def _stream_nodes(
             one.memory_bytes for one in projection.labels.values()
         )
         named = tuple(projection.labels.items())
-        (label_lists,) = engine.compute(
-            "label_lists", memory_bytes, count=projection.ids.count, labels=named
+        label_lists = engine.compute(
+            ops.LabelLists(count=projection.ids.count, labels=named), memory_bytes
         )
     selected = _node_values(engine, projection, keys, labels)
     arrays = {key: graph.node_property(key) for key, graph in selected.items()}
@@ -98,7 +99,7 @@ def get_node_property(caller: Caller, name: str, node: object, key: str, label: 
         if (
             found
             and own in found.labels
-            and engine.compute("find", 0, ids=positions, wanted=(position,)) != [[None]]
+            and engine.compute(ops.FindPositions(ids=positions, wanted=(position,)), 0) != (None,)
         ):
             engine.emit(found.values, first=position, end=position + 1)
             return
@@ -172,11 +173,10 @@ def drop_node_properties(
     yield {"graphName": name, "nodeProperties": sorted(dropped), "propertiesRemoved": count}
 
 
-def _positions(engine: Engine, relationships: Relationships) -> list[Array]:
-    ends: list[Array] = engine.compute(
-        "edges", 16 * relationships.adjacency.count, adjacency=relationships.adjacency
+def _positions(engine: Engine, relationships: Relationships) -> tuple[Array, Array]:
+    return engine.compute(
+        ops.Edges(adjacency=relationships.adjacency), 16 * relationships.adjacency.count
     )
-    return ends
 
 
 def _ids(engine: Engine, projection: Projection, relationships: Relationships) -> list[Array]:

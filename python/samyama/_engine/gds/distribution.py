@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Literal
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.engine import Array, Engine
 
 __all__ = ["distribution"]
@@ -25,7 +26,7 @@ def distribution(
     percentiles, are_integers = _KINDS[kind]
     fractions = {"min": 0.0, "max": 1.0, **percentiles}
     total, deviation, quantiles = engine.compute(
-        "distribution", values=values, fractions=tuple(fractions.values())
+        ops.Distribution(values=values, fractions=tuple(fractions.values()))
     )
     found = dict(zip(fractions, map(int if are_integers else float, quantiles), strict=True))
     return (

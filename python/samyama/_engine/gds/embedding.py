@@ -6,6 +6,7 @@ from typing import Annotated
 
 import msgspec
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Outcome, Size, Weighted, seed_or_random
 from samyama._engine.gds.configuration import Fraction, Name
 from samyama._engine.gds.projection import Subgraph
@@ -47,17 +48,19 @@ class FastRp(Weighted, kw_only=True):
             raise ProcedureError(
                 "The value of `iterationWeights` must not be empty, unless there is a `nodeSelfInfluence`"
             )
-        (embeddings,) = self.compute(
+        embeddings = self.compute(
             graph,
-            "fast_rp",
-            ids=graph.ids,
-            dimension=self.embedding_dimension,
-            seed=seed_or_random(self.random_seed),
-            round_weights=tuple(self.iteration_weights),
-            self_weight=self.node_self_influence,
-            degree_power=self.normalization_strength,
-            feature_dimension=int(self.embedding_dimension * self.property_ratio),
-            features=tuple(map(graph.node_property, dict.fromkeys(self.feature_properties))),
+            ops.FastRp(
+                graph=self.topology(graph),
+                ids=graph.ids,
+                dimension=self.embedding_dimension,
+                seed=seed_or_random(self.random_seed),
+                round_weights=tuple(self.iteration_weights),
+                self_weight=self.node_self_influence,
+                degree_power=self.normalization_strength,
+                feature_dimension=int(self.embedding_dimension * self.property_ratio),
+                features=tuple(map(graph.node_property, dict.fromkeys(self.feature_properties))),
+            ),
         )
         return Outcome(NodeResult(graph, {"": embeddings}), lambda: {"nodeCount": graph.node_count})
 

@@ -3,10 +3,22 @@
 from __future__ import annotations
 
 import os
-from typing import Any
+from typing import TypeVar
+
+from msgspec.structs import astuple
 
 from samyama._core import EngineArray as Array
 from samyama._core import ProgressGauge, ReadScope
+from samyama._engine.gds import operations as ops
+from samyama._engine.gds.requests import (
+    Compute,
+    EmitPaths,
+    EmitTable,
+    Forest,
+    IsYielded,
+    Operation,
+    TakeBatch,
+)
 from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["Array", "Engine", "ProgressGauge", "ReadScope"]
@@ -15,47 +27,40 @@ __all__ = ["Array", "Engine", "ProgressGauge", "ReadScope"]
 _REARRANGING_FACTOR = 3
 _BYTES_MAX = 1 << 60
 
+T = TypeVar("T")
+
 
 class Engine:
-    """A tuple among the operands is a list of operands. Any other object is an :class:`Array` or a value of Cypher."""
-
     def __init__(self, context: Context) -> None:
         self.context = context
         self.threads = os.cpu_count() or 1
         self.gauge = ProgressGauge()
 
-    def compute(
-        self, operation: str, memory_bytes: int | None = None, /, **operands: object
-    ) -> Any:
-        """Reserves the memory of an operation, runs it, and returns the list of its results."""
+    def compute(self, operation: Operation[T], memory_bytes: int | None = None) -> T:
+        """Reserves the memory of an operation, and runs it."""
         if memory_bytes is None:
-            memory_bytes = _REARRANGING_FACTOR * _bytes_of(tuple(operands.values()))
-        request = (operands, min(memory_bytes, _BYTES_MAX), self.threads, self.gauge)
-        return self.context.request("compute", operation, request)
+            memory_bytes = _REARRANGING_FACTOR * _bytes_of(astuple(operation))
+        return self.context.send(
+            Compute(operation, min(memory_bytes, _BYTES_MAX), self.threads, self.gauge)
+        )
 
     def gather(self, values: Array, positions: Array | None) -> Array:
         """Returns the values at some positions. None stands for all."""
         if positions is None:
             return values
         memory_bytes = values.memory_bytes * positions.count // max(values.count, 1)
-        gathered: Array = self.compute("gather", memory_bytes, values=values, positions=positions)[
-            0
-        ]
-        return gathered
+        return self.compute(ops.Gather(values=values, positions=positions), memory_bytes)
 
     def is_yielded(self, column: str) -> bool:
         """Returns whether the statement uses a column."""
-        return bool(self.context.request("is yielded", column, None))
+        return self.context.send(IsYielded(column))
 
     def emit(self, *columns: object, first: int = 0, end: int | None = None) -> None:
         """Makes the procedure return a row for each index of the arrays. Any other column has one value."""
-        self.context.request("emit", "table", {"columns": columns, "first": first, "end": end})
+        self.context.send(EmitTable(columns, first, end))
 
-    def emit_paths(
-        self, forest: tuple[Array, ...], *, is_traversal: bool, are_stored: bool
-    ) -> None:
-        operands = {"forest": forest, "is_traversal": is_traversal, "are_stored": are_stored}
-        self.context.request("emit", "paths", operands)
+    def emit_paths(self, forest: Forest, *, is_traversal: bool, are_stored: bool) -> None:
+        self.context.send(EmitPaths(forest, is_traversal, are_stored))
 
     def commit(self, query: str, ids: tuple[Array, ...], *values: Array) -> int:
         """Runs a query for batches of rows, each as a transaction of its own, and returns the sum of its results.
@@ -64,10 +69,9 @@ class Engine:
         the calling statement sees all its nodes. A projection can have the id of a node that was never committed, and
         a later leader gives that id to another node. The id of a committed node is never given again.
         """
-        table = {"columns": (*ids, *values), "id_columns": len(ids)}
         first = written = 0
         while first < ids[0].count:
-            rows, count = self.context.request("batch", "", table | {"first": first})
+            rows, count = self.context.send(TakeBatch((*ids, *values), first, len(ids)))
             outcome = self.context.commit(query, rows=rows)
             if outcome.error is not None:
                 raise ProcedureError(f"{outcome.error} ({written} were written before.)")

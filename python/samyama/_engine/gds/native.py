@@ -9,6 +9,7 @@ from typing import Annotated, Any
 import msgspec
 
 from samyama._base.escaping import quoted_name
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.configuration import Count, Keys, Name, as_map, names_in, read
 from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.gds.projection import (
@@ -254,7 +255,7 @@ class NativeProjection:
 
     def load(self) -> Projection:
         names = tuple(one.label for one in self._labels.values())
-        ids, positions = self._engine.compute("read_nodes", self._nodes_bytes(), labels=names)
+        ids, positions = self._engine.compute(ops.ReadNodes(labels=names), self._nodes_bytes())
         labels = dict(zip(self._labels, positions, strict=True))
         keys = dict.fromkeys(name for one in self._labels.values() for name in one.properties)
         return Projection(
@@ -274,8 +275,8 @@ class NativeProjection:
         sources = tuple(
             (labels[label], one.property, one.default_value) for label, one in owners.items()
         )
-        (values,) = self._engine.compute(
-            "read_node_property", 48 * ids.count, ids=ids, name=name, sources=sources
+        values = self._engine.compute(
+            ops.ReadNodeProperty(ids=ids, name=name, sources=sources), 48 * ids.count
         )
         default = sources[0][2]
         return NodeProperty(
@@ -288,18 +289,19 @@ class NativeProjection:
     def _load_relationships(self, name: str, ids: Array) -> Relationships:
         keys = self._types[name]
         adjacency, arrays = self._engine.compute(
-            "read_relationships",
-            self._relationships_bytes(name),
-            ids=ids,
-            type=keys.type,
-            orientation=keys.orientation,
-            # No property has an empty key, so `*` always has its default.
-            properties=tuple(
-                ("" if mapping.property == "*" else mapping.property, mapping.fallback())
-                for mapping in keys.properties.values()
+            ops.ReadRelationships(
+                ids=ids,
+                type_name=keys.type,
+                orientation=keys.orientation,
+                # No property has an empty key, so `*` always has its default.
+                properties=tuple(
+                    ("" if mapping.property == "*" else mapping.property, mapping.fallback())
+                    for mapping in keys.properties.values()
+                ),
+                aggregations=self._aggregations[name],
+                validates=self._keys.validate_relationships,
             ),
-            aggregations=self._aggregations[name],
-            is_error=self._keys.validate_relationships,
+            self._relationships_bytes(name),
         )
         properties = {
             key: RelationshipProperty(

@@ -6,8 +6,10 @@ from typing import Annotated
 
 import msgspec
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Weighted
 from samyama._engine.gds.configuration import Name, NodeId, Positive
+from samyama._engine.gds.engine import Array
 from samyama._engine.gds.projection import Subgraph
 from samyama._engine.gds.results import PathResult, TraversalResult
 from samyama._engine.procedures import ProcedureError
@@ -30,12 +32,25 @@ class SingleSource(Weighted, kw_only=True):
 
     source_node: NodeId
 
-    def search(self, graph: Subgraph, operation: str, **operands: object) -> Outcome:
-        (source,) = graph.find([self.source_node], "sourceNode")
-        return Outcome(PathResult(graph, self.compute(graph, operation, source=source, **operands)))
+    def source(self, graph: Subgraph) -> int:
+        return graph.find([self.source_node], "sourceNode")[0]
+
+    def search(
+        self,
+        graph: Subgraph,
+        targets: tuple[int, ...] | None = None,
+        coordinates: tuple[Array, ...] | None = None,
+    ) -> Outcome:
+        operation = ops.Dijkstra(
+            graph=self.topology(graph),
+            source=self.source(graph),
+            targets=targets,
+            coordinates=coordinates,
+        )
+        return Outcome(PathResult(graph, self.compute(graph, operation)))
 
     def run(self, graph: Subgraph) -> Outcome:
-        return self.search(graph, "dijkstra")
+        return self.search(graph)
 
 
 class DeltaStepping(SingleSource, kw_only=True):
@@ -62,7 +77,7 @@ class Dijkstra(SingleSource, kw_only=True):
                 "One of `targetNodes` or `targetNode` configuration parameters must be provided"
             )
         return self.search(
-            graph, "dijkstra", targets=graph.find(targets or [self.target_node or 0], "targetNode")
+            graph, targets=graph.find(targets or [self.target_node or 0], "targetNode")
         )
 
 
@@ -81,7 +96,7 @@ class AStar(SingleSource, kw_only=True):
         keys = (self.latitude_property, self.longitude_property)
         coordinates = tuple(graph.node_property(key, "Integer", "Float") for key in keys)
         targets = graph.find([self.target_node], "targetNode")
-        return self.search(graph, "dijkstra", targets=targets, coordinates=coordinates)
+        return self.search(graph, targets=targets, coordinates=coordinates)
 
 
 class Yens(SingleSource, kw_only=True):
@@ -93,9 +108,11 @@ class Yens(SingleSource, kw_only=True):
     k: Positive
 
     def run(self, graph: Subgraph) -> Outcome:
-        return self.search(
-            graph, "yen", target=graph.find([self.target_node], "targetNode")[0], k=self.k
+        (target,) = graph.find([self.target_node], "targetNode")
+        operation = ops.Yen(
+            graph=self.topology(graph), source=self.source(graph), target=target, k=self.k
         )
+        return Outcome(PathResult(graph, self.compute(graph, operation)))
 
 
 class Bfs(Algorithm, kw_only=True):
@@ -112,11 +129,13 @@ class Bfs(Algorithm, kw_only=True):
     def run(self, graph: Subgraph) -> Outcome:
         forest = self.compute(
             graph,
-            "traverse",
-            source=graph.find([self.source_node], "sourceNode")[0],
-            targets=graph.find(_as_list(self.target_nodes), "targetNodes"),
-            depth_max=None if self.max_depth < 0 else self.max_depth,
-            is_depth_first=isinstance(self, Dfs),
+            ops.Traverse(
+                graph=self.topology(graph),
+                source=graph.find([self.source_node], "sourceNode")[0],
+                targets=graph.find(_as_list(self.target_nodes), "targetNodes"),
+                depth_max=None if self.max_depth < 0 else self.max_depth,
+                is_depth_first=isinstance(self, Dfs),
+            ),
         )
         return Outcome(TraversalResult(graph, forest))
 

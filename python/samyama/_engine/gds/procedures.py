@@ -18,6 +18,7 @@ from samyama._engine.gds import (
     project,
     similarity,
 )
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Size
 from samyama._engine.gds.catalog import Caller
 from samyama._engine.gds.configuration import JobKeys, Keys, Name, read_all
@@ -63,8 +64,8 @@ def all_pairs(caller: Caller, name: object, given: Map) -> None:
             Size(graph.node_count, topology[0].count, 1)
         )
         for source in range(graph.node_count):
-            forest = engine.compute("dijkstra", memory_bytes, graph=topology, source=source)
-            *ends, costs = engine.compute("path_ends", forest=tuple(forest), is_traversal=False)
+            forest = engine.compute(ops.Dijkstra(graph=topology, source=source), memory_bytes)
+            *ends, costs = engine.compute(ops.PathEnds(forest=forest, is_traversal=False))
             # The first path leads to the source itself. GDS returns it only with weights.
             engine.emit(
                 *(engine.gather(graph.ids, end) for end in ends),

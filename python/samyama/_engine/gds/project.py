@@ -7,6 +7,7 @@ from typing import Any
 
 from msgspec import field
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.catalog import Caller, Entry
 from samyama._engine.gds.configuration import JobKeys, Keys, Name, as_map, names_in, read_all
 from samyama._engine.gds.declaration import ESTIMATE, Stopwatch, estimate_row, gds, size_text
@@ -72,7 +73,7 @@ def estimate(caller: Caller, nodes: object, relationships: object, given: Map) -
 
 
 def _of_rows(
-    outputs: list[Any], undirected: list[str], configuration: Map, *, are_stored: bool
+    outputs: tuple[Any, ...], undirected: list[str], configuration: Map, *, are_stored: bool
 ) -> Projection:
     ids, labels, properties, types = outputs
     if unknown := set(undirected) - {"*", *(name for name, *_ in types)}:
@@ -85,7 +86,7 @@ def _of_rows(
             "*" in undirected or name in undirected,
             dict(zip(keys, map(RelationshipProperty, arrays), strict=True)),
         )
-        for name, adjacency, arrays, keys in types
+        for name, (adjacency, arrays), keys in types
     }
     node_properties = {
         key: NodeProperty(values, frozenset(owners)) for key, values, owners in properties
@@ -110,7 +111,7 @@ def project_rows(caller: Caller, name: str, _: None, are_stored: bool, given: Ma
     caller.check_new(name)
     undirected = keys.undirected_relationship_types
     with caller.job("Loading", job):
-        outputs = caller.engine.compute("read_rows", undirected=tuple(undirected))
+        outputs = caller.engine.compute(ops.ReadRows(rows=None, undirected=tuple(undirected)))
     shown = {"undirectedRelationshipTypes": sorted(set(undirected))}
     projection = _of_rows(outputs, undirected, shown, are_stored=are_stored)
     yield {
@@ -142,11 +143,12 @@ def project_cypher(
     queries = {"nodeQuery": nodes, "relationshipQuery": relationships}
     with caller.job("Loading", job):
         outputs = caller.engine.compute(
-            "read_queries",
-            node_query=nodes,
-            relationship_query=relationships,
-            parameters=keys.parameters,
-            is_error=keys.validate_relationships,
+            ops.ReadQueries(
+                node_query=nodes,
+                relationship_query=relationships,
+                parameters=keys.parameters,
+                validates=keys.validate_relationships,
+            )
         )
     shown = {key: text[:10_000] for key, text in queries.items()}
     yield queries | _added(caller, name, _of_rows(outputs, [], shown, are_stored=True), stopwatch)
@@ -230,7 +232,9 @@ def list_graphs(caller: Caller, name: str | None) -> Iterator[Map]:
             degrees = None
             if has_degrees and caller.may_read(entry):
                 graph = Subgraph(caller.engine, entry.projection, "*", "*").topology()
-                (scores,) = caller.engine.compute("degree", graph=graph, orientation="NATURAL")
+                scores = caller.engine.compute(
+                    ops.DegreeCentrality(graph=graph, orientation="NATURAL")
+                )
                 degrees = distribution(caller.engine, scores, "degrees")
             yield {
                 "degreeDistribution": degrees,

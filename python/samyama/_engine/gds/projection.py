@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from typing import Any, TypeVar
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.procedures import ProcedureError
 
@@ -109,8 +110,8 @@ class Projection:
         arrays = tuple(self.labels[label] for label in labels)
         if len(arrays) == len(self.labels):
             return None
-        positions: Array = (
-            arrays[0] if len(arrays) == 1 else engine.compute("union", arrays=arrays)[0]
+        positions = (
+            arrays[0] if len(arrays) == 1 else engine.compute(ops.SortedUnion(arrays=arrays))
         )
         return None if positions.count == self.ids.count else positions
 
@@ -169,7 +170,7 @@ class Subgraph:
         count = self.projection.ids.count
         memory_bytes = 24 * count + (24 if weight_key else 8) * self.relationship_count
         adjacency, weights = self.engine.compute(
-            "select", memory_bytes, graphs=graphs, count=count, positions=self.positions
+            ops.InducedSubgraph(graphs=graphs, count=count, positions=self.positions), memory_bytes
         )
         return adjacency, weights
 
@@ -197,11 +198,11 @@ class Subgraph:
     def find(self, ids: Iterable[int], what: str) -> tuple[int, ...]:
         """Returns the positions of nodes."""
         wanted = tuple(ids)
-        (positions,) = self.engine.compute("find", 0, ids=self.ids, wanted=wanted)
+        positions = self.engine.compute(ops.FindPositions(ids=self.ids, wanted=wanted), 0)
         if missing := [
             one for one, position in zip(wanted, positions, strict=True) if position is None
         ]:
             raise ProcedureError(
                 f"{what} nodes do not exist in the in-memory graph: {missing[:10]}"
             )
-        return tuple(positions)
+        return tuple(position for position in positions if position is not None)

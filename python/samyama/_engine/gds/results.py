@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from typing import Any, ClassVar
 
 from samyama._base.escaping import quoted_name
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.configuration import Keys, Name
 from samyama._engine.gds.engine import Array, Engine
 from samyama._engine.gds.projection import (
@@ -14,6 +15,9 @@ from samyama._engine.gds.projection import (
     RelationshipProperty,
     Relationships,
     Subgraph,
+)
+from samyama._engine.gds.requests import (
+    Forest,
 )
 from samyama._engine.procedures import ProcedureError
 
@@ -63,15 +67,16 @@ def add_relationships(
         end if graph.positions is None else engine.gather(graph.positions, end) for end in ends
     )
     adjacency, arrays = engine.compute(
-        "connect",
+        ops.Connect(
+            count=projection.ids.count,
+            sources=sources,
+            targets=targets,
+            properties=tuple(properties.values()),
+            undirected=is_undirected,
+            aggregations=aggregations,
+        ),
         24 * projection.ids.count
         + sources.count * (1 + is_undirected) * (32 + 16 * len(properties)),
-        count=projection.ids.count,
-        sources=sources,
-        targets=targets,
-        properties=tuple(properties.values()),
-        undirected=is_undirected,
-        aggregations=aggregations,
     )
     added = dict(zip(properties, map(RelationshipProperty, arrays), strict=True))
     projection.add(
@@ -124,8 +129,8 @@ class NodeResult:
             if graph.positions is not None:
                 count = projection.ids.count
                 memory_bytes = count * (8 + values.memory_bytes // max(values.count, 1))
-                (values,) = graph.engine.compute(
-                    "scatter", memory_bytes, values=values, positions=graph.positions, count=count
+                values = graph.engine.compute(
+                    ops.Scatter(values=values, positions=graph.positions, count=count), memory_bytes
                 )
             projection.add(
                 projection.node_properties,
@@ -200,15 +205,14 @@ class PathResult:
     IS_TRAVERSAL: ClassVar[bool] = False
 
     graph: Subgraph
-    #: The arrays of ``PathForest`` in ``crates/algorithms/src/paths``: nodes, previous steps, costs and last steps.
-    forest: Sequence[Array]
+    forest: Forest
 
-    def _with_ids(self) -> tuple[Array, ...]:
+    def _with_ids(self) -> Forest:
         return (self.graph.engine.gather(self.graph.ids, self.forest[0]), *self.forest[1:])
 
     def _relationships(self) -> tuple[Sequence[Array], dict[str, Array]]:
         sources, targets, costs = self.graph.engine.compute(
-            "path_ends", forest=tuple(self.forest), is_traversal=self.IS_TRAVERSAL
+            ops.PathEnds(forest=self.forest, is_traversal=self.IS_TRAVERSAL)
         )
         return (sources, targets), {} if self.IS_TRAVERSAL else {"totalCost": costs}
 
@@ -224,7 +228,7 @@ class PathResult:
     def write(self, keys: Any) -> int:
         engine, (ends, properties) = self.graph.engine, self._relationships()
         if keys.write_node_ids or keys.write_costs:
-            nodes, costs = engine.compute("path_lists", forest=self._with_ids())
+            nodes, costs = engine.compute(ops.PathLists(forest=self._with_ids()))
             properties |= {"nodeIds": nodes} if keys.write_node_ids else {}
             properties |= {"costs": costs} if keys.write_costs else {}
         sources, targets = (engine.gather(self.graph.ids, end) for end in ends)

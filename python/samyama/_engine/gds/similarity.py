@@ -6,6 +6,7 @@ from typing import Annotated, Any, Literal
 
 import msgspec
 
+from samyama._engine.gds import operations as ops
 from samyama._engine.gds.algorithm import Algorithm, Outcome, Size, Weighted, seed_or_random
 from samyama._engine.gds.configuration import Count, Fraction, Name, Positive
 from samyama._engine.gds.distribution import distribution
@@ -30,7 +31,7 @@ _METRICS = {
 }
 
 
-def _paired(graph: Subgraph, arrays: list[Array], **statistics: object) -> Outcome:
+def _paired(graph: Subgraph, arrays: tuple[Array, Array, Array], **statistics: object) -> Outcome:
     *ends, similarities = arrays
     return Outcome(
         PairResult(graph, ends, similarities),
@@ -75,15 +76,17 @@ class NodeSimilarity(Weighted, kw_only=True):
         )
         if self.use_components and not self.similarity_cutoff:
             raise ProcedureError("`useComponents` needs a `similarityCutoff` above 0")
-        *arrays, compared = self.compute(
+        arrays, compared = self.compute(
             graph,
-            "node_similarity",
-            metric=self.similarity_metric,
-            cutoff=self.similarity_cutoff,
-            top_k=self.top_k,
-            top_n=self.top_n,
-            degree_min=self.degree_cutoff,
-            degree_max=self.upper_degree_cutoff,
+            ops.NodeSimilarity(
+                graph=self.topology(graph),
+                metric=self.similarity_metric,
+                cutoff=self.similarity_cutoff,
+                top_k=self.top_k,
+                top_n=self.top_n,
+                degree_min=self.degree_cutoff,
+                degree_max=self.upper_degree_cutoff,
+            ),
         )
         return _paired(graph, arrays, nodesCompared=compared)
 
@@ -133,18 +136,19 @@ class Knn(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         self.initial_sampler = choice(self.initial_sampler, ("UNIFORM",), "initialSampler")
-        *arrays, rounds, comparisons, has_converged = graph.engine.compute(
-            "knn",
+        arrays, rounds, comparisons, has_converged = graph.engine.compute(
+            ops.Knn(
+                count=graph.node_count,
+                properties=self._properties(graph),
+                top_k=self.top_k,
+                cutoff=self.similarity_cutoff,
+                rounds=self.max_iterations,
+                seed=seed_or_random(self.random_seed),
+                sample_rate=self.sample_rate,
+                random_joins=self.random_joins,
+                change_min=self.delta_threshold,
+            ),
             self.memory_bytes(Size(graph.node_count, 0, graph.engine.threads)),
-            count=graph.node_count,
-            properties=self._properties(graph),
-            top_k=self.top_k,
-            cutoff=self.similarity_cutoff,
-            rounds=self.max_iterations,
-            seed=seed_or_random(self.random_seed),
-            sample_rate=self.sample_rate,
-            random_joins=self.random_joins,
-            change_min=self.delta_threshold,
         )
         statistics = {
             "ranIterations": rounds,

@@ -6,6 +6,18 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 from samyama._engine.procedures.graph_arrays import GraphArrays
+from samyama._engine.procedures.requests import (
+    Allocate,
+    CallProcedure,
+    Columns,
+    Commit,
+    Fetch,
+    OpenStream,
+    ReadProjection,
+    Run,
+    Send,
+    Table,
+)
 
 __all__ = ["Context", "Outcome", "ProcedureContext", "ProcedureError", "StatusError"]
 
@@ -60,10 +72,8 @@ class ProcedureContext:
         [3]
     """
 
-    def __init__(
-        self, request: Callable[[str, str, object], Any], *, commits: bool = False
-    ) -> None:
-        self._request, self._commits = request, commits
+    def __init__(self, send: Send, *, commits: bool = False) -> None:
+        self._send, self._commits = send, commits
 
     def run(self, query: str, /, **parameters: object) -> list[dict[str, Any]]:
         """Runs a query as a part of the calling statement.
@@ -75,7 +85,7 @@ class ProcedureContext:
         Returns:
             All its rows, by the names of their columns.
         """
-        return self._table("run", query, parameters)
+        return _as_dicts(self._send(Run(query, parameters)))
 
     def columns(self, query: str, /, **parameters: object) -> list[str]:
         """Compiles a query without running it.
@@ -87,7 +97,7 @@ class ProcedureContext:
         Returns:
             The names of its columns.
         """
-        return list(self._request("columns", query, parameters)[0])
+        return self._send(Columns(query, parameters))[0]
 
     def commit(self, query: str, /, **parameters: object) -> Outcome:
         """Runs a query as a transaction of its own. The procedure must be declared with ``commits=True``.
@@ -99,7 +109,7 @@ class ProcedureContext:
         Returns:
             How the transaction has ended. Its ``error`` is None if it was committed.
         """
-        reply = self._request("commit", query, parameters)
+        reply = self._send(Commit(query, parameters))
         return (
             Outcome(reply) if isinstance(reply, str) else Outcome(None, reply[0], tuple(reply[1]))
         )
@@ -138,8 +148,8 @@ class ProcedureContext:
         """
         if any(isinstance(names, str) for names in (labels, types, properties)):
             raise TypeError("labels, types and properties are lists of names")
-        arrays, values, are_stored = self._request(
-            "projection", name, (labels, types, properties, weight)
+        arrays, values, are_stored = self._send(
+            ReadProjection(name, labels, types, properties, weight)
         )
 
         def write(query: str, **parameters: object) -> int:
@@ -155,9 +165,10 @@ class ProcedureContext:
 
         return GraphArrays(arrays, values, write)
 
-    def _table(self, kind: str, text: str, data: object) -> list[dict[str, Any]]:
-        columns, rows = self._request(kind, text, data)
-        return [dict(zip(columns, row, strict=True)) for row in rows]
+
+def _as_dicts(table: Table) -> list[dict[str, Any]]:
+    columns, rows = table
+    return [dict(zip(columns, row, strict=True)) for row in rows]
 
 
 class Context(ProcedureContext):
@@ -165,13 +176,14 @@ class Context(ProcedureContext):
 
     def __init__(
         self,
-        request: Callable[[str, str, object], Any],
+        send: Send,
         check: Callable[[], None],
         has_ended: Callable[[], bool],
         session_id: int,
         database_uuid: str,
     ) -> None:
-        super().__init__(request)
+        super().__init__(send)
+        self.send = send
         #: All calls for the statements of one client's session have the same id, on every database and member.
         #: A rollback or a reset changes it.
         self.session_id = session_id
@@ -187,15 +199,15 @@ class Context(ProcedureContext):
 
         The privileges of that procedure are not checked. A procedure that passes its rows on must declare them itself.
         """
-        return self._table("call", procedure, arguments)
+        return _as_dicts(self.send(CallProcedure(procedure, arguments)))
 
     def stream(self, query: str, /, **parameters: object) -> Iterator[object]:
         """Yields the rows of a query while it runs. Only one stream can be open at a time.
 
         The rows are opaque to Python. As a parameter of another query, each is a map from columns to values.
         """
-        self._request("stream", query, parameters)
-        while batch := self._request("fetch", "", None):
+        self.send(OpenStream(query, parameters))
+        while batch := self.send(Fetch()):
             yield from batch
 
     def allocate(self, size_bytes: int) -> None:
@@ -203,8 +215,4 @@ class Context(ProcedureContext):
 
         Its arguments and the rows of its queries are charged already.
         """
-        self._request("allocate", "", size_bytes)
-
-    def request(self, kind: str, text: str, data: object) -> Any:
-        """Sends any request to the engine. It is for the graph algorithms, and for passing on those of users' code."""
-        return self._request(kind, text, data)
+        self.send(Allocate(size_bytes))

@@ -8,10 +8,12 @@ from typing import Any
 
 from samyama._base.optional import require
 
-__all__ = ["Buffer", "GraphArrays"]
+__all__ = ["Buffer", "GraphArrays", "ProjectionBuffers"]
 
 #: The type of the items as NumPy names it, the shape, and the bytes.
 Buffer = tuple[str, tuple[int, ...], Any]
+#: The arrays of the graph, those of node properties, and whether the ids are those of stored nodes.
+ProjectionBuffers = tuple[dict[str, Buffer], dict[str, Buffer], bool]
 
 #: A transaction of :meth:`GraphArrays.write` has about this many numbers.
 WRITE_BATCH_VALUES = 8_192

@@ -25,12 +25,17 @@ from samyama._cypher.definitions import definitions_in
 from samyama._cypher.procedures.signature import Mode, Procedure, parse_signature
 from samyama._engine.procedures.context import Context, ProcedureError, StatusError
 from samyama._engine.procedures.declaration import PythonProcedure
+from samyama._engine.procedures.requests import (
+    Fail,
+    Request,
+    Send,
+    Yield,
+)
 
 __all__ = [
     "Call",
     "Entry",
     "Hosted",
-    "Request",
     "Rows",
     "described",
     "entry_of",
@@ -44,8 +49,6 @@ PACKAGES = ("samyama._engine.procedures.library", "samyama._engine.admin")
 BATCH_ROWS = 128
 MESSAGE_BYTES_MAX = 64 << 10
 
-#: The kind of a request, its query or name or message, and its parameters or rows.
-Request = tuple[str, str, object]
 #: The rows of a call. None ends a batch early.
 Rows = Iterator[tuple[object, ...] | None]
 
@@ -117,16 +120,16 @@ def queries() -> bytes:
     return msgspec.msgpack.encode(found)
 
 
-def send_rows(rows: Rows, request: Callable[[str, str, object], object]) -> Request:
+def send_rows(rows: Rows, send: Send) -> Yield:
     """Sends the rows in batches. Returns the request with the last one, which gets no reply."""
     batch = []
     for row in rows:
         if row is not None:
             batch.append(row)
         if batch and (row is None or len(batch) == BATCH_ROWS):
-            request("rows", "", batch)
+            send(Yield(batch, is_last=False))
             batch = []
-    return "last rows", "", batch
+    return Yield(batch, is_last=True)
 
 
 def described(error: BaseException) -> str:
@@ -161,7 +164,7 @@ class Call:
         is_cancelled: Callable[[], bool],
     ) -> None:
         self._is_interruptible = procedure.is_interruptible
-        self._requests: SimpleQueue[Request] = SimpleQueue()
+        self._requests: SimpleQueue[Request[Any]] = SimpleQueue()
         self._replies: SimpleQueue[object] = SimpleQueue()
         self._is_closed = False
         #: Whether the function has a reply, and has not sent its next request yet.
@@ -170,7 +173,7 @@ class Call:
         self._lock = _thread.allocate_lock()
         self._has_ended = False
         context = Context(
-            self._request,
+            self._send,
             self._check,
             lambda: self._is_closed or is_cancelled(),
             session_id,
@@ -186,7 +189,7 @@ class Call:
         self._is_computing = True
         self._replies.put(reply)
 
-    def next_request(self, timeout_s: float) -> Request | None:
+    def next_request(self, timeout_s: float) -> Request[Any] | None:
         try:
             request = self._requests.get(timeout=timeout_s)
         except Empty:
@@ -216,8 +219,8 @@ class Call:
         self._check()
         return reply
 
-    def _request(self, kind: str, text: str, data: object) -> Any:
-        self._requests.put((kind, text, data))
+    def _send(self, request: Request[Any]) -> Any:
+        self._requests.put(request)
         return self._receive()
 
     def _run(self, procedure: Hosted, context: Context, prepare_thread: Callable[[], None]) -> None:
@@ -226,13 +229,13 @@ class Call:
             prepare_thread()
             _, (arguments,) = self._receive()
             rows = procedure.rows(context, arguments)
-            self._requests.put(send_rows(rows, self._request))
+            self._requests.put(send_rows(rows, self._send))
         except _Interrupted:
             pass  # Nobody waits for an answer. Keeping its frames would delay the cleanup of the generator.
         except StatusError as error:
-            self._requests.put(("refuse", str(error), error.status))
+            self._requests.put(Fail(str(error), error.status))
         except BaseException as error:
-            self._requests.put(("fail", described(error), None))
+            self._requests.put(Fail(described(error)))
         finally:
             try:
                 with self._lock:

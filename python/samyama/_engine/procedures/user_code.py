@@ -5,9 +5,11 @@ from __future__ import annotations
 import importlib
 import re
 import threading
-from collections.abc import Callable, Generator, Sequence
+from collections.abc import Generator, Sequence
 from functools import partial
 from typing import Any
+
+from msgspec.structs import astuple
 
 from samyama._base.shutdown import REGISTERED_CODE
 from samyama._cypher.semantic.signatures import BY_NAME
@@ -15,6 +17,14 @@ from samyama._engine.procedures.context import Context, ProcedureContext, Proced
 from samyama._engine.procedures.declaration import PythonProcedure
 from samyama._engine.procedures.functions import PythonFunction
 from samyama._engine.procedures.host import Rows
+from samyama._engine.procedures.requests import (
+    Columns,
+    Commit,
+    ReadProjection,
+    Request,
+    Run,
+    Send,
+)
 from samyama._engine.procedures.values import ValueChecker
 
 __all__ = ["InProcess", "ThreadState", "UserCode", "check_declaration", "checked_rows", "serve"]
@@ -22,7 +32,6 @@ __all__ = ["InProcess", "ThreadState", "UserCode", "check_declaration", "checked
 UserCode = PythonProcedure | PythonFunction
 #: A batch of rows ends early when it has this size.
 BATCH_BYTES = 1 << 20
-_QUERIES = ("run", "columns", "commit")
 
 
 def check_declaration(code: object) -> None:
@@ -45,21 +54,23 @@ def check_declaration(code: object) -> None:
 
 def checked_rows(
     code: UserCode,
-    request: Callable[[str, str, object], Any],
+    send: Send,
     values: Sequence[object],
     database_uuid: str,
 ) -> Generator[tuple[object, ...] | None, None, None]:
     """Calls the code. Its rows and the parameters of its queries are checked."""
     thread: int | None = threading.get_ident()
 
-    def checking(kind: str, text: str, data: object) -> Any:
+    def checking(request: Request[Any]) -> Any:
         # Replies come in the order of the requests, so a second thread would get those of the first.
         if threading.get_ident() != thread:
             raise ProcedureError(
                 "a context can be used only during its call, and only on the thread of that call"
             )
         check = ValueChecker(database_uuid).checked
-        return request(kind, str(check(text, "STRING")), check(data))
+        query_or_name, *others = astuple(request)
+        checked = [str(check(query_or_name, "STRING")), *map(check, others)]
+        return send(type(request)(*checked))
 
     context = ProcedureContext(checking, commits=code.declaration.commits)
     types, size_bytes = [column.type for column in code.declaration.columns], 0
@@ -74,13 +85,13 @@ def checked_rows(
         thread = None
 
 
-def serve(context: Context, kind: str, text: str, data: Any) -> Any:
+def serve(context: Context, request: Request[Any]) -> Any:
     """Answers a request of a :class:`ProcedureContext`, in the process of the engine."""
-    if kind in _QUERIES:
-        return context.request(kind, text, data)
-    if kind != "projection":
-        raise ProcedureError(f"`{kind}` is no request")
-    return importlib.import_module("samyama._engine.gds.buffers").lend(context, text, *data)
+    if isinstance(request, Run | Columns | Commit):
+        return context.send(request)
+    if not isinstance(request, ReadProjection):
+        raise ProcedureError(f"user code cannot send {type(request).__name__}")
+    return importlib.import_module("samyama._engine.gds.buffers").lend(context, request)
 
 
 class ThreadState(threading.local):

@@ -22,7 +22,7 @@ RETURNED = b"the code has returned"
 POLL_INTERVAL_S = 0.02
 _SIZE = struct.Struct("<Q")
 #: The modules of the classes that a message may have. Any other would be imported into the node.
-_MODULES = ("datetime", "uuid", "samyama.types", "zoneinfo")
+_MODULES = ("datetime", "uuid", "samyama.types", "samyama._engine.procedures.requests", "zoneinfo")
 
 
 class _Unpickler(pickle.Unpickler):

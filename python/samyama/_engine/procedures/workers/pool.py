@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
+from typing import Any
 
 import msgspec
 
@@ -20,6 +21,12 @@ from samyama._cypher.procedures import Procedure
 from samyama._engine.config.schema import Procedures
 from samyama._engine.procedures.context import Context, ProcedureError, StatusError
 from samyama._engine.procedures.host import Rows
+from samyama._engine.procedures.requests import (
+    Fail,
+    OutOfMemory,
+    Request,
+    Yield,
+)
 from samyama._engine.procedures.user_code import serve
 from samyama._engine.workers.channel import POLL_INTERVAL_S, RETURNED, Channel
 from samyama._engine.workers.process import WorkerProcess, worker_environment
@@ -206,7 +213,7 @@ class _WorkerCall:
         if size_bytes > UNCOUNTED_BYTES_MAX:
             self._context.allocate(MESSAGE_COPIES * size_bytes)
 
-    def exchange(self, message: object) -> tuple[str, str, Sequence[tuple[object, ...]]]:
+    def exchange(self, message: object) -> Request[Any]:
         """Sends a message, and returns the next request of the worker."""
         self._deadline = time.monotonic() + self._left_s
         try:
@@ -214,18 +221,18 @@ class _WorkerCall:
                 with self._theirs:
                     socket.send_fds(self._worker.control, [b"c"], [self._theirs.fileno()])
             self._channel.send(message)
-            kind, text, data = self._channel.receive(self._admit)
+            request: Request[Any] = self._channel.receive(self._admit)
         except OSError:
             raise self._worker.crash() from None
         except pickle.UnpicklingError as error:
             raise ProcedureError(str(error)) from None
-        if kind == "no memory":
+        if isinstance(request, OutOfMemory):
             limit = f"{self._pool.settings.worker_memory_bytes_max} bytes"
             raise ProcedureError(
                 f"it needs more memory than {limit} (procedures.worker_memory_bytes_max)"
             )
         self._left_s, self._deadline = self._deadline - time.monotonic(), None
-        return kind, text, data
+        return request
 
     def close(self) -> None:
         """Waits until the code has returned. Kills the worker if it does not, or if its state is in doubt."""
@@ -267,18 +274,19 @@ class InWorker:
         with self.pool.worker_of(context) as worker:
             call = _WorkerCall(self.pool, worker, context)
             try:
-                kind, text, data = call.exchange(
-                    (self.declaration.name, values, context.database_uuid)
-                )
-                while kind not in ("last rows", "fail"):
-                    reply = None
-                    if kind == "rows":
-                        yield from (*data, None)
-                    else:
-                        reply = serve(context, kind, text, data)
-                    kind, text, data = call.exchange(reply)
+                message: object = (self.declaration.name, values, context.database_uuid)
+                while True:
+                    match call.exchange(message):
+                        case Fail(message=error):
+                            raise ProcedureError(error)
+                        case Yield(rows=rows, is_last=True):
+                            break
+                        case Yield(rows=rows):
+                            yield from (*rows, None)
+                            message = None
+                        case request:
+                            message = serve(context, request)
             finally:
                 call.close()
-        if kind == "fail":
-            raise ProcedureError(text)
-        yield from data
+        # The worker is released before the client reads the last batch.
+        yield from rows

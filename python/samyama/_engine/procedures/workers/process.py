@@ -17,7 +17,7 @@ import socket
 import sys
 import threading
 import traceback
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import closing, suppress
 from pathlib import Path
 from types import ModuleType
@@ -26,7 +26,13 @@ from typing import Any
 import msgspec
 
 from samyama._engine.procedures.context import ProcedureError
-from samyama._engine.procedures.host import Request, Rows, described, send_rows
+from samyama._engine.procedures.host import Rows, described, send_rows
+from samyama._engine.procedures.requests import (
+    Fail,
+    OutOfMemory,
+    Request,
+    Send,
+)
 from samyama._engine.procedures.user_code import UserCode, check_declaration, checked_rows
 from samyama._engine.workers.channel import RETURNED, Channel
 from samyama._engine.workers.process import connect_to_node, data_bytes, limit_memory
@@ -121,15 +127,15 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
     """Runs one call, and tells the node when the code has returned."""
     channel, process = Channel(end), os.getpid()
 
-    def send(message: Request) -> None:
+    def send(message: Request[Any]) -> None:
         if os.getpid() != process:
             # The code has forked. Only the parent answers.
             os._exit(0)
         channel.send(message)
 
-    def request(kind: str, text: str, data: object) -> Any:
+    def request(message: Request[Any]) -> Any:
         try:
-            send((kind, text, data))
+            send(message)
             return channel.receive()
         except ConnectionError:
             raise _CallEnded from None
@@ -150,23 +156,23 @@ def _serve(end: socket.socket, by_name: Mapping[str, UserCode], leftovers: _Left
 def _refuse(end: socket.socket) -> None:
     """Fails a call whose arguments, or the stack of whose thread, would exceed the memory limit."""
     with end, suppress(ConnectionError):
-        Channel(end).send(("no memory", "", None))
+        Channel(end).send(OutOfMemory())
         # The node reads the answer only after it has sent all arguments.
         while end.recv(1 << 16):
             pass
 
 
-def _last_request(rows: Rows, request: Callable[..., object]) -> Request:
+def _last_request(rows: Rows, request: Send) -> Request[None]:
     try:
         return send_rows(rows, request)
     except _CallEnded:
-        return "fail", "the call has ended", None
+        return Fail("the call has ended")
     except MemoryError:
-        return "no memory", "", None
+        return OutOfMemory()
     except BaseException as error:
         if not isinstance(error, ProcedureError):
             traceback.print_exc()
-        return "fail", described(error), None
+        return Fail(described(error))
 
 
 if __name__ == "__main__":

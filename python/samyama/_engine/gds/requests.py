@@ -1,0 +1,87 @@
+"""The requests of the graph algorithms. ``crates/py/src/algorithms.rs`` serves them."""
+
+from __future__ import annotations
+
+from typing import Generic, TypeVar
+
+from msgspec import Struct
+
+from samyama._core import EngineArray as Array
+from samyama._core import ProgressGauge, ReadScope
+from samyama._engine.procedures.requests import (
+    Request,
+)
+
+__all__ = [
+    "Array",
+    "Compute",
+    "DescribeCaller",
+    "EmitPaths",
+    "EmitTable",
+    "Forest",
+    "HasNewNodes",
+    "IsOnLeader",
+    "IsYielded",
+    "MayTerminate",
+    "Operation",
+    "TakeBatch",
+]
+
+T = TypeVar("T")
+#: The arrays of ``PathForest`` in ``crates/algorithms/src/paths``: nodes, previous steps, costs and last steps.
+Forest = tuple[Array, Array, Array, Array]
+
+
+class Operation(Struct, Generic[T]):
+    """The input of an operation whose output has the type ``T``. See ``operations.py``."""
+
+
+class Compute(Request[T]):
+    operation: Operation[T]
+    memory_bytes: int
+    threads: int
+    gauge: ProgressGauge
+
+
+class DescribeCaller(Request[tuple[T, ReadScope, str, str, str, int]]):
+    """Returns the leader's catalog, the read scope, the database, the user's id and name, and the memory limit."""
+
+    new_catalog: T
+
+
+class IsOnLeader(Request[bool]):
+    pass
+
+
+class MayTerminate(Request[bool]):
+    user: str
+
+
+class IsYielded(Request[bool]):
+    column: str
+
+
+class HasNewNodes(Request[bool]):
+    """Returns whether the calling statement created any of these sorted ids."""
+
+    ids: Array
+
+
+class EmitTable(Request[None]):
+    columns: tuple[object, ...]
+    first: int
+    end: int | None
+
+
+class EmitPaths(Request[None]):
+    forest: Forest
+    is_traversal: bool
+    are_stored: bool
+
+
+class TakeBatch(Request[tuple[object, int]]):
+    """Returns an opaque list of rows, and how many rows were consumed for it."""
+
+    columns: tuple[Array, ...]
+    first: int
+    id_columns: int
