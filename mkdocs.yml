@@ -23,8 +23,8 @@ nav:
       - examples/README.md
       - examples/*/README.md
   - How-to:
-      - docs/howto/connect_an_application.md
-      - docs/howto/query_over_http.md
+      - docs/howto/drivers.md
+      - docs/howto/query_api.md
       - docs/howto/*.md
   - Concepts:
       - docs/concepts/*.md

@@ -5,7 +5,7 @@
 
 The package contains the wheel and the Python packages that it needs, so that installing it takes nothing from the
 network. One of these packages is compiled for one version of Python. Run this script with the Python of the Debian or
-Ubuntu release on which the package will be installed. ``docs/operations/packages.md`` describes the package for users.
+Ubuntu release on which the package will be installed. ``docs/operations/installation.md`` describes the package for users.
 
 From the wheel of ``make wheel-rocksdb`` it builds the variant ``samyama-rocksdb``, which depends on Debian's RocksDB.
 """

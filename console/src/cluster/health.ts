@@ -62,7 +62,7 @@ function examineMajority(members: Member[]): Finding[] {
         level: "bad",
         what: `${capital(names)} ${verb} not answer. Writes need ${needed} of ${voters.length} nodes, so nothing can be written.`,
         remedy:
-          "Start these nodes again, with their data directories. If their disks are lost: docs/operations/quorum_lost.md.",
+          "Start these nodes again, with their data directories. If their disks are lost: docs/operations/disaster_recovery.md.",
       },
     ];
   }
@@ -98,7 +98,7 @@ function examineCopies(databases: DatabaseOnNode[]): Finding[] {
   const quarantined = having("quarantined").map((row): Finding => ({
     level: "bad",
     what: `The copy of ${row.name} on node ${row.serverID} is quarantined, because ${row.statusMessage}.`,
-    remedy: "Its files are kept. How to get a new copy: docs/operations/databases.md.",
+    remedy: "Its files are kept. How to get a new copy: docs/operations/replicas.md.",
   }));
   const starting = having("starting").map((row): Finding => ({
     level: "warning",
@@ -123,7 +123,7 @@ function examineArchive(members: Member[]): Finding[] {
   return behind.slice(0, 3).map(([name, lagMs]) => ({
     level: "warning",
     what: `The archive of ${name} is ${Math.round(lagMs / 1000)} s behind.`,
-    remedy: "See whether `samyama archive` runs and reaches its store: docs/howto/go_back_to_a_moment.md.",
+    remedy: "See whether `samyama archive` runs and reaches its store: docs/howto/point_in_time_recovery.md.",
   }));
 }
 

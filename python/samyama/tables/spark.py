@@ -1,4 +1,4 @@
-"""The data source ``samyama`` for Spark 4. ``docs/howto/use_spark.md`` lists its options."""
+"""The data source ``samyama`` for Spark 4. ``docs/howto/spark.md`` lists its options."""
 
 from __future__ import annotations
 

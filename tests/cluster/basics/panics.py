@@ -2,7 +2,7 @@
 
     python -m tests.cluster.basics.panics
 
-plants each once on one node and on three, and prints the table of ``docs/operations/failures.md``. A node that ends is
+plants each once on one node and on three, and prints the table of ``docs/operations/high_availability.md``. A node that ends is
 started again at once, as a service manager does. ``make test`` runs most of them (``test_panics.py``).
 """
 

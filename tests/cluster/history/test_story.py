@@ -1,4 +1,4 @@
-"""The commands of ``docs/howto/go_back_to_a_moment.md``, with the load and the failures of which the page tells."""
+"""The commands of ``docs/howto/point_in_time_recovery.md``, with the load and the failures of which the page tells."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
 
-PAGE = Page.read(ROOT / "docs/howto/go_back_to_a_moment.md")
+PAGE = Page.read(ROOT / "docs/howto/point_in_time_recovery.md")
 DATABASES = ("shop", "billing", "visits")
 
 

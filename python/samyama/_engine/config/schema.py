@@ -475,13 +475,13 @@ class Procedures(_Section, frozen=True):
     file: Annotated[
         str,
         Meta(
-            description="A TOML file of procedures (docs/cypher/own_procedures.md), equal on all nodes. Empty: none."
+            description="A TOML file of procedures (docs/cypher/custom_procedures.md), equal on all nodes. Empty: none."
         ),
     ] = ""
     modules: Annotated[
         tuple[str, ...],
         Meta(
-            description="Python modules with procedures and functions (docs/howto/write_procedures_in_python.md),"
+            description="Python modules with procedures and functions (docs/howto/python_procedures.md),"
             " equal on all nodes: names of installed modules, or paths that end in .py."
         ),
     ] = ()

@@ -16,7 +16,7 @@ __all__ = ["render"]
 
 _HEAD = """# Graph algorithms
 
-[Run graph algorithms](../howto/run_graph_algorithms.md) explains projections and modes, and
+[Running graph algorithms](../howto/graph_algorithms.md) explains projections and modes, and
 [Procedures](procedures.md#gds) has the other procedures `gds.*`. This page is generated from the declarations.
 
 Each algorithm is called as `gds.NAME.MODE(graphName, configuration)`, and has `gds.NAME.MODE.estimate`. A key without

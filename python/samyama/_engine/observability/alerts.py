@@ -59,7 +59,7 @@ ALERTS = (
         (
             "Start the process again with its own data directory: it replays its log and catches up.",
             "If its disk is lost, do not start it on an empty directory under its old id: see"
-            " [quorum lost](../quorum_lost.md).",
+            " [quorum lost](../disaster_recovery.md).",
         ),
     ),
     Alert(
@@ -71,7 +71,7 @@ ALERTS = (
         "Half of the nodes or more do not answer. Nothing is acknowledged, linearizable reads fail, stale reads work on the"
         " nodes that are left. Nothing that was acknowledged is lost.",
         (_STATUS, "Is it the nodes, or Prometheus that cannot reach them?"),
-        ("Bring nodes back until a majority is up: [quorum lost](../quorum_lost.md).",),
+        ("Bring nodes back until a majority is up: [quorum lost](../disaster_recovery.md).",),
     ),
     Alert(
         "SamyamaNoTargets",
@@ -88,7 +88,7 @@ ALERTS = (
         ),
         (
             "If the nodes run, mend the configuration of Prometheus: the job's name has to begin with `samyama`.",
-            "If the nodes are gone, start them with their data directories: [quorum lost](../quorum_lost.md).",
+            "If the nodes are gone, start them with their data directories: [quorum lost](../disaster_recovery.md).",
         ),
     ),
     Alert(
@@ -371,8 +371,8 @@ ALERTS = (
         ("`samyama cluster status` names the database and the reason.", _LOG),
         (
             "Copy the node's data directory, and report it: graphs must never differ.",
-            "`samyama cluster rebuild DATABASE NODE` gets a new copy ([quarantine](../databases.md#a-quarantined-copy)).",
-            "If the database is `system`, [replace the node](../members.md) instead.",
+            "`samyama cluster rebuild DATABASE NODE` gets a new copy ([quarantine](../replicas.md#a-quarantined-copy)).",
+            "If the database is `system`, [replace the node](../membership.md) instead.",
         ),
     ),
     Alert(
@@ -515,7 +515,7 @@ ALERTS = (
         ),
         (
             "Start the archiver again, or mend the store. It goes on by itself:"
-            " [go back to a moment](../../howto/go_back_to_a_moment.md).",
+            " [go back to a moment](../../howto/point_in_time_recovery.md).",
         ),
     ),
     Alert(
@@ -526,7 +526,7 @@ ALERTS = (
         "No archiver reports to {{ $labels.job }} any more.",
         "The cluster had an archive within the last day, and no archiver has reported since the nodes were started.",
         ("Does `samyama archive` run, and can it reach the HTTP ports of the members?",),
-        ("Start it again: [go back to a moment](../../howto/go_back_to_a_moment.md).",),
+        ("Start it again: [go back to a moment](../../howto/point_in_time_recovery.md).",),
     ),
     Alert(
         "SamyamaVersionsDiffer",

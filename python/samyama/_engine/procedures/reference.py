@@ -13,7 +13,7 @@ __all__ = ["render"]
 HEAD = """# Procedures
 
 What `CALL` finds, with signatures as `SHOW PROCEDURES` tells them. Those of APOC answer as APOC 5.26 does, except
-where they say otherwise; what they cannot do is refused by name. [Procedures of one's own](own_procedures.md)
+where they say otherwise; what they cannot do is refused by name. [Procedures of one's own](custom_procedures.md)
 stand beside them, and so do [the graph algorithms](algorithms.md).
 This page is generated from the declarations of the procedures.
 """

@@ -51,7 +51,7 @@ class ForwardKey(msgspec.Struct, frozen=True):
 
 
 class Keyed(msgspec.Struct, frozen=True):
-    """The keys of a transaction, and the answers that its client was given (``docs/format/answers.md``)."""
+    """The keys of a transaction, and the answers that its client was given (``docs/format/stored_results.md``)."""
 
     forward: ForwardKey | None
     client: str | None

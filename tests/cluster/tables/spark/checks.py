@@ -268,7 +268,7 @@ def test_wrong_options_are_refused(spark: Any, cluster: Cluster) -> None:
 
 @pytest.mark.usefixtures("spark")
 def test_what_the_page_says_is_so(cluster: Cluster) -> None:
-    page = Page.read(ROOT / "docs/howto/use_spark.md")
+    page = Page.read(ROOT / "docs/howto/spark.md")
     with closing(Reader(page, Path.cwd(), {"127.0.0.1:7687": cluster.node(1).bolt})) as reader:
         for block in page.blocks:
             reader.do(block)
