@@ -51,6 +51,8 @@ class Buffers:
     dimensions: int | None = None
     default: str | None = None
     ticks_per_second: int = 1
+    #: Python values of any type, in place of the buffers.
+    values: tuple[object, ...] = ()
 
 
 @dataclass(frozen=True)
