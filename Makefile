@@ -96,7 +96,7 @@ licences:
 GOLDEN := tests/unit/semantic tests/unit/plan_format tests/embedded/features tests/embedded/planner \
 	tests/cluster/log/test_stories.py tests/cluster/transactions/test_conflicts.py
 
-fix: $(VENV)/.dev ## Format code; regenerate golden files and reference pages
+fix: $(VENV)/.test ## Format code; regenerate golden files and reference pages
 	@cargo fmt --all
 	@$(BIN)/ruff format --quiet $(SOURCES)
 	@$(BIN)/ruff check --fix $(SOURCES)
@@ -119,7 +119,7 @@ pictures: build ## Regenerate the screenshots (needs Chromium)
 
 # ---- Builds
 
-build: $(VENV)/.dev engine ## Build the engine and install the development packages
+build: $(VENV)/.test engine ## Build the engine and install the development packages
 
 # Continues without the web console if npm is unreachable.
 CONSOLE := --show "Building the console" $(BIN)/python tools/console.py
@@ -143,7 +143,7 @@ wheel-rocksdb: console ## Build the wheel with the system's RocksDB
 		$(BIN)/maturin build --profile wheel --features pyo3/extension-module,rocksdb --auditwheel skip --out dist/rocksdb
 
 # Benchmarks use the release wheel, which serves about 50 % more reads than the development build.
-shipped: $(VENV)/.dev wheel
+shipped: $(VENV)/.test wheel
 	@rm -rf $(SHIPPED)
 	@$(PIP) --quiet --no-deps --target $(SHIPPED) "$$(ls -t dist/*.whl | head -1)"
 
@@ -164,17 +164,17 @@ $(VENV)/.demo: pyproject.toml constraints.txt
 	$(call install,demo)
 	@$(STEP) "Checking the Rust toolchain" cargo --version
 
-$(VENV)/.dev: $(VENV)/.demo
-	$(call install,dev)
+$(VENV)/.test: $(VENV)/.demo
+	$(call install,test)
 
 $(VENV)/.site: pyproject.toml constraints.txt
 	$(call install,site)
 
-extras: $(VENV)/.dev
+extras: $(VENV)/.test
 
 lock: ## Update constraints.txt from pyproject.toml (needs uv)
 	@uv pip compile --quiet --universal --python-version 3.11 --no-annotate --custom-compile-command "make lock" \
-		$(addprefix --group ,demo dev site console) --output-file constraints.txt
+		$(addprefix --group ,demo test site console) --output-file constraints.txt
 
 clean: ## Remove all build output
 	@rm -rf $(VENV) target dist python/samyama/*.so python/samyama/_engine/console console/node_modules

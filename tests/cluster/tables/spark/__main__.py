@@ -28,7 +28,7 @@ SHARED = ("pytest", "pytest-timeout", "psutil", "numpy", "pandas", "pyarrow")
 
 def main() -> int:
     groups = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["dependency-groups"]
-    shared = [one for one in groups["dev"] if one.partition("==")[0] in SHARED]
+    shared = [one for one in groups["test"] if one.partition("==")[0] in SHARED]
     place = CACHE / "spark"
     print(f"Installing {', '.join(ENGINES)} into {place}, unless they are there", flush=True)
     python = str(environment(place, [*ENGINES, *shared, *groups["demo"]], None) / "python")
