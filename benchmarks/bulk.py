@@ -10,14 +10,14 @@ import os
 import random
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 
 import click
 
 import samyama
-from samyama._client.remote import Remote
+from samyama import connect
 from samyama.testing import Cluster
 from samyama.testing.node import Node, wait_until
 
@@ -164,7 +164,7 @@ def _take_snapshot(cluster: Cluster, node: Node) -> None:
 
 @contextmanager
 def _connected(node: Node) -> Iterator[samyama.Session]:
-    with closing(Remote(node.bolt_uri, "samyama-bench")) as remote:
+    with connect(node.bolt_uri) as remote:
         yield remote.session()
 
 

@@ -20,7 +20,6 @@ import click
 import msgspec
 
 from benchmarks.release.suite import CREATE, INDEX, NODES, PAYLOAD_BYTES, POINT_READ, READ_NODES
-from samyama._client import credentials as _credentials
 from samyama._ops.cluster.creation import create_cluster
 from samyama._ops.load_generator import Generator, Load, Random, Sequence, TextBytes, run_load
 from samyama.testing import Cluster
@@ -47,7 +46,7 @@ def measure_security(
     """Measure reads of one node and writes of three, from 64 connections. ``told`` gets each result."""
     files = create_cluster(directory / "certificates", ["127.0.0.1"], 30)[0]
     # `Cluster` asks its nodes for their status, and logs on with this password.
-    _credentials.use(_credentials.Credentials(_credentials.USER_DEFAULT, PASSWORD))
+    os.environ["SAMYAMA_PASSWORD"] = PASSWORD
     costs: list[Cost] = []
     *for_nodes, for_clients = sorted(os.sched_getaffinity(0))
     if not for_nodes:

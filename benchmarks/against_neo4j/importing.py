@@ -13,13 +13,12 @@ import resource
 import subprocess
 import tempfile
 import time
-from contextlib import closing
 from pathlib import Path
 
 import psutil
 
 from benchmarks.against_neo4j.servers import Stores, add_network_arguments, import_command
-from samyama._client.remote import Remote
+from samyama import connect
 from samyama.testing import Cluster, Node
 
 UNWIND_NODES, UNWIND_BATCHES, UNWIND_ROWS = 100_000, 10, 10_000
@@ -40,7 +39,7 @@ def _unwind_per_s() -> float:
     statement = "UNWIND $rows AS r MATCH (a:N {id: r[0]}), (b:N {id: r[1]}) CREATE (a)-[:R]->(b)"
     draw = random.Random(1).randrange
     rows = [[draw(UNWIND_NODES), draw(UNWIND_NODES)] for _ in range(UNWIND_BATCHES * UNWIND_ROWS)]
-    with Cluster(1) as cluster, closing(Remote(cluster.nodes[0].bolt_uri, "bench")) as remote:
+    with Cluster(1) as cluster, connect(cluster.nodes[0].bolt_uri) as remote:
         session = remote.session()
         session.run("CREATE INDEX FOR (n:N) ON (n.id)")
         session.run("UNWIND range(0, $count - 1) AS id CREATE (:N {id: id})", count=UNWIND_NODES)

@@ -22,7 +22,7 @@ import psutil
 from tests.embedded.against_neo4j.neo4j import CURRENT, Neo4j, bulk_import
 
 from benchmarks.against_neo4j.servers import JAVA_OPTIONS, add_network_arguments
-from samyama._client.remote import Remote
+from samyama import connect
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama.testing import Cluster
 
@@ -108,7 +108,7 @@ def prepare(cache: Path, relationships: int, seed: int) -> Path:
             generate(made / "csv", relationships, seed)
             bulk_import(made / "neo4j", _import_arguments(made / "csv"))
             with Neo4j(made / "neo4j", JAVA_OPTIONS, CURRENT) as neo4j:
-                remote = Remote(neo4j.address, "bench")
+                remote = connect(neo4j.address)
                 for statement in SCHEMA:
                     remote.session().run(statement).consume()
                 remote.close()
@@ -124,7 +124,7 @@ def _samyama(*arguments: str) -> Any:
 
 def _read_only_s(uri: str) -> float:
     """Return how long the rows take to arrive as Python objects."""
-    source, started = Endpoint.remote(SOURCE, uri, None), time.monotonic()
+    source, started = Endpoint(SOURCE, connect(uri)), time.monotonic()
     for what in ("nodes", "relationships"):
         for _ in source.scan(what, "reading", lambda _: None):
             pass

@@ -1,13 +1,14 @@
 """Samyama: a graph database that stays up, answers correctly and speaks to every Neo4j driver.
 
-Use :func:`open` for an embedded database in this process. For a server or a cluster, run ``samyama
-server`` and connect with any Neo4j driver.
+Use :func:`open` for an embedded database, and :func:`connect` (or any Neo4j driver) for a server or a cluster.
 
 The examples assume ``import samyama`` and an empty database, ``db = samyama.open()``.
 """
 
 from typing import TYPE_CHECKING, Any
 
+from samyama._client.base import BaseDatabase
+from samyama._client.client import Client, connect
 from samyama._client.database import Database, open
 from samyama._client.record import Record
 from samyama._client.results import EagerResult, Result
@@ -44,6 +45,9 @@ __all__ = [
     "AsyncSession",
     "AsyncTransaction",
     "Change",
+    "BaseDatabase",
+    "Client",
+    "connect",
     "ChangeFeed",
     "Counters",
     "Database",

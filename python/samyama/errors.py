@@ -1,17 +1,21 @@
-"""The exceptions that Samyama raises.
+"""The exceptions that Samyama raises, whether embedded, over Bolt or over HTTP.
 
-Every failure that the engine reports is a :class:`SamyamaError` with Neo4j's ``code`` and the GQL
-status. Errors of a query also have their position in the text, and the names by which the
-openCypher TCK classifies them (``error_type``, ``phase``, ``detail``)::
+A :class:`SamyamaError` has Neo4j's ``code`` and a GQL status. A query error also has a position and its
+openCypher TCK classification (``error_type``, ``phase``, ``detail``)::
 
     SamyamaError
-    ├── ClientError          the request is wrong: sending it again gives the same
-    │   ├── QueryError       a query does not compile, or fails while it runs
-    │   └── ConstraintError  a constraint would be violated
-    ├── TransientError       nothing was done: run it again (retryable)
-    └── DatabaseError        the engine is at fault
-        └── OutcomeUnknown   the commit may have happened: look before you repeat it
-    ResultError              (a ValueError) a result does not hold what was asked for, or was read already
+    ├── ClientError          the request is invalid; retrying does not help
+    │   ├── QueryError       a query fails to compile or run
+    │   ├── ConstraintError  a constraint would be violated
+    │   ├── AuthError        the login was rejected
+    │   └── Rejected         an administrative operation was rejected
+    ├── TransientError       retryable: nothing was committed
+    │   └── Unavailable      the server cannot serve the request right now
+    │       └── Unreachable  the server does not respond (also a ConnectionError)
+    ├── DatabaseError        an internal error
+    │   └── OutcomeUnknown   the write may have been committed
+    └── CheckFailed          a backup or other input failed validation
+    ResultError              a result is consumed or lacks the requested row (a ValueError)
 """
 
 from __future__ import annotations
@@ -21,6 +25,11 @@ from typing import Any, NamedTuple
 
 __all__ = [
     "ClientError",
+    "AuthError",
+    "Rejected",
+    "Unavailable",
+    "Unreachable",
+    "CheckFailed",
     "ConstraintError",
     "DatabaseError",
     "OutcomeUnknown",
@@ -33,15 +42,16 @@ __all__ = [
 ]
 
 
-#: The only code that means that the outcome of a commit is unknown.
+#: The only code for an unknown commit outcome.
 OUTCOME_UNKNOWN_CODE = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
+RATE_LIMIT_CODE = "Neo.ClientError.Security.AuthenticationRateLimit"
 
 
 class Position(NamedTuple):
-    """A place in the text of a query.
+    """A position in a query.
 
     Attributes:
-        offset: The number of characters before the place.
+        offset: The number of characters before the position.
         line: The line, from 1.
         column: The column, from 1.
 
@@ -59,7 +69,7 @@ class Position(NamedTuple):
 
 
 class SamyamaError(Exception):
-    """Base class of all failures that the engine reports.
+    """The base class of database and client errors.
 
     Attributes:
         message: What happened, where, and what to do about it.
@@ -77,13 +87,20 @@ class SamyamaError(Exception):
         Neo.ClientError.Statement.SyntaxError 11 False
     """
 
+    code = "Neo.DatabaseError.General.UnknownError"
+    gql_status = "50N42"
+
     def __init__(
-        self, message: str, code: str, gql_status: str, diagnostics: Mapping[str, Any] | None = None
+        self,
+        message: str,
+        code: str = "",
+        gql_status: str = "",
+        diagnostics: Mapping[str, Any] | None = None,
     ) -> None:
         super().__init__(message)
         self.message = message
-        self.code = code
-        self.gql_status = gql_status
+        self.code = code or self.code
+        self.gql_status = gql_status or self.gql_status
         self.diagnostics: dict[str, Any] = dict(diagnostics or {})
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -92,27 +109,27 @@ class SamyamaError(Exception):
 
     @property
     def retryable(self) -> bool:
-        """True if nothing was done and the same transaction may succeed when it is run again."""
+        """True if nothing was committed and a retry may succeed."""
         return isinstance(self, TransientError)
 
     @property
     def error_type(self) -> str:
-        """The kind of error as the TCK names it, for example ``SyntaxError``; empty if it is no error of a query."""
+        """The TCK error type, such as ``SyntaxError``. Empty unless a query failed."""
         return str(self.diagnostics.get("_error_type", ""))
 
     @property
     def phase(self) -> str:
-        """When a query failed: ``compile time`` or ``runtime``; empty if it is no error of a query."""
+        """``compile time`` or ``runtime``. Empty unless a query failed."""
         return str(self.diagnostics.get("_phase", ""))
 
     @property
     def detail(self) -> str:
-        """The detail as the TCK names it, for example ``UndefinedVariable``; empty if there is none."""
+        """The TCK error detail, such as ``UndefinedVariable``, or an empty string."""
         return str(self.diagnostics.get("_detail", ""))
 
     @property
     def position(self) -> Position | None:
-        """The place in the query, or None if the error concerns no particular place."""
+        """The position in the query, if any."""
         found = self.diagnostics.get("_position")
         return (
             Position(found["offset"], found["line"], found["column"])
@@ -122,37 +139,69 @@ class SamyamaError(Exception):
 
 
 class ClientError(SamyamaError):
-    """The request is wrong. Sending it again gives the same error."""
+    """The request is invalid. Retrying it gives the same error."""
 
 
 class QueryError(ClientError):
-    """A query does not compile or fails while it runs."""
+    """A query failed to compile or run."""
 
 
 class ConstraintError(ClientError):
     """A constraint would be violated."""
 
 
+class AuthError(ClientError):
+    """The login was rejected. It is never retried, because repeated failures lock the user out."""
+
+    code, gql_status = "Neo.ClientError.Security.Unauthorized", "42NFF"
+
+
+class Rejected(ClientError):
+    """An administrative operation, such as a restore or a membership change, was rejected."""
+
+    code = "Neo.ClientError.Request.Invalid"
+
+
 class TransientError(SamyamaError):
-    """Nothing was done. The same transaction may succeed when it is run again."""
+    """Nothing was committed, and the transaction may succeed if retried."""
+
+
+class Unavailable(TransientError):
+    """The server cannot serve the request right now, for example during an election."""
+
+    code, gql_status = "Neo.TransientError.General.DatabaseUnavailable", "08N09"
+
+
+class Unreachable(Unavailable, ConnectionError):
+    """No server responds, or the connection was lost before a commit was requested."""
+
+    code, gql_status = "Neo.TransientError.Network.CommunicationError", "08006"
 
 
 class DatabaseError(SamyamaError):
-    """The engine is at fault."""
+    """An internal error."""
 
 
 class OutcomeUnknown(DatabaseError):
-    """The commit may have happened or not. It is never repeated automatically: check the data first."""
+    """The write may have been committed. It is retried only if it has an idempotency key."""
+
+    code, gql_status = OUTCOME_UNKNOWN_CODE, "08007"
+
+
+class CheckFailed(SamyamaError):
+    """A backup, an import file or a migration source failed validation."""
+
+    code = Rejected.code
 
 
 class ResultError(ValueError):
-    """A result does not hold the one row that was asked for, or it has been consumed or ended already."""
+    """A result does not have exactly the requested row, or is already consumed or closed."""
 
 
 def from_failure(
     code: str, gql_status: str, message: str, diagnostics: Mapping[str, Any]
 ) -> SamyamaError:
-    """Make the exception for a failure that the engine reports.
+    """Create the exception for a failure reported by the engine.
 
     Args:
         code: Neo4j's code, which decides the class.
@@ -170,13 +219,16 @@ def from_failure(
     kind: type[SamyamaError] = DatabaseError
     if code == OUTCOME_UNKNOWN_CODE:
         kind = OutcomeUnknown
+    elif code in (AuthError.code, RATE_LIMIT_CODE):
+        kind = AuthError
+    elif code in (Unavailable.code, "Neo.TransientError.Database.DatabaseUnavailable"):
+        kind = Unavailable
     elif code.startswith("Neo.TransientError."):
         kind = TransientError
     elif code == "Neo.ClientError.Schema.ConstraintValidationFailed":
         kind = ConstraintError
     elif code.startswith("Neo.DatabaseError.Schema."):
-        # Neo4j files these under errors of the database, although the statement or the data cause
-        # them.
+        # Neo4j classifies these as database errors, although the statement or the data is at fault.
         kind = ClientError
     elif code.startswith(("Neo.ClientError.Statement.", "Neo.ClientError.Procedure.")):
         kind = QueryError

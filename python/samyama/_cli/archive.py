@@ -11,9 +11,11 @@ import threading
 import click
 
 from samyama._base.exit_codes import Exit
-from samyama._cli.addresses import URI_DEFAULT, ca_option
-from samyama._cli.backup import BACKUP_TIMEOUT_S, cluster_at, reporting_errors, store_at
-from samyama._cli.logical_backup import source_argument
+from samyama._cli.backup import BACKUP_TIMEOUT_S, store_at
+from samyama._cli.connection import (
+    connect,
+    server_options,
+)
 from samyama._cli.output import EchoHandler, echo
 from samyama._transfer.archive import Archiver, Policy
 from samyama._transfer.archive.layout import time_text
@@ -32,7 +34,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
 
 
 @click.command()
-@source_argument
+@server_options
 @click.option(
     "--to",
     "target",
@@ -59,7 +61,6 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
     help="How often new transactions are stored.",
 )
 @click.option("--once", is_flag=True, help="End when everything from before the start is archived.")
-@ca_option
 def command(
     uri: str | None,
     target: str,
@@ -84,9 +85,8 @@ def command(
     log, stop = logging.getLogger("samyama.archive"), threading.Event()
     log.addHandler(EchoHandler())
     log.setLevel(logging.WARNING if once else logging.INFO)
-    with reporting_errors("archive"):
-        cluster = cluster_at(uri or URI_DEFAULT, "archive", BACKUP_TIMEOUT_S)
-        archiver = Archiver(cluster, store_at(target), Policy(keep, snapshot_every, interval))
+    store, policy = store_at(target), Policy(keep, snapshot_every, interval)
+    archiver = Archiver(connect(uri), store, policy, BACKUP_TIMEOUT_S)
     for number in (signal.SIGINT, signal.SIGTERM):
         # The handler may interrupt this thread while it holds the lock of the event.
         signal.signal(number, lambda *_: threading.Thread(target=stop.set).start())

@@ -2,26 +2,24 @@
 
 from __future__ import annotations
 
-import sys
 import tempfile
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from samyama._base.exit_codes import Exit
 from samyama._cli import logical_backup
-from samyama._cli.addresses import URI_DEFAULT, ca_option
-from samyama._cli.credentials import credentials_options
+from samyama._cli.connection import (
+    check_local,
+    connect,
+    login_options,
+    server_options,
+    usage_errors,
+)
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
-from samyama._ops.cluster.client import NodeUnreachable, NotNow, Refused
-from samyama._ops.cluster.remote import RemoteCluster
-from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.backup import BackupDamaged
-from samyama.errors import SamyamaError
 
 # The package for cluster backups is imported where it is used, because that takes as long as a small logical backup.
 if TYPE_CHECKING:
@@ -32,9 +30,7 @@ if TYPE_CHECKING:
 __all__ = [
     "BACKUP_TIMEOUT_S",
     "backup",
-    "cluster_at",
     "moment",
-    "reporting_errors",
     "restore",
     "store_at",
 ]
@@ -72,10 +68,8 @@ def moment(_: click.Context, __: click.Parameter, text: str | None) -> Until | N
 def store_at(location: str) -> Store:
     from samyama._transfer.archive import open_store
 
-    try:
+    with usage_errors():
         return open_store(location)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
 
 
 class _CreatesByDefault(click.Group):
@@ -91,7 +85,7 @@ def backup() -> None:
 
 
 @backup.command()
-@logical_backup.source_argument
+@server_options
 @click.option(
     "--to",
     "target",
@@ -121,7 +115,6 @@ def backup() -> None:
     type=click.IntRange(min=1),
     help=f"How long to wait for a member that can send a database (default: {BACKUP_TIMEOUT_S}).",
 )
-@ca_option
 def create(
     uri: str | None,
     target: Path,
@@ -152,9 +145,10 @@ def create(
         return
     from samyama._transfer.backup.cluster import create_backup
 
-    cluster = cluster_at(uri or URI_DEFAULT, "backup", timeout_s or BACKUP_TIMEOUT_S)
-    with reporting_errors("backup"), status_line("asking for the members") as progress:
-        written = create_backup(cluster, target, databases, progress)
+    timeout_s = timeout_s or BACKUP_TIMEOUT_S
+    client = connect(uri, timeout_s)
+    with status_line("asking for the members") as progress:
+        written = create_backup(client, target, databases, progress, timeout_s)
     _list(written, "written")
 
 
@@ -173,18 +167,17 @@ def verify(location: str) -> None:
       samyama backup verify s3://backups/graph
     """
     source = Path(location)
-    with reporting_errors("backup verify"):
-        if _is_archive(location):
-            _verify_archive(location)
-            return
-        if not source.is_dir():
-            logical_backup.check_file(source)
-            return
-        saved = _directory(source)
-        with status_line("reading the manifest") as progress:
-            problems = saved.verify(progress)
-        if problems:
-            raise BackupDamaged("\n".join(problems))
+    if _is_archive(location):
+        _verify_archive(location)
+        return
+    if not source.is_dir():
+        logical_backup.check_file(source)
+        return
+    saved = _directory(source)
+    with status_line("reading the manifest") as progress:
+        problems = saved.verify(progress)
+    if problems:
+        raise BackupDamaged("\n".join(problems))
     _list(saved, "whole")
 
 
@@ -202,7 +195,7 @@ def _verify_archive(location: str) -> None:
 
 @click.command()
 @_backup_argument
-@credentials_options
+@login_options
 @click.option(
     "--into", "target", required=True, help="The URI of a cluster, or a directory to be made."
 )
@@ -223,7 +216,6 @@ def _verify_archive(location: str) -> None:
     type=click.IntRange(min=1),
     help=f"How long to wait until all members have a database (default: {RESTORE_TIMEOUT_S}).",
 )
-@ca_option
 def restore(
     location: str,
     target: str,
@@ -250,6 +242,8 @@ def restore(
     """
     source, is_archive = Path(location), _is_archive(location)
     is_online = (is_archive or source.is_dir()) and "://" in target
+    if "://" not in target:
+        check_local()
     if until is not None and not is_archive:
         raise click.UsageError("--until is for an archive; a backup has only one moment")
     if until is not None and until.number is not None and database is None:
@@ -262,7 +256,7 @@ def restore(
         )
     if name is not None and database is None:
         raise click.UsageError("--as renames one database: give --database")
-    with reporting_errors("restore"), ExitStack() as stack:
+    with ExitStack() as stack:
         if is_archive:
             directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="samyama-restore-"))
             saved = _moment_of_archive(location, Path(directory), until, database)
@@ -272,8 +266,7 @@ def restore(
             logical_backup.restore_file(source, target, database)
             return
         if is_online:
-            cluster = cluster_at(target, "restore", timeout_s or RESTORE_TIMEOUT_S)
-            _restore_into_cluster(saved, cluster, database, name)
+            _restore_into_cluster(saved, target, database, name, timeout_s or RESTORE_TIMEOUT_S)
         else:
             _restore_into_directory(saved, Path(target), database)
 
@@ -296,13 +289,14 @@ def _moment_of_archive(
 
 
 def _restore_into_cluster(
-    saved: BackupDirectory, cluster: RemoteCluster, database: str | None, name: str | None
+    saved: BackupDirectory, uri: str, database: str | None, name: str | None, timeout_s: int
 ) -> None:
     from samyama._transfer.backup.cluster import Restore
 
     source = None if database is None else _saved_database(saved, database)
+    client = connect(uri, timeout_s)
     with status_line("reading the backup") as progress:
-        restoring = Restore(saved, cluster, progress)
+        restoring = Restore(saved, client, progress, timeout_s)
         if source is None:
             restoring.whole_cluster()
         else:
@@ -343,13 +337,6 @@ def _saved_database(saved: BackupDirectory, name: str) -> str:
     return name.lower()
 
 
-def cluster_at(uri: str, command: str, timeout_s: int) -> RemoteCluster:
-    try:
-        return RemoteCluster(uri, f"samyama {command}", timeout_s)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
-
-
 def _list(saved: BackupDirectory, verdict: str) -> None:
     for name in saved.databases:
         echo(f"{name}: {_words(saved.graphs[name])}")
@@ -368,24 +355,3 @@ def _words(graph: SavedGraph) -> str:
         f"{graph.nodes:,} node{nodes}, {graph.relationships:,} relationship{relationships},"
         f" transaction {graph.transaction_number}"
     )
-
-
-@contextmanager
-def reporting_errors(command: str) -> Iterator[None]:
-    """Print an expected error, and exit with its code."""
-    codes: dict[type[Exception], Exit] = {
-        BackupDamaged: Exit.NO,
-        Unfinished: Exit.UNKNOWN,
-        FileExistsError: Exit.WRONG_USE,
-        NodeUnreachable: Exit.UNREACHABLE,
-        ConnectionError: Exit.UNREACHABLE,
-        Refused: Exit.REFUSED,
-        NotNow: Exit.REFUSED,
-        SamyamaError: Exit.REFUSED,
-        OSError: Exit.REFUSED,
-    }
-    try:
-        yield
-    except tuple(codes) as error:
-        echo(f"samyama {command}: {error}", err=True)
-        sys.exit(next(code for kind, code in codes.items() if isinstance(error, kind)))

@@ -12,34 +12,18 @@ from typing import Any
 
 import click
 
-from samyama._cli.addresses import URI_DEFAULT, ca_option
-from samyama._cli.backup import reporting_errors
-from samyama._cli.logical_backup import source_argument
+from samyama._cli.connection import (
+    connect,
+    server_options,
+)
 from samyama._cli.output import EchoHandler
-from samyama._client.remote import Remote
-from samyama._client.session import AccessMode, Session
-from samyama._ops.cluster.client import DEFAULT_DATABASE, Refused
+from samyama._client.status import DEFAULT_DATABASE
 from samyama.changes import ChangeFeed
 from samyama.changes.kafka import KafkaSink
 from samyama.changes.lines import LinesSink
+from samyama.errors import Rejected
 
 __all__ = ["command"]
-
-
-class _Reconnecting:
-    """Gives sessions on one connection. After a failure, that is made again, with ``neo4j://`` to any member."""
-
-    def __init__(self, uri: str) -> None:
-        self._remote = Remote(uri, "samyama changes")
-
-    def session(self, *, database: str | None, default_access_mode: AccessMode) -> Session:
-        session = self._remote.session(database=database, default_access_mode=default_access_mode)
-        try:
-            session.run("RETURN 1").consume()
-            return session
-        except Exception:
-            self._remote.reconnect()
-            raise
 
 
 def _selectors(
@@ -62,7 +46,7 @@ def _options(_: click.Context, __: click.Parameter, file: Path | None) -> dict[s
 
 
 @click.command()
-@source_argument
+@server_options
 @click.option("--database", default=DEFAULT_DATABASE, show_default=True)
 @click.option(
     "--from",
@@ -99,7 +83,6 @@ def _options(_: click.Context, __: click.Parameter, file: Path | None) -> dict[s
     callback=_options,
     help="A file with further settings of librdkafka, as lines KEY=VALUE.",
 )
-@ca_option
 def command(
     uri: str | None,
     database: str,
@@ -130,10 +113,10 @@ def command(
         raise click.UsageError("standard output is closed")
     logging.getLogger("samyama").addHandler(EchoHandler())
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with reporting_errors("changes"), suppress(KeyboardInterrupt, BrokenPipeError):
+    with suppress(KeyboardInterrupt, BrokenPipeError):
         sink: KafkaSink | LinesSink = LinesSink(sys.stdout.buffer, position_file)
         try:
-            source = _Reconnecting(uri or URI_DEFAULT)
+            source = connect(uri)
             if brokers is not None:
                 sink = KafkaSink(
                     options | {"bootstrap.servers": brokers},
@@ -156,4 +139,4 @@ def command(
             for batch in feed.batches():
                 sink.write(batch, feed.position)
         except ValueError as error:
-            raise Refused(str(error)) from None
+            raise Rejected(str(error)) from None

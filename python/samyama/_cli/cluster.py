@@ -15,19 +15,21 @@ from rich.text import Text
 from samyama._base.exit_codes import Exit
 from samyama._cli import copies, creation
 from samyama._cli import members as members_commands
-from samyama._cli.addresses import HTTP_DEFAULT, cluster_options
+from samyama._cli.connection import (
+    cluster_options,
+    current_login,
+    http_addresses,
+)
 from samyama._cli.output import echo
 from samyama._cli.terminal import Console
-from samyama._ops.cluster.client import (
-    DEFAULT_DATABASE,
-    SYSTEM_DATABASE,
-    Refused,
-    transfer_leadership,
-)
+from samyama._client.admin import Admin
+from samyama._client.retry import Poll
+from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._ops.cluster.databases import DatabaseSurvey, by_database
 from samyama._ops.cluster.diagnosis import Finding, diagnose, is_well
 from samyama._ops.cluster.survey import NodeAnswer, Survey, take_survey
 from samyama._ops.cluster.verification import Verdict, verify
+from samyama.errors import Rejected, Unreachable
 
 __all__ = ["command"]
 
@@ -89,8 +91,7 @@ def members(addresses: tuple[str, ...], as_json: bool) -> None:
     Example: samyama cluster members --json 10.0.0.1:7474
     """
     survey = _survey(addresses)
-    newest = survey.newest
-    assert newest is not None, "somebody answered"
+    newest = survey.require_response()
     versions = {status.id: status.version for status in survey.statuses}
     rows = [
         {
@@ -143,17 +144,16 @@ def transfer_leader(
     survey = _survey(addresses)
     leader = int(target) if target is not None else None
     chosen = [_database(survey, name)] if name else _transferable(survey, leader)
-    with members_commands.failures():
-        for one in chosen:
-            if one.leader is None:
-                raise Refused(f"nobody leads {one.name} now")
-            leader = transfer_leadership(survey.addresses[one.leader], leader, database=one.name)
-            if not as_json:
-                echo(f"node {leader} leads {one.name}")
-            if one.preferred_leader not in (None, leader):
-                echo(
-                    f"it will return to its preferred leader, node {one.preferred_leader}", err=True
-                )
+    for one in chosen:
+        if one.leader is None:
+            raise Rejected(f"nobody leads {one.name} now")
+        leader = Admin(survey.addresses[one.leader], current_login()).transfer_leadership(
+            leader, database=one.name
+        )
+        if not as_json:
+            echo(f"node {leader} leads {one.name}")
+        if one.preferred_leader not in (None, leader):
+            echo(f"it will return to its preferred leader, node {one.preferred_leader}", err=True)
     if as_json:
         _print_json({"leader": leader, "databases": [one.name for one in chosen]})
 
@@ -177,21 +177,19 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
     \b
     Example: samyama cluster wait --timeout 120 10.0.0.1:7474
     """
-    deadline = time.monotonic() + timeout_s
-    while True:
-        survey = take_survey(addresses or (HTTP_DEFAULT,))
+    for _ in Poll(timeout_s):
+        survey = take_survey(http_addresses(addresses), current_login())
         findings = diagnose(survey)
         are_led = all(one.is_stopped or one.leader is not None for one in by_database(survey))
         is_placed = survey.leader is not None and not survey.leader.is_placement_pending
         if is_placed and (are_led if leader_only else is_well(findings)):
             echo(_leadership(_database(survey, None)))
             return
-        if time.monotonic() > deadline:
-            break
-        time.sleep(0.1)
     console = Console(stderr=True, highlight=False)
-    if not survey.statuses:
-        _say_nobody(survey)
+    try:
+        survey.require_response()
+    except Unreachable as error:
+        raise TimeoutError(str(error)) from None
     _print_findings(console, findings)
     sys.exit(Exit.NO)
 
@@ -220,7 +218,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
         else:
             nodes = {member.id for member in database.members} - database.quarantined.keys()
             asked = sorted(https[node] for node in nodes & https.keys())
-            verdict = verify(asked, deadline - time.monotonic(), database.name)
+            verdict = verify(asked, current_login(), deadline - time.monotonic(), database.name)
             missing = sorted(nodes - verdict.fingerprints.keys())
             is_equal = verdict.equal and not missing and not database.quarantined
             results[database.name] = {"equal": is_equal, **msgspec.to_builtins(verdict)}
@@ -250,12 +248,10 @@ for _each in (
 # ------------------------------------------------------------------------------------------------- printing
 
 
-def _survey(addresses: Sequence[str]) -> Survey:
+def _survey(addresses: tuple[str, ...]) -> Survey:
     """Ask all members for their status. Exits the program if no node answers."""
-    survey = take_survey(addresses or (HTTP_DEFAULT,))
-    if not survey.statuses:
-        _say_nobody(survey)
-        sys.exit(Exit.UNREACHABLE)
+    survey = take_survey(http_addresses(addresses), current_login())
+    survey.require_response()
     return survey
 
 
@@ -266,15 +262,8 @@ def _database(survey: Survey, name: str | None) -> DatabaseSurvey:
         default = databases.get(DEFAULT_DATABASE)
         return default if default and not default.is_stopped else databases[SYSTEM_DATABASE]
     if name.lower() not in databases:
-        echo(f"samyama cluster: {name} is not among {', '.join(databases)}", err=True)
-        sys.exit(Exit.REFUSED)
+        raise Rejected(f"{name} is not among {', '.join(databases)}")
     return databases[name.lower()]
-
-
-def _say_nobody(survey: Survey) -> None:
-    for answer in survey.answers:
-        echo(f"samyama cluster: {answer.error}", err=True)
-    echo("samyama cluster: no node answers; addresses are those of HTTP (listen.http)", err=True)
 
 
 def _console() -> Console:

@@ -3,34 +3,37 @@
 from __future__ import annotations
 
 import sys
-import time
 
 import click
 
 from samyama._base.exit_codes import Exit
-from samyama._cli.addresses import HTTP_DEFAULT, cluster_options
-from samyama._cli.members import failures
+from samyama._cli.connection import (
+    cluster_options,
+    current_login,
+    http_addresses,
+)
 from samyama._cli.output import echo
-from samyama._ops.cluster.client import NodeUnreachable, Refused, fetch_status, rebuild_copy
+from samyama._client.admin import Admin
+from samyama._client.retry import Poll
 from samyama._ops.cluster.databases import obstacles_to_stop
 from samyama._ops.cluster.survey import Survey, take_survey
+from samyama.errors import Rejected, Unreachable
 
 __all__ = ["can_stop", "rebuild"]
-
-_PAUSE_S = 0.2
 
 
 def _find(node: str, addresses: tuple[str, ...]) -> tuple[Survey, int]:
     """Ask all members, and return their answers with the id of ``node``, which is an id or an HTTP address."""
     if not node.isdigit() and ":" not in node:
         raise click.UsageError(f"a node is an id or an address HOST:PORT; {node} is neither")
-    survey = take_survey((addresses or (HTTP_DEFAULT,)) if node.isdigit() else (node, *addresses))
-    if survey.newest is None:
-        raise NodeUnreachable("; ".join(str(answer.error) for answer in survey.answers))
-    id = int(node) if node.isdigit() else fetch_status(node).id
-    known = [member.id for member in survey.newest.members]
+    survey = take_survey(
+        (http_addresses(addresses)) if node.isdigit() else (node, *addresses), current_login()
+    )
+    newest = survey.require_response()
+    id = int(node) if node.isdigit() else Admin(node, current_login()).status().id
+    known = [member.id for member in newest.members]
     if id not in known:
-        raise Refused(f"there is no node {id}; members are {', '.join(map(str, known))}")
+        raise Rejected(f"there is no node {id}; members are {', '.join(map(str, known))}")
     return survey, id
 
 
@@ -54,14 +57,11 @@ def can_stop(node: str, addresses: tuple[str, ...], wait_s: float, allow_downtim
     \b
     Example: samyama cluster can-stop 2 --wait 300 10.0.0.1:7474
     """
-    deadline = time.monotonic() + wait_s
-    while True:
-        with failures():
-            survey, id = _find(node, addresses)
+    for _ in Poll(wait_s):
+        survey, id = _find(node, addresses)
         obstacles = obstacles_to_stop(survey, id)
-        if all(one.is_permanent for one in obstacles) or time.monotonic() > deadline:
+        if all(one.is_permanent for one in obstacles):
             break
-        time.sleep(_PAUSE_S)
     is_possible = all(one.is_permanent and allow_downtime for one in obstacles)
     echo(f"node {id} {'can' if is_possible else 'cannot'} be stopped now")
     for one in obstacles:
@@ -86,27 +86,25 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
     \b
     Example: samyama cluster rebuild films 2 10.0.0.1:7474
     """
-    name, deadline = database.lower(), time.monotonic() + timeout_s
-    with failures():
-        survey, id = _find(node, addresses)
-        http = survey.addresses.get(id)
-        if http is None:
-            raise NodeUnreachable(f"node {id} does not answer")
-        rebuild_copy(http, name)
-        said = ""
-        while (doing := _progress(http, name)) is not None:
-            if doing != said:
-                echo(said := doing, err=True)
-            if time.monotonic() > deadline:
-                echo(f"not done within {timeout_s:g} s: see `samyama cluster status`", err=True)
-                sys.exit(Exit.NO)
-            time.sleep(_PAUSE_S)
-    echo(f"the copy of {name} on node {id} is no longer quarantined")
+    name = database.lower()
+    survey, id = _find(node, addresses)
+    http = survey.addresses.get(id)
+    if http is None:
+        raise Unreachable(f"node {id} does not answer")
+    Admin(http, current_login()).rebuild_replica(name)
+    printed = ""
+    for _ in Poll(timeout_s):
+        if (step := _progress(http, name)) is None:
+            echo(f"the copy of {name} on node {id} is no longer quarantined")
+            return
+        if step != printed:
+            echo(printed := step, err=True)
+    raise TimeoutError(f"not done within {timeout_s:g} s: see `samyama cluster status`")
 
 
 def _progress(http: str, name: str) -> str | None:
     """Return what a node is doing to replace its copy, or None if it is done."""
-    status = fetch_status(http)
+    status = Admin(http, current_login()).status()
     listed = next((one for one in status.listed if one.name == name), None)
     if listed is None or listed.state == "online":
         return None

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-import sys
 from pathlib import Path
-from typing import NoReturn
 
 import click
 
-from samyama._base.exit_codes import Exit
 from samyama._cli.output import echo
 
 __all__ = ["create", "renew"]
@@ -39,13 +36,10 @@ def create(directory: Path, nodes: str, days: int) -> None:
     \b
     Example: samyama cluster create ./people --nodes db1.example.org,db2.example.org,db3.example.org
     """
-    from samyama._ops.cluster.creation import CannotCreate, create_cluster
+    from samyama._ops.cluster.creation import create_cluster
 
     hosts = [host.strip() for host in nodes.split(",")]
-    try:
-        made = create_cluster(directory, hosts, days)
-    except CannotCreate as error:
-        _refuse(error)
+    made = create_cluster(directory, hosts, days)
     echo(f"{directory} is complete. Copy each directory to its machine, and start the node in it:")
     for node, host in zip(made, hosts, strict=True):
         echo(f"  {node} to {host}, there: cd {node.name} && samyama server")
@@ -70,17 +64,9 @@ def renew(directory: Path, days: int) -> None:
     \b
     Example: samyama cluster renew ./people
     """
-    from samyama._ops.cluster.creation import CERTIFICATE, KEY, CannotCreate, renew_certificates
+    from samyama._ops.cluster.creation import CERTIFICATE, KEY, renew_certificates
 
-    try:
-        renewed = renew_certificates(directory, days)
-    except CannotCreate as error:
-        _refuse(error)
+    renewed = renew_certificates(directory, days)
     echo(f"New certificates for {days} days. Copy them over the old ones:")
     for node, host in renewed:
         echo(f"  {node}/{CERTIFICATE} and {node}/{KEY} to {host}")
-
-
-def _refuse(error: Exception) -> NoReturn:
-    echo(f"samyama cluster: {error}", err=True)
-    sys.exit(Exit.REFUSED)

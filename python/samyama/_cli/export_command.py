@@ -7,13 +7,14 @@ from pathlib import Path
 
 import click
 
-from samyama._cli.addresses import ca_option
+from samyama._cli.connection import (
+    server_options,
+)
 from samyama._cli.logical_backup import (
     open_session,
     path_option,
     program_name,
-    reporting_errors,
-    source_argument,
+    writing_to,
 )
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
@@ -23,14 +24,13 @@ __all__ = ["command"]
 
 
 @click.command("export")
-@source_argument
+@server_options
 @path_option
 @click.option("--database", help="The database, if it is not the one with which a session begins.")
 @click.option(
     "--to", "target", type=click.Path(path_type=Path), required=True, help="A directory to be made."
 )
 @click.option("--json", "as_json", is_flag=True, help="One JSON object.")
-@ca_option
 def command(
     uri: str | None, path: str | None, database: str | None, target: Path, as_json: bool
 ) -> None:
@@ -46,7 +46,7 @@ def command(
 
     with (
         open_session(uri, path, database, read_only=True) as session,
-        reporting_errors(target),
+        writing_to(target),
         status_line("counting") as progress,
     ):
         manifest = export_tables(session, target, program_name(), progress)

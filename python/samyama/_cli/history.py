@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator
 from typing import Any
 
 import click
 
-from samyama._cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option
-from samyama._cli.backup import BACKUP_TIMEOUT_S, cluster_at, moment, reporting_errors, store_at
-from samyama._cli.credentials import credentials_options
+from samyama._cli.backup import moment, store_at
+from samyama._cli.connection import (
+    DEFAULT_URI,
+    URI_VARIABLE,
+    check_local,
+    connect,
+    login_options,
+)
 from samyama._cli.output import echo
 from samyama._client.convert.json_values import encode_json
 from samyama._client.convert.literals import display
-from samyama._client.session import Session
-from samyama._ops.cluster.client import DEFAULT_DATABASE
+from samyama._client.session import Transaction
+from samyama._client.status import DEFAULT_DATABASE
 from samyama._transfer.archive import Archive, Until
 from samyama._transfer.archive.layout import time_of
 
@@ -32,11 +36,11 @@ _QUERY = """CALL samyama.history.transactions($after)
 
 @click.command()
 @click.argument("source", required=False, envvar=URI_VARIABLE)
-@credentials_options
+@login_options
 @click.option("--database", default=DEFAULT_DATABASE, show_default=True)
 @click.option("--since", callback=moment, help="From this transaction or time on.")
 @click.option("--until", callback=moment, help="Before this transaction or time.")
-@click.option("--by", "user", help="Only those that ran as this user.")
+@click.option("--by", help="Only those that ran as this user.")
 @click.option(
     "--min-deleted",
     "deleted",
@@ -52,13 +56,12 @@ _QUERY = """CALL samyama.history.transactions($after)
     help="Only the newest this many.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print a line of JSON for each.")
-@ca_option
 def command(
     source: str | None,
     database: str,
     since: Until | None,
     until: Until | None,
-    user: str | None,
+    by: str | None,
     deleted: int,
     limit: int,
     as_json: bool,
@@ -73,24 +76,24 @@ def command(
       samyama history neo4j://127.0.0.1:7687 --database films --min-deleted 100
       samyama history /mnt/archive --database films --since 2026-12-29T14:00:00Z
     """
-    source, until = source or URI_DEFAULT, until or Until()
-    with reporting_errors("history"):
-        if source.startswith(("bolt", "neo4j")) and "://" in source:
-            filters = {"user": user, "deleted": deleted, "limit": limit}
-            with cluster_at(source, "history", BACKUP_TIMEOUT_S).session(database) as session:
-                rows = list(_of_cluster(session, since or Until(), until, filters))
-        else:
-            archive = Archive(store_at(source), lambda _: None)
-            all = archive.transactions(database.lower(), since, until)
-            wanted = (
-                row
-                for row in all
-                if row["nodesDeleted"] + row["relationshipsDeleted"] >= deleted
-                and user in (None, row["executingUser"])
-            )
-            rows = list(itertools.islice(wanted, limit))
-            for note in archive.notes:
-                echo(f"Warning: {note}", err=True)
+    source, until = source or DEFAULT_URI, until or Until()
+    if source.startswith(("bolt", "neo4j")) and "://" in source:
+        filters = {"user": by, "deleted": deleted, "limit": limit}
+        with connect(source).session(database=database) as session:
+            rows = session.execute_read(_of_cluster, since or Until(), until, filters)
+    else:
+        check_local()
+        archive = Archive(store_at(source), lambda _: None)
+        all = archive.transactions(database.lower(), since, until)
+        wanted = (
+            row
+            for row in all
+            if row["nodesDeleted"] + row["relationshipsDeleted"] >= deleted
+            and by in (None, row["executingUser"])
+        )
+        rows = list(itertools.islice(wanted, limit))
+        for note in archive.notes:
+            echo(f"Warning: {note}", err=True)
     if as_json:
         for row in reversed(rows):
             echo(encode_json(dict(sorted(row.items()))))
@@ -101,14 +104,14 @@ def command(
 
 
 def _of_cluster(
-    session: Session, since: Until, until: Until, filters: dict[str, Any]
-) -> Iterator[dict[str, Any]]:
+    transaction: Transaction, since: Until, until: Until, filters: dict[str, Any]
+) -> list[dict[str, Any]]:
     times = {
         name: None if one.time_us is None else time_of(one.time_us)
         for name, one in (("since", since), ("until", until))
     }
     parameters = filters | times | {"after": (since.number or 1) - 1, "before": until.number}
-    return (record.data() for record in session.run(_QUERY, parameters))
+    return transaction.run(_QUERY, parameters).data()
 
 
 def _print_table(rows: list[dict[str, Any]]) -> None:

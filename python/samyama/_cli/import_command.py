@@ -3,30 +3,27 @@
 from __future__ import annotations
 
 import json
-import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from collections.abc import Callable
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 import click
 from click.core import ParameterSource
 
-from samyama._base.exit_codes import Exit
-from samyama._cli.addresses import ca_option
-from samyama._cli.credentials import credentials_options
+from samyama._cli.connection import (
+    check_local,
+    connect,
+    login_options,
+)
+from samyama._cli.failures import on_failure
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._cli.requirements import require_pyarrow
-from samyama._client.remote import Address
-from samyama._ops.cluster.client import NodeUnreachable, Refused
-from samyama._ops.cluster.seeding import Unfinished
-from samyama._transfer.importer.header import BadInput
 from samyama._transfer.importer.rejects import Rejects
 from samyama._transfer.importer.targets import NewDatabase, NewDirectory
-from samyama.errors import SamyamaError
 
 __all__ = ["command"]
 
@@ -105,8 +102,7 @@ def _switch(name: str, help: str) -> Callable[[Any], Any]:
     "--timeout-s", type=click.IntRange(1), default=3600, help="How long to wait for the members."
 )
 @click.option("--json", "as_json", is_flag=True, help="One JSON object.")
-@credentials_options
-@ca_option
+@login_options
 def command(
     nodes: tuple[str, ...],
     relationships: tuple[str, ...],
@@ -140,7 +136,7 @@ def command(
     rejects = Rejects(rejects_file, bad_tolerance, [kind for kind, is_on in skips.items() if is_on])
     dialect = Dialect(**csv)
     with (
-        _reporting_errors(),
+        on_failure("Nothing was imported."),
         status_line("reading the headers") as progress,
         closing(rejects),
         tempfile.TemporaryFile() as records,
@@ -190,24 +186,6 @@ def _target(to: str, database: str | None, timeout_s: int) -> NewDatabase | NewD
             "give --to a URI together with --database, or a directory without it"
         )
     if database is None:
+        check_local()
         return NewDirectory(Path(to))
-    try:
-        Address.parse(to)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
-    return NewDatabase(to, database, timeout_s)
-
-
-@contextmanager
-def _reporting_errors() -> Iterator[None]:
-    """Print an expected error, and exit with its code."""
-    try:
-        yield
-    except Unfinished as error:
-        echo(f"samyama import: {error}", err=True)
-        sys.exit(Exit.UNKNOWN)
-    except (BadInput, NodeUnreachable, Refused, SamyamaError, OSError) as error:
-        echo(f"samyama import: {error}\nNothing was imported.", err=True)
-        if isinstance(error, NodeUnreachable | ConnectionError):
-            sys.exit(Exit.UNREACHABLE)
-        sys.exit(Exit.NO if isinstance(error, BadInput) else Exit.REFUSED)
+    return NewDatabase(connect(to, timeout_s), database, timeout_s)

@@ -8,17 +8,23 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import click
 from rich.progress import Progress
 
 from samyama._base.directory import create_private, make_private_directory, sync_directory
 from samyama._base.exit_codes import Exit
-from samyama._cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option, is_by_default
-from samyama._cli.credentials import credentials_options
+from samyama._cli.connection import (
+    check_local,
+    connect,
+    server_options,
+)
 from samyama._cli.output import echo
 from samyama._cli.terminal import Console
+from samyama._client.base import BaseDatabase
+from samyama._client.database import Database, open_lost_member
+from samyama.errors import Rejected
 
 if TYPE_CHECKING:
     from samyama._client.session import Session
@@ -30,19 +36,10 @@ __all__ = [
     "open_session",
     "path_option",
     "program_name",
-    "reporting_errors",
+    "writing_to",
     "restore_file",
-    "source_argument",
     "write_file",
 ]
-
-F = TypeVar("F", bound=Callable[..., Any])
-
-
-def source_argument(function: F) -> F:
-    """Add the URI of a server to a command, with the credentials."""
-    function = credentials_options(function)
-    return click.argument("uri", required=False, envvar=URI_VARIABLE)(function)
 
 
 path_option = click.option(
@@ -65,7 +62,7 @@ def write_file(
             err=True,
         )
     opened = open_session(uri, path, database, read_only=True, rescue=rescue)
-    with opened as session, reporting_errors(target):
+    with opened as session, writing_to(target):
         with export_graph(session, program_name()) as export, _progress(export.contents) as note:
             contents = BackupFile(target).write(export.head, note(export.records()))
         echo(f"{target}: {_words(contents)}, log index {export.head.index}")
@@ -99,7 +96,7 @@ def restore_file(file: Path, target: str, database: str | None) -> None:
 
 
 @click.command()
-@source_argument
+@server_options
 @path_option
 @click.option("--database", help="The database, if it is not the one with which a session begins.")
 @click.option(
@@ -116,7 +113,6 @@ def restore_file(file: Path, target: str, database: str | None) -> None:
     type=click.Path(dir_okay=False, path_type=Path),
     help="The file to write (default: standard output); it must not exist.",
 )
-@ca_option
 def dump(
     uri: str | None, path: str | None, database: str | None, format_: str, target: Path | None
 ) -> None:
@@ -137,7 +133,7 @@ def dump(
 
     with (
         open_session(uri, path, database, read_only=True) as session,
-        reporting_errors(target),
+        writing_to(target),
         export_graph(session, program_name()) as export,
         _progress(export.contents) as note,
         _output(target) as write,
@@ -202,7 +198,7 @@ def _load(session: Session, source: Any, contents: Contents, target: str) -> Con
         nonlocal has_committed
         has_committed = True
 
-    with _progress(contents) as note, reporting_errors(Path(target)):
+    with _progress(contents) as note, writing_to(Path(target)):
         try:
             return load_graph(session, note(source.read()), note_commit)
         except NotEmpty as error:
@@ -235,56 +231,30 @@ def open_session(
     read_only: bool,
     rescue: bool = False,
 ) -> Iterator[Session]:
-    """Open a session on a server or on a directory. If that fails, print why and exit."""
-    from samyama._client.database import open, open_lost_member
-    from samyama._client.remote import Remote
-    from samyama.errors import SamyamaError
-
-    if path is not None and uri is not None and not is_by_default(uri):
-        raise click.UsageError("give a URI or --path, not both")
-    mode: Any = "READ" if read_only else "WRITE"
-    try:
-        if path is None:
-            source: Any = Remote(uri or URI_DEFAULT, program_name())
-        else:
-            source = open_lost_member(path) if rescue else open(path)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
-    except OSError as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.REFUSED if path is not None else Exit.UNREACHABLE)
-    except SamyamaError as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.REFUSED)
-    try:
-        yield source.session(database=database, default_access_mode=mode)
-    finally:
-        source.close()
+    """Open a session on a server or on a directory."""
+    source: BaseDatabase
+    if path is None:
+        source = connect(uri)
+    else:
+        check_local()
+        source = open_lost_member(path) if rescue else Database(path)
+    with source:
+        yield source.session(
+            database=database, default_access_mode="READ" if read_only else "WRITE"
+        )
 
 
 @contextmanager
-def reporting_errors(target: Path | None) -> Iterator[None]:
-    """Print errors of the database, the disk or the connection, and exit with the matching exit code."""
-    from samyama.errors import SamyamaError, TransientError
-
+def writing_to(target: Path | None) -> Iterator[None]:
+    """Name the target in disk errors, and reject values that it cannot represent."""
     try:
         yield
-    except BrokenPipeError:
-        raise  # The reader of standard output has gone away; click ends the program quietly.
-    except FileExistsError as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.WRONG_USE)
-    except (SamyamaError, ValueError, TypeError) as error:
-        echo(f"samyama: {error}", err=True)
-        if isinstance(error, TransientError):
-            echo(f"The command may succeed if you run it again ({error.code}).", err=True)
-        sys.exit(Exit.REFUSED)
-    except ConnectionError as error:
-        echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.UNKNOWN)
+    except (ValueError, TypeError) as error:
+        raise Rejected(str(error)) from None
     except OSError as error:
-        echo(f"samyama: {target or 'standard output'}: {error.strerror or error}", err=True)
-        sys.exit(Exit.REFUSED)
+        if error.strerror:
+            error.filename = target or "standard output"
+        raise
 
 
 @contextmanager

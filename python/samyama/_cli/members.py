@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeVar
@@ -11,21 +10,23 @@ import click
 from rich.progress import BarColumn, TextColumn, TimeElapsedColumn
 from rich.progress import Progress as Bar
 
-from samyama._base.exit_codes import Exit
-from samyama._cli.addresses import HTTP_DEFAULT, cluster_options
+from samyama._cli.connection import (
+    cluster_options,
+    current_login,
+    http_addresses,
+)
 from samyama._cli.output import echo
 from samyama._cli.terminal import Console
 from samyama._ops.cluster.change import (
-    ChangeFailed,
     Members,
     Progress,
     Tell,
     add_member,
     remove_member,
 )
-from samyama._ops.cluster.client import NodeUnreachable, NotNow, Refused
+from samyama.errors import Unavailable
 
-__all__ = ["add", "failures", "remove", "replace"]
+__all__ = ["add", "remove", "replace"]
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -55,8 +56,8 @@ def add(new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     \b
     Example: samyama cluster add 10.0.0.4:7474 10.0.0.1:7474
     """
-    with failures(), _progress() as tell:
-        members = Members(addresses or (HTTP_DEFAULT,), timeout_s, tell)
+    with _progress() as tell:
+        members = Members(http_addresses(addresses), current_login(), timeout_s, tell)
         node = add_member(members, new)
     _say(members, f"node {node.id} is a member and votes")
 
@@ -74,8 +75,8 @@ def replace(old: int, new: str, addresses: tuple[str, ...], timeout_s: float) ->
     \b
     Example: samyama cluster replace 3 10.0.0.4:7474 10.0.0.1:7474
     """
-    with failures(), _progress() as tell:
-        members = Members(addresses or (HTTP_DEFAULT,), timeout_s, tell)
+    with _progress() as tell:
+        members = Members(http_addresses(addresses), current_login(), timeout_s, tell)
         node = add_member(members, new, instead_of=old)
     _say(members, f"node {node.id} is a member and votes; node {old} is none any more")
 
@@ -94,28 +95,10 @@ def remove(id: int, addresses: tuple[str, ...], timeout_s: float) -> None:
     \b
     Example: samyama cluster remove 3 10.0.0.1:7474
     """
-    with failures(), _progress() as tell:
-        members = Members(addresses or (HTTP_DEFAULT,), timeout_s, tell)
+    with _progress() as tell:
+        members = Members(http_addresses(addresses), current_login(), timeout_s, tell)
         remove_member(members, id)
     _say(members, f"node {id} is no member any more: stop it if it runs")
-
-
-@contextmanager
-def failures() -> Iterator[None]:
-    """Turn a failed request to the cluster into a message and an exit code."""
-    try:
-        yield
-    except NodeUnreachable as error:
-        _end(f"{error}; addresses are those of HTTP (listen.http)", Exit.UNREACHABLE)
-    except Refused as error:
-        _end(str(error), Exit.REFUSED)
-    except (ChangeFailed, NotNow) as error:
-        _end(str(error), Exit.NO)
-
-
-def _end(why: str, code: Exit) -> None:
-    echo(f"samyama cluster: {why}", err=True)
-    sys.exit(code)
 
 
 @contextmanager
@@ -174,7 +157,7 @@ def _say(members: Members, what: str) -> None:
     echo(what)
     try:
         _, leader = members.survey()
-    except (NotNow, NodeUnreachable):
+    except Unavailable:
         return
     voters = [str(member.id) for member in leader.members if member.voter]
     count = len(voters)

@@ -14,11 +14,15 @@ from typing import Any
 import click
 
 from samyama._base.exit_codes import Exit
+from samyama._cli.connection import (
+    connect,
+    reject_options,
+)
+from samyama._cli.failures import on_failure
 from samyama._cli.migrate_options import (
     check_target,
     choice_options,
     choices_of,
-    refuse_given,
     source_of,
     source_options,
     target_options,
@@ -26,14 +30,11 @@ from samyama._cli.migrate_options import (
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._client.database import Database
-from samyama._ops.cluster.client import NodeUnreachable, Refused
-from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.migrate.check import check_files, check_source, compare
 from samyama._transfer.migrate.comparison import Digest, Sum
 from samyama._transfer.migrate.endpoint import TARGET, Endpoint
-from samyama._transfer.migrate.findings import CannotMigrate, has_problems
+from samyama._transfer.migrate.findings import has_problems
 from samyama._transfer.migrate.migration import Migration
-from samyama.errors import SamyamaError
 
 __all__ = ["command"]
 
@@ -84,7 +85,7 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
     if len(uris) > 1:
         raise click.UsageError("give at most one URI")
     if not uris:
-        refuse_given((*options, "skip_graph"), "needs the URI of a source")
+        reject_options((*options, "skip_graph"), "needs the URI of a source")
     source = source_of(uris[0], options) if uris else None
     choices = choices_of(options)
     try:
@@ -92,7 +93,7 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     if source is not None:
-        with _reporting_errors(), status_line("reading the schema") as progress:
+        with _interruptible(), status_line("reading the schema") as progress:
             recent, found = check_source(source, choices, progress, reads_graph=not skip_graph)
         queries, findings = queries + recent, findings + found
     if as_json:
@@ -128,8 +129,9 @@ def copy_command(
     """
     check_target(to, database)
     source, choices = source_of(uri, options), choices_of(options)
-    with _reporting_errors("Nothing was migrated."):
-        migration = Migration(source, to, database, choices, timeout_s)
+    with _interruptible(), on_failure("Nothing was migrated."):
+        target = Path(to) if database is None else connect(to, timeout_s)
+        migration = Migration(source, target, database, choices, timeout_s)
         plan = migration.plan
         for finding in sorted(plan.findings, key=lambda one: one.is_problem):
             echo(str(finding), err=True)
@@ -172,11 +174,11 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
     if database is None and not Path(to, "IDENTITY").is_file():
         raise click.UsageError(f"{to} is no data directory")
     source = source_of(uri, options)
-    with _reporting_errors(), status_line("comparing") as progress, ExitStack() as stack:
+    with _interruptible(), status_line("comparing") as progress, ExitStack() as stack:
         if database is None:
-            target = Endpoint.embedded(TARGET, stack.enter_context(Database(to)))
+            target = Endpoint(TARGET, stack.enter_context(Database(to)))
         else:
-            target = Endpoint.remote(TARGET, to, database)
+            target = Endpoint(TARGET, connect(to), database)
         digest, found = compare(source, target, progress)
     if as_json:
         echo(json.dumps(_comparison_json(digest, found)))
@@ -205,11 +207,8 @@ def _comparison_json(digest: Digest, found: list[str]) -> dict[str, Any]:
 
 
 @contextmanager
-def _reporting_errors(*consequence: str) -> Iterator[None]:
-    """Print an expected error, and exit with its code.
-
-    SIGTERM and SIGHUP act as Ctrl-C does, so that nothing is left behind. Under ``nohup``, SIGHUP stays ignored.
-    """
+def _interruptible() -> Iterator[None]:
+    """Treat SIGTERM and SIGHUP like Ctrl-C, so that cleanup runs. Under ``nohup``, SIGHUP stays ignored."""
     handlers = {
         number: signal.signal(number, signal.default_int_handler)
         for number in (signal.SIGTERM, signal.SIGHUP)
@@ -217,23 +216,6 @@ def _reporting_errors(*consequence: str) -> Iterator[None]:
     }
     try:
         yield
-    except Unfinished as error:
-        echo(f"samyama migrate: {error}", err=True)
-        sys.exit(Exit.UNKNOWN)
-    except (
-        CannotMigrate,
-        KeyboardInterrupt,
-        NodeUnreachable,
-        Refused,
-        SamyamaError,
-        OSError,
-    ) as error:
-        lines = [str(error) or "interrupted", *getattr(error, "__notes__", ()), *consequence]
-        echo("samyama migrate: " + "\n".join(lines), err=True)
-        if isinstance(error, NodeUnreachable | ConnectionError):
-            sys.exit(Exit.UNREACHABLE)
-        is_no = isinstance(error, CannotMigrate | KeyboardInterrupt | TimeoutError)
-        sys.exit(Exit.NO if is_no else Exit.REFUSED)
     finally:
         for number, handler in handlers.items():
             signal.signal(number, handler)

@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 import os
-import sys
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
-from click.core import ParameterSource
 
-from samyama._cli.addresses import ca_option
-from samyama._cli.credentials import credentials_options
-from samyama._client.credentials import USER_DEFAULT, Credentials
-from samyama._client.remote import Address, Logon
+from samyama._cli.connection import (
+    login_options,
+    read_password,
+    reject_options,
+)
+from samyama._client.address import Address
+from samyama._client.client import Client
+from samyama._client.login import DEFAULT_USER, Login
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama._transfer.migrate.plan import Choices
 
@@ -22,7 +24,6 @@ __all__ = [
     "check_target",
     "choice_options",
     "choices_of",
-    "refuse_given",
     "source_of",
     "source_options",
     "target_options",
@@ -48,7 +49,7 @@ source_options: Callable[[Any], Any] = _options(
     click.option("--source-database", help="The database of Neo4j (default: the home database)."),
     click.option(
         "--source-user",
-        help=f"Log on to Neo4j as this user (default: {USER_VARIABLE}, or else {USER_DEFAULT}).",
+        help=f"Log on to Neo4j as this user (default: {USER_VARIABLE}, or else {DEFAULT_USER}).",
     ),
     click.option(
         "--source-password-file",
@@ -76,17 +77,8 @@ choice_options: Callable[[Any], Any] = _options(
 target_options: Callable[[Any], Any] = _options(
     click.option("--to", required=True, help="Samyama: a data directory, or the URI of a server."),
     click.option("--database", help="With a URI: the name of the database in Samyama."),
-    credentials_options,
-    ca_option,
+    login_options,
 )
-
-
-def refuse_given(names: tuple[str, ...], reason: str) -> None:
-    """Raise UsageError if the command line has one of these options, which would have no effect."""
-    context = click.get_current_context()
-    for name in names:
-        if context.get_parameter_source(name) is ParameterSource.COMMANDLINE:
-            raise click.UsageError(f"--{name.replace('_', '-')} {reason}")
 
 
 def _address(uri: str) -> Address:
@@ -102,36 +94,28 @@ def check_target(to: str, database: str | None) -> None:
             "give --to a URI together with --database, or a directory without it"
         )
     if database is None:
-        refuse_given(("user", "password_file", "ca", "timeout_s"), "needs a URI behind --to")
+        reject_options(("user", "password_file", "ca", "timeout_s"), "needs a URI behind --to")
     elif not _address(to).verify:
-        refuse_given(("ca",), "needs neo4j+s:// or bolt+s:// behind --to")
+        reject_options(("ca",), "needs neo4j+s:// or bolt+s:// behind --to")
 
 
 def choices_of(options: dict[str, Any]) -> Choices:
     if options["skip_roles"]:
-        refuse_given(("role_prefix",), "has no effect with --skip-roles")
+        reject_options(("role_prefix",), "has no effect with --skip-roles")
     return Choices(options["skip"], options["skip_roles"], options["role_prefix"] or "")
 
 
 def source_of(uri: str, options: dict[str, Any]) -> Endpoint:
     """Return the source. It never gets the credentials of the target."""
     if not _address(uri).verify:
-        refuse_given(("source_ca",), "needs a source with neo4j+s:// or bolt+s://")
-    credentials = _credentials(options["source_user"], options["source_password_file"])
-    authority = options["source_ca"] and str(options["source_ca"])
-    logon = Logon(credentials, authority)
-    return Endpoint.remote(SOURCE, uri, options["source_database"], logon)
-
-
-def _credentials(user: str | None, file: Path | None) -> Credentials | None:
-    user = user or os.environ.get(USER_VARIABLE)
-    password = os.environ.get(PASSWORD_VARIABLE)
-    if file is not None:
-        password = file.read_text("utf-8").partition("\n")[0].rstrip("\r")
-    elif password is None and user is not None:
-        if not sys.stderr.isatty():
-            raise click.UsageError(
-                f"there is no password for {user}: set {PASSWORD_VARIABLE} or give --source-password-file"
-            )
-        password = click.prompt(f"Password of {user} in Neo4j", hide_input=True, err=True)
-    return None if password is None else Credentials(user or USER_DEFAULT, password)
+        reject_options(("source_ca",), "needs a source with neo4j+s:// or bolt+s://")
+    user = options["source_user"] or os.environ.get(USER_VARIABLE)
+    password = read_password(
+        user, options["source_password_file"], PASSWORD_VARIABLE, "--source-password-file"
+    )
+    auth = None if password is None else (user or DEFAULT_USER, password)
+    login = Login(auth, options["source_ca"] and str(options["source_ca"]))
+    client = click.get_current_context().with_resource(
+        Client(uri, login, program="samyama-migrate")
+    )
+    return Endpoint(SOURCE, client, options["source_database"])

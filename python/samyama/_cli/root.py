@@ -12,6 +12,7 @@ import click
 from samyama import _core
 from samyama._base.escaping import printable
 from samyama._base.exit_codes import Exit
+from samyama._cli.failures import describe, exit_code
 from samyama._cli.output import echo
 
 __all__ = ["main"]
@@ -55,33 +56,22 @@ class _Lazy(click.Group):
         return command
 
     def invoke(self, context: click.Context) -> Any:
-        """Escape the messages that click prints itself."""
+        """Run a command, and turn any exception into a message and an exit code."""
         try:
             return super().invoke(context)
         except click.UsageError as error:
             if printable(error.message) == error.message:
                 raise
             raise click.UsageError(printable(error.format_message()), error.ctx) from None
-
-    def main(self, *args: Any, **kwargs: Any) -> Any:
-        """Run the command as click does, and give unexpected exceptions an exit code of their own.
-
-        An error of the operating system, such as a file that may not be read or a full disk, exits
-        with ``REFUSED``. Any other exception is a bug.
-        """
-        try:
-            return super().main(*args, **kwargs)
-        except Exception as error:
-            if isinstance(error, OSError) and error.strerror:
-                what = f"{error.filename}: " if error.filename is not None else ""
-                echo(f"samyama: {what}{error.strerror}", err=True)
-                sys.exit(Exit.REFUSED)
-            echo(traceback.format_exc(), err=True, nl=False)
-            echo(
-                "samyama: this is a bug; please report it with the lines above and the command",
-                err=True,
-            )
-            sys.exit(Exit.BUG)
+        except (click.ClickException, click.Abort, click.exceptions.Exit, BrokenPipeError):
+            raise
+        except (Exception, KeyboardInterrupt) as error:
+            code, message = exit_code(error), describe(error)
+            if code is Exit.BUG:
+                echo(traceback.format_exc(), err=True, nl=False)
+                message = "this is a bug; please report it with the lines above and the command"
+            echo(f"samyama {context.invoked_subcommand}: {message}", err=True)
+            sys.exit(code)
 
 
 @click.group(cls=_Lazy, context_settings={"help_option_names": ["-h", "--help"]})

@@ -23,7 +23,7 @@ from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.own import OwnProcedures
 from samyama._engine.workers.compiler import CompilerPool
-from samyama._ops.cluster.joining import CannotJoin, resolve_join
+from samyama._ops.cluster.joining import resolve_join
 
 __all__ = ["command"]
 
@@ -116,9 +116,6 @@ def command(
     except ConfigError as error:
         echo(f"samyama server: {error}", err=True)
         sys.exit(Exit.WRONG_USE)
-    except CannotJoin as error:
-        echo(f"samyama server: {error}", err=True)
-        sys.exit(Exit.REFUSED)
     settings = with_absolute_paths(settings)
     # Importing this loads the engine, which most commands do not need.
     from samyama._cli.queued_stderr import queued_stderr

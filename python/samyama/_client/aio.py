@@ -20,7 +20,8 @@ from samyama._client.aio_results import AsyncResult, Worker
 from samyama._client.database import Database, LogLevel
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, EagerResult
-from samyama._client.session import AccessMode, Backoff, Query, Session, Transaction, access_mode_of
+from samyama._client.retry import DEFAULT_RETRY, Backoff
+from samyama._client.session import AccessMode, Query, Session, Transaction, access_mode_of
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.config.schema import Settings
 from samyama._engine.procedures.user_code import UserCode
@@ -541,7 +542,7 @@ class AsyncTransaction:
 
 async def _retried(work: Callable[[], Awaitable[T]]) -> T:
     """Await ``work()``, and again after a pause each time it raises a TransientError, until the retries are used up."""
-    backoff = Backoff()
+    backoff = Backoff(DEFAULT_RETRY)
     while True:
         try:
             return await work()

@@ -1,6 +1,6 @@
 """The protocol between a session and an engine, which runs in this process or behind a socket.
 
-Both kinds of engine have the same calls (``_core.Session`` and ``_core.Client``).
+Both kinds of engine have the same calls (``_core.Session`` and ``BoltBackend``).
 :class:`Conversation` adds the order of calls that Bolt demands:
 
 - The rows of an auto-commit statement are fetched before the next statement begins.
@@ -20,10 +20,10 @@ from samyama._client.results import Result
 if TYPE_CHECKING:
     from samyama._core import ArrowEncoder
 
-__all__ = ["Conversation", "Statements"]
+__all__ = ["Conversation", "Backend"]
 
 
-class Statements(Protocol):
+class Backend(Protocol):
     """Runs statements: a session of the engine in this process, or a connection to a server."""
 
     def begin(self, options: dict[str, Any] | None) -> None: ...
@@ -47,8 +47,8 @@ class Conversation:
     ``transaction`` identifies the explicit transaction from its start until it ends or fails, and is None otherwise.
     """
 
-    def __init__(self, statements: Statements, fetch_rows: int | None) -> None:
-        self._statements = statements
+    def __init__(self, backend: Backend, fetch_rows: int | None) -> None:
+        self._backend = backend
         self._fetch_rows = fetch_rows
         #: Results for which the engine may still hold rows. Weak references: nobody can read the
         #: rows of a result that no caller holds.
@@ -64,9 +64,9 @@ class Conversation:
     def begin(self, options: dict[str, Any]) -> None:
         self._make_room()
         try:
-            self._statements.begin(options)
-        except BaseException as error:
-            self._fail(error)
+            self._backend.begin(options)
+        except BaseException:
+            self._fail()
             raise
         self.transaction = object()
 
@@ -80,9 +80,9 @@ class Conversation:
             self._make_room()
         try:
             refuse_driver_values(parameters)
-            keys, qid = self._statements.run(query, parameters, options)
-        except BaseException as error:
-            self._fail(error)
+            keys, qid = self._backend.run(query, parameters, options)
+        except BaseException:
+            self._fail()
             raise
         result = Result(self, query, keys, qid, self._fetch_rows)
         # The engine executes a statement at its first pull. With the pull here, a write is done
@@ -96,14 +96,14 @@ class Conversation:
         self, qid: int, n: int | None, discard: bool, into: ArrowEncoder | None
     ) -> tuple[list[tuple[Any, ...]], dict[str, Any] | None]:
         try:
-            return self._statements.pull(qid, n, discard, into)
-        except BaseException as error:
-            self._fail(error)
+            return self._backend.pull(qid, n, discard, into)
+        except BaseException:
+            self._fail()
             raise
 
     def abandon(self, qid: int) -> None:
         """Tell the engine that nobody will read the remaining rows of a result. Never waits."""
-        self._statements.abandon(qid)
+        self._backend.abandon(qid)
 
     def commit(self) -> str:
         """Commit the transaction and return its bookmark."""
@@ -111,9 +111,9 @@ class Conversation:
             result._discard("the transaction has ended")
         self.transaction = None
         try:
-            return self._statements.commit()
-        except BaseException as error:
-            self._fail(error)
+            return self._backend.commit()
+        except BaseException:
+            self._fail()
             raise
 
     def rollback(self) -> None:
@@ -123,29 +123,25 @@ class Conversation:
         self.transaction = None
         is_streaming = bool(self._streaming())
         self._end_results("the transaction was rolled back")
-        try:
-            if is_streaming:
-                self._statements.reset()
-            else:
-                self._statements.rollback()
-        except ConnectionError:
-            # The connection is lost; the server rolls back its transaction by itself.
-            return
+        if is_streaming:
+            self._backend.reset()
+        else:
+            self._backend.rollback()
 
     def interrupt(self) -> None:
         """Tell the call that runs on another thread to end soon. That call fails, unless it has succeeded already."""
-        self._statements.interrupt()
+        self._backend.interrupt()
 
     def reset(self) -> None:
         """Discard all open results and roll back the open transaction."""
         self.transaction = None
         self._end_results("the session was reset")
-        self._statements.reset()
+        self._backend.reset()
 
     def close(self) -> None:
         self.transaction = None
         self._end_results("the session is closed")
-        self._statements.close()
+        self._backend.close()
 
     def _make_room(self) -> None:
         """Fetch the remaining rows of earlier results: the engine serves only one auto-commit result at a time."""
@@ -158,7 +154,7 @@ class Conversation:
         for result in self._streaming():
             result._end(why)
 
-    def _fail(self, error: BaseException) -> None:
+    def _fail(self) -> None:
         """End all results and reset the engine, which refuses every call after a failure until it is reset.
 
         After an exception of a signal handler the reset also reads the answer that is still on its
@@ -166,5 +162,4 @@ class Conversation:
         """
         self.transaction = None
         self._end_results("a statement of the session has failed since")
-        if not isinstance(error, ConnectionError):
-            self._statements.reset()
+        self._backend.reset()

@@ -11,18 +11,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Literal, TypeVar, overload
+from typing import Any, Literal
 from weakref import WeakSet
 
 import msgspec
 
 from samyama import _core
 from samyama._base.directory import check_not_foreign, node_id_of
-from samyama._client.parameters import merge_parameters
-from samyama._client.results import FETCH_ROWS, EagerResult, Result
-from samyama._client.session import AccessMode, Query, Session, Transaction, access_mode_of, retried
+from samyama._client.base import BaseDatabase
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.config.schema import Cluster, Listen, Log, Reads, Settings
 from samyama._engine.procedures import defined, host
@@ -31,7 +29,6 @@ from samyama._engine.procedures.user_code import InProcess, ThreadState, UserCod
 
 __all__ = ["Database", "open"]
 
-T = TypeVar("T")
 
 LogLevel = Literal["off", "error", "warn", "info", "debug", "trace"]
 
@@ -66,7 +63,7 @@ def open(
     return Database(path, settings=settings, log_level=log_level)
 
 
-class Database:
+class Database(BaseDatabase):
     """An embedded database, which several threads may use at once. As a context manager, it closes itself.
 
     Args:
@@ -125,12 +122,6 @@ class Database:
         except BaseException:
             self._procedures.close()
             raise
-
-    def __enter__(self) -> Database:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.close()
 
     def close(self) -> None:
         """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed.
@@ -204,165 +195,14 @@ class Database:
         self._procedures.replace(registered, self._node.define_procedures)
         self._registered.add(registered)
 
-    def session(
-        self,
-        *,
-        default_access_mode: AccessMode = "WRITE",
-        database: str | None = None,
-        impersonated_user: str | None = None,
-        fetch_size: int = FETCH_ROWS,
-    ) -> Session:
-        """Open a session, which runs one statement or transaction at a time.
-
-        Args:
-            default_access_mode: ``READ`` forbids writes in this session.
-            database: The name or alias of a database: one that CREATE DATABASE has made, ``neo4j`` or
-                ``system``. None means the home database. An unknown name fails at the first statement.
-            impersonated_user: The user on whose behalf statements run. They see and change only what this
-                user may see and change. None means no restriction.
-            fetch_size: How many rows a result fetches at a time; -1 fetches all at once.
-
-        Returns:
-            The session, for one thread at a time. Close it, or use it as a context manager.
-
-        Raises:
-            ValueError: ``default_access_mode`` or ``fetch_size`` is invalid.
-            RuntimeError: The caller is a procedure or function that this database is calling.
-
-        Examples:
-            >>> _ = db.execute("CREATE DATABASE films WAIT")
-            >>> with db.session(database="films") as session:
-            ...     session.run("CREATE (:Film)").consume().database
-            'films'
-        """
+    def _backend(self) -> _core.Session:
         if self._thread_state.is_in_call:
-            # The calling statement holds one of a limited number of threads, and the new one would wait for another.
+            # The caller holds one of a limited number of threads, and the new statement would wait for another.
             raise RuntimeError(
                 "a procedure or function cannot open a session of the database that calls it, because the two"
                 " statements could deadlock: make it a procedure, and use context.run"
             )
-        return Session(
-            self._node.session(),
-            default_access_mode=default_access_mode,
-            database=database,
-            impersonated_user=impersonated_user,
-            fetch_size=fetch_size,
-        )
-
-    def execute(
-        self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
-    ) -> Result:
-        """Run one statement in a transaction of its own, in the home database.
-
-        A write is committed when this returns. A statement that fails because of a conflict is not run
-        again. :meth:`execute_query` does that, and can choose another database.
-
-        Args:
-            query: The Cypher statement, as text or as a :class:`Query` with options.
-            parameters: Its parameters. Those whose names end in ``_`` must be passed here.
-            **named: Parameters by name, which take precedence.
-
-        Returns:
-            The result, whose rows are fetched as they are read.
-
-        Raises:
-            QueryError: The statement does not compile, or fails while it runs.
-            ConstraintError: The statement would violate a constraint.
-            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
-
-        Examples:
-            >>> with samyama.open() as db:
-            ...     for record in db.execute("UNWIND range(1, $n) AS i RETURN i * i AS square", n=3):
-            ...         print(record["square"])
-            1
-            4
-            9
-        """
-        return self.session().run(query, parameters, **named)
-
-    @overload
-    def execute_query(
-        self,
-        query_: str,
-        parameters_: Mapping[str, Any] | None = None,
-        routing_: Literal["w", "r"] = "w",
-        database_: str | None = None,
-        *,
-        result_transformer_: Callable[[Result], T],
-        **named: Any,
-    ) -> T: ...
-
-    @overload
-    def execute_query(
-        self,
-        query_: str,
-        parameters_: Mapping[str, Any] | None = None,
-        routing_: Literal["w", "r"] = "w",
-        database_: str | None = None,
-        **named: Any,
-    ) -> EagerResult: ...
-
-    def execute_query(
-        self,
-        query_: str,
-        parameters_: Mapping[str, Any] | None = None,
-        routing_: Literal["w", "r"] = "w",
-        database_: str | None = None,
-        *,
-        result_transformer_: Callable[[Result], Any] = Result.to_eager_result,
-        **named: Any,
-    ) -> Any:
-        """Run one statement in a transaction of its own, again if it meets conflicts, and return all its rows at once.
-
-        Args:
-            query_: The statement.
-            parameters_: Its parameters. Those passed by name take precedence. Parameters whose names end in
-                ``_`` must be passed here.
-            routing_: ``r`` forbids writes, and ``w`` allows them.
-            database_: As in :meth:`session`.
-            result_transformer_: Called with the :class:`Result`; what it returns is returned. A write is committed
-                before that, and stays if it raises.
-            **named: Parameters by name.
-
-        Returns:
-            The records, the summary and the column names, or the value of ``result_transformer_``.
-
-        Raises:
-            QueryError: The statement does not compile, or fails while it runs.
-            ConstraintError: The statement would violate a constraint.
-            TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
-            ValueError: ``routing_`` is neither ``r`` nor ``w``.
-            TransientError: The transaction still fails after 30 seconds of retries.
-
-        Examples:
-            >>> with samyama.open() as db:
-            ...     records, summary, keys = db.execute_query("RETURN $x AS x", x=1)
-            >>> records[0]["x"], keys
-            (1, ['x'])
-        """
-        mode = access_mode_of(routing_)
-        parameters = merge_parameters(parameters_, named)
-        with self.session(default_access_mode=mode, database=database_) as session:
-            # A write is committed when `run` returns, so an error of the transformer must not repeat it.
-            return result_transformer_(retried(lambda: session.run(query_, parameters)))
-
-    def begin(self, *, read_only: bool = False) -> Transaction:
-        """Begin a transaction of several statements, in the home database.
-
-        Args:
-            read_only: True forbids writes.
-
-        Returns:
-            The transaction. As a context manager it commits, or rolls back on an exception.
-
-        Examples:
-            >>> with db.begin() as tx:
-            ...     _ = tx.run("CREATE (:Person {name: 'Ada'})")
-            ...     tx.run("MATCH (p:Person) RETURN p.name").value()
-            ['Ada']
-        """
-        session = self.session(default_access_mode="READ" if read_only else "WRITE")
-        return session.begin_transaction()
+        return self._node.session()
 
 
 #: Peer address of all other members in `open_lost_member`. Nothing listens there, so no running

@@ -2,28 +2,21 @@
 
 from __future__ import annotations
 
-import logging
-import random
-import time
 from collections.abc import Callable, Mapping
 from types import TracebackType
 from typing import Any, Concatenate, Literal, ParamSpec, TypeVar
 
-from samyama._client.conversation import Conversation, Statements
+from samyama._client.conversation import Backend, Conversation
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, Result
-from samyama.errors import TransientError
+from samyama._client.retry import RetryPolicy
 
-__all__ = ["AccessMode", "Backoff", "Query", "Session", "Transaction", "access_mode_of", "retried"]
+__all__ = ["AccessMode", "Query", "Session", "Transaction", "access_mode_of"]
 
 P = ParamSpec("P")
 T = TypeVar("T")
 
 AccessMode = Literal["READ", "WRITE"]
-
-#: For how long a transaction that meets conflicts is run again, as in Neo4j's driver.
-_RETRY_TIME_S_MAX = 30.0
-_RETRY_PAUSE_S_FIRST, _RETRY_PAUSE_S_MAX = 0.002, 0.5
 
 
 class Query:
@@ -64,7 +57,8 @@ class Session:
 
     def __init__(
         self,
-        statements: Statements,
+        backend: Backend,
+        retry: RetryPolicy,
         *,
         default_access_mode: AccessMode = "WRITE",
         database: str | None = None,
@@ -75,8 +69,9 @@ class Session:
             raise ValueError(f"default_access_mode is READ or WRITE, not {default_access_mode!r}")
         if fetch_size < 1 and fetch_size != -1:
             raise ValueError(f"fetch_size is at least 1, or -1 for all rows, not {fetch_size}")
-        self._conversation = Conversation(statements, None if fetch_size == -1 else fetch_size)
+        self._conversation = Conversation(backend, None if fetch_size == -1 else fetch_size)
         self._read_only = default_access_mode == "READ"
+        self._retry = retry
         self._database = database
         self._impersonated_user = impersonated_user
 
@@ -203,7 +198,7 @@ class Session:
             with self._begin(read_only) as transaction:
                 return work(transaction, *args, **kwargs)
 
-        return retried(once)
+        return self._retry.call(once)
 
     def _begin(self, read_only: bool) -> Transaction:
         options = self._options(None, None)
@@ -351,33 +346,3 @@ def access_mode_of(routing: str) -> AccessMode:
     if routing not in ("r", "w"):
         raise ValueError(f"routing_ is 'r' or 'w', not {routing!r}")
     return "READ" if routing == "r" else "WRITE"
-
-
-class Backoff:
-    """Decides how long a transaction waits before it is run again, and when it is given up."""
-
-    def __init__(self) -> None:
-        self._deadline = time.monotonic() + _RETRY_TIME_S_MAX
-        self._pause_s = _RETRY_PAUSE_S_FIRST
-
-    def pause_s(self, error: TransientError) -> float:
-        """Return the seconds to wait after ``error``. Raise it if the time for retries is used up."""
-        pause_s, self._pause_s = self._pause_s, min(self._pause_s * 2, _RETRY_PAUSE_S_MAX)
-        if time.monotonic() + pause_s >= self._deadline:
-            raise error
-        if pause_s < self._pause_s == _RETRY_PAUSE_S_MAX:
-            logging.getLogger("samyama").warning(
-                "Retrying for up to %d s: %s", _RETRY_TIME_S_MAX, error
-            )
-        # The pause is random, so that two transactions that conflicted do not meet again.
-        return pause_s * random.uniform(0.5, 1.0)
-
-
-def retried(work: Callable[[], T]) -> T:
-    """Call ``work``, and again after a pause each time it raises a TransientError, until the retries are used up."""
-    backoff = Backoff()
-    while True:
-        try:
-            return work()
-        except TransientError as error:
-            time.sleep(backoff.pause_s(error))

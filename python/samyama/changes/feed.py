@@ -3,12 +3,11 @@
 from __future__ import annotations
 
 import itertools
-import logging
-import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from typing import Any, Protocol, TypeVar
 
+from samyama._client.retry import Backoff, RetryPolicy
 from samyama.changes.change import Change
 from samyama.changes.first_copy import CopyPosition, read_copy
 
@@ -19,7 +18,6 @@ T = TypeVar("T")
 BATCH_CHANGES_MAX = 2_000
 #: A request waits this long for a change. Then it is sent again, perhaps to another member.
 WAIT_MS = 5_000
-RETRY_PAUSE_S_FIRST, RETRY_PAUSE_S_MAX = 0.05, 2.0
 
 _QUERY = """CALL db.cdc.query($after, $selectors) YIELD id, txId, seq, metadata, event
     RETURN id, txId, seq, metadata, event LIMIT $limit"""
@@ -79,11 +77,10 @@ class ChangeFeed:
             database,
             [dict(one) for one in selectors],
         )
-        self._follow, self._retry_s = follow, retry_s
+        self._follow, self._backoff = follow, Backoff(RetryPolicy(retry_s))
         #: Store it to go on later. It is behind the last change that was handed out, and also moves past those that the
         #: selectors leave out.
         self.position = after
-        self._failing: tuple[float, float] | None = None
         if after in ("now", "earliest", "copy"):
             self.position = self._retried(self._first_position)
 
@@ -148,7 +145,8 @@ class ChangeFeed:
         with self._transaction({"samyama.as_of": at.tx_id}) as transaction:
             changes = read_copy(transaction, at)
             while batch := list(itertools.islice(changes, BATCH_CHANGES_MAX)):
-                self.position, self._failing = batch[-1].id, None
+                self.position = batch[-1].id
+                self._backoff.reset()
                 yield batch
         self.position = at.cursor
         yield []
@@ -171,20 +169,17 @@ class ChangeFeed:
     def _retried(self, work: Callable[[], T]) -> T:
         while True:
             try:
-                result, self._failing = work(), None
+                result = work()
+                self._backoff.reset()
                 return result
             except Exception as error:
                 self._pause_after(error)
 
     def _pause_after(self, error: Exception) -> None:
         """Raise an error that will not pass, or has lasted for too long."""
-        since, pause_s = self._failing or (time.monotonic(), RETRY_PAUSE_S_FIRST / 2)
-        if not _may_pass(error) or time.monotonic() > since + self._retry_s:
+        if not _may_pass(error):
             raise error
-        if pause_s < RETRY_PAUSE_S_MAX <= 2 * pause_s:
-            logging.getLogger("samyama").warning("The change feed tries again: %s", error)
-        self._failing = (since, min(2 * pause_s, RETRY_PAUSE_S_MAX))
-        time.sleep(self._failing[1])
+        self._backoff.wait(error)
 
 
 def _may_pass(error: Exception) -> bool:

@@ -3,22 +3,24 @@
 from __future__ import annotations
 
 import copy
-import time
 from collections import deque
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple, TypeVar
 
 import pyarrow as pa
 
+from samyama._client.address import Address
 from samyama._client.convert.arrow import Batches
-from samyama._client.session import Transaction
-from samyama.errors import ClientError
+from samyama._client.retry import Backoff, RetryPolicy
+from samyama._client.session import Session, Transaction
+from samyama.errors import ClientError, TransientError
 from samyama.tables.columns import Column, structural_column
 from samyama.tables.filters import Filter, condition
 from samyama.tables.selection import ALL_IDS, IdRange, Selection, schema_of
-from samyama.tables.server import PASSING, Server, pause
+from samyama.tables.server import Server
 from samyama.tables.statements import parameter_names, refuse_use
 
 __all__ = ["Partition", "TableReader"]
@@ -85,11 +87,11 @@ class TableReader:
         parameters: Mapping[str, Any] | None = None,
         as_of: int | None = None,
     ) -> None:
-        self._server = server
+        self._server, self._retry = server, RetryPolicy(server.retry_s)
         #: The entities whose ids are cut into ranges. None for a query that is read at once.
         self._entities = _entities(label, type, query, parameters or {})
         self._is_query = query is not None
-        self._members, self._database_id, self._scope, latest = server._retried(self._locate)
+        self._members, self._database_id, self._scope, latest = self._retry.call(self._locate)
         #: The number of the transaction that all partitions see.
         self.as_of: int = latest if as_of is None else as_of
         if query is None:
@@ -187,8 +189,13 @@ class TableReader:
                 return column
         raise ValueError(f"there is no column `{name}`; there are {self.schema.names}")
 
+    @contextmanager
+    def _session(self, uri: str | None = None) -> Iterator[Session]:
+        with self._server._client(uri) as client:
+            yield client.session(default_access_mode="READ", database=self._server.database)
+
     def _locate(self) -> tuple[tuple[str, ...], str, str, int]:
-        with self._server._session("READ") as session:
+        with self._session() as session:
             members = self._server._members(session)
             with session.begin_transaction({"samyama.read": "linearizable"}) as transaction:
                 [scope] = transaction.run(_READ_SCOPE).value()
@@ -207,11 +214,11 @@ class TableReader:
         The steps share a transaction while that lasts, because a member builds the past anew for each.
         """
         waiting, refusals = deque(steps), set()
-        deadline: float | None = None
+        backoff = Backoff(self._retry)
         while waiting:
             uri, has_advanced = self._members[member % len(self._members)], False
             try:
-                with self._server._session("READ", uri) as session:
+                with self._session(uri) as session:
                     transaction = session.begin_transaction({"samyama.as_of": self.as_of})
                     if transaction.run(_DATABASE_ID).value() != [self._database_id]:
                         raise ValueError("the name now stands for another database; read it anew")
@@ -222,20 +229,20 @@ class TableReader:
                                 "the user's privileges have changed; read the table again"
                             )
                         waiting.popleft()
-                        has_advanced, deadline = True, None
+                        has_advanced = True
+                        backoff.reset()
                         yield result
-            except PASSING as error:
-                deadline = deadline or time.monotonic() + self._server.retry_s
-                pause(error, deadline)
+            except TransientError as error:
+                backoff.wait(error)
             except ClientError as error:
-                if self._server._has_moved(error):
-                    deadline = deadline or time.monotonic() + self._server.retry_s
-                    pause(error, deadline)
-                    self._members = self._server._retried(self._locate)[0]
+                if error.code.endswith(".NotALeader") and Address.parse(self._server.uri).routed:
+                    backoff.wait(error)
+                    self._members = self._retry.call(self._locate)[0]
                 elif error.code.endswith(_OF_ONE_MEMBER):
                     refusals.add(uri)
-                    deadline = deadline or time.monotonic() + self._server.retry_s
-                    pause(error, 0 if refusals >= {*self._members} else deadline)
+                    if refusals >= {*self._members}:
+                        raise
+                    backoff.wait(error)
                 elif not has_advanced:
                     # Otherwise the transaction may only have timed out while the caller was busy.
                     raise

@@ -13,7 +13,6 @@ As long as that answer comes back, no key of the job has been forgotten. It is a
 
 from __future__ import annotations
 
-import itertools
 import uuid
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack
@@ -21,6 +20,7 @@ from typing import Any, Literal, TypeVar
 
 import pyarrow as pa
 
+from samyama._client.address import Address
 from samyama._client.session import Query, Session
 from samyama.errors import ClientError
 from samyama.tables.server import Server
@@ -146,8 +146,9 @@ class _Connection(ExitStack):
     def __init__(self, server: Server, members: tuple[str, ...]) -> None:
         super().__init__()
         self._server = server
-        self._uris = itertools.cycle([server.uri, *members])
-        self._session: Session | None = None
+        self._client = self.enter_context(server._client())
+        if self._client._pool.routed:
+            self._client._pool.add_servers(Address.parse(uri).servers[0] for uri in members)
 
     def run(self, text: str, key: str | None, **parameters: Any) -> list[Any]:
         """Return the rows of a statement."""
@@ -173,19 +174,8 @@ class _Connection(ExitStack):
         return self._retried(self._server._members)
 
     def _retried(self, work: Callable[[Session], T]) -> T:
-        def attempt() -> T:
-            try:
-                self._session = self._session or self.enter_context(
-                    self._server._session("WRITE", next(self._uris))
-                )
-                return work(self._session)
-            except Exception as error:
-                if self._server._is_passing(error):
-                    self._session = None
-                    self.close()
-                raise
-
-        return self._server._retried(attempt)
+        with self._client.session(database=self._server.database) as session:
+            return self._client._retry.call(lambda: work(session), idempotent=True)
 
 
 def _cut(batches: Iterable[Any], rows: int) -> Iterator[Any]:

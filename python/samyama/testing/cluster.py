@@ -13,13 +13,9 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from samyama._client.login import Login
+from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE, DatabaseStatus, NodeStatus
 from samyama._ops.cluster.change import Members, add_member, remove_member
-from samyama._ops.cluster.client import (
-    DEFAULT_DATABASE,
-    SYSTEM_DATABASE,
-    DatabaseStatus,
-    NodeStatus,
-)
 from samyama.testing.guard import Guard
 from samyama.testing.links import Links
 from samyama.testing.node import Node, wait_until
@@ -224,7 +220,7 @@ class Cluster:
         """
         node = self.start_spare(timeout_s)
         members = [member.http_url for member in self.nodes if member.alive and not member.paused]
-        add_member(Members(members, timeout_s), node.http_url, instead_of)
+        add_member(Members(members, Login.resolve(), timeout_s), node.http_url, instead_of)
         self.note_members()
         return node
 
@@ -243,7 +239,7 @@ class Cluster:
         """
         node = self.node(id)
         members = [member.http_url for member in self.nodes if member.alive and not member.paused]
-        remove_member(Members(members, timeout_s), id)
+        remove_member(Members(members, Login.resolve(), timeout_s), id)
         self.note_members()
         return node
 

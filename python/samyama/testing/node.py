@@ -12,13 +12,9 @@ from pathlib import Path
 from typing import TypeVar
 
 from samyama._base.exit_codes import Exit
-from samyama._ops.cluster.client import (
-    DEFAULT_DATABASE,
-    NodeStatus,
-    NodeUnreachable,
-    fetch_status,
-    fetch_text,
-)
+from samyama._client.admin import Admin
+from samyama._client.status import DEFAULT_DATABASE, NodeStatus
+from samyama.errors import SamyamaError, Unreachable
 from samyama.testing.guard import Guard
 
 __all__ = ["Node", "StartFailed", "Timeout", "wait_until"]
@@ -199,8 +195,8 @@ class Node:
         def ready() -> bool:
             self.check_alive()
             try:
-                return fetch_text(self.http_url, "/health/ready")[0] == 200
-            except NodeUnreachable:
+                return Admin(self.http_url).get("/health/ready")[0] == 200
+            except Unreachable:
                 return False
 
         wait_until(f"node {self.id} to be ready", ready, timeout_s)
@@ -283,9 +279,9 @@ class Node:
             database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Raises:
-            NodeUnreachable: The node does not answer.
+            Unreachable: The node does not answer.
         """
-        return fetch_status(self.http_url).about(database)
+        return Admin(self.http_url).status().about(database)
 
     def try_status(self, database: str = DEFAULT_DATABASE) -> NodeStatus | None:
         """Return what :meth:`status` does, or None if the node does not answer.
@@ -296,8 +292,8 @@ class Node:
         if not self.alive or self.paused:
             return None
         try:
-            return fetch_status(self.http_url, 1.0).about(database)
-        except NodeUnreachable:
+            return Admin(self.http_url).status(1.0).about(database)
+        except SamyamaError:
             return None
 
     def metrics(self, database: str = DEFAULT_DATABASE) -> dict[str, float]:
@@ -307,9 +303,9 @@ class Node:
             database: The database whose numbers are named without the label ``database``.
 
         Raises:
-            NodeUnreachable: The node does not answer.
+            Unreachable: The node does not answer.
         """
-        _, text = fetch_text(self.http_url, "/metrics")
+        _, text = Admin(self.http_url).get("/metrics")
         label = f'database="{database}"'
         table: dict[str, float] = {}
         for line in text.splitlines():

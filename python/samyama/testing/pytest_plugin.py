@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from samyama._base.escaping import quoted_name
+from samyama._client.client import connect
 
 if TYPE_CHECKING:
     import neo4j
@@ -86,16 +87,10 @@ def _make_whole(cluster: Cluster) -> None:
 
 
 def _make_empty(cluster: Cluster) -> None:
-    from samyama._client.remote import Remote
-
-    remote = Remote(cluster.uri, "samyama-testing")
-    try:
-        session = remote.session()
+    with connect(cluster.uri) as client, client.session() as session:
         session.run("MATCH (n) CALL (n) { DETACH DELETE n } IN TRANSACTIONS").consume()
         for name in session.run("SHOW CONSTRAINTS YIELD name RETURN name").value():
             session.run(f"DROP CONSTRAINT {quoted_name(name)}").consume()
         query = "SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name"
         for name in session.run(query).value():
             session.run(f"DROP INDEX {quoted_name(name)}").consume()
-    finally:
-        remote.close()

@@ -24,13 +24,13 @@ from tests.cluster.security.tenants import (
 from tests.support.command import samyama_command
 
 import samyama
-from samyama._client import credentials as _credentials
-from samyama._ops.cluster.client import Refused, open_copy
-from samyama._ops.cluster.remote import RemoteCluster
+from samyama._client.admin import Admin
+from samyama._client.login import PASSWORD_VARIABLE, USER_VARIABLE
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.backup import BackupDamaged
 from samyama._transfer.backup.cluster import BackupDirectory, Restore, create_backup
 from samyama._transfer.backup.cluster.graphs import check_checksums
+from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -93,14 +93,10 @@ def ask(node: Node, query: str, db: str = "system", user: str = "neo4j") -> list
     return wait_until(f"an answer to {query}", answer, 120).rows
 
 
-def remote(cluster: Cluster, timeout_s: float = 120) -> RemoteCluster:
-    return RemoteCluster(cluster.uri, "tests", timeout_s)
-
-
 @pytest.fixture(scope="module", autouse=True)
 def credentials() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
-        patch.setenv(_credentials.PASSWORD_VARIABLE, PASSWORD)
+        patch.setenv(PASSWORD_VARIABLE, PASSWORD)
         yield
 
 
@@ -183,18 +179,20 @@ def test_a_restore_goes_on_after_an_interruption_and_replaces_nothing(
             (f"CREATE USER eve SET PASSWORD '{PASSWORD}'", "DROP USER eve"),
         ):
             ask(node, change)
-            with pytest.raises(Refused, match="the cluster is not new"):
-                Restore(saved, remote(cluster), print).whole_cluster()
+            with pytest.raises(Rejected, match="the cluster is not new"):
+                Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
             ask(node, undo)
         for step in ("films: ", "users"):
             with pytest.raises(Unfinished, match="The same command goes on"):
-                Restore(saved, remote(cluster), interrupt_at(step)).whole_cluster()
+                Restore(
+                    saved, samyama.connect(cluster.uri), interrupt_at(step), 120
+                ).whole_cluster()
             with pytest.raises(BoltFailure, match="ReadOnly"):
                 ask(node, "CREATE ()", "neo4j")
             assert [row[0] for row in ask(node, "SHOW USERS")] == ["neo4j"]
             with_access = "SHOW PRIVILEGES YIELD action, role WHERE action = 'access' RETURN role"
             assert ask(node, with_access) == [["admin"]], "a token could read what is denied later"
-        Restore(saved, remote(cluster), print).whole_cluster()
+        Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
         assert [ask(node, query) for query in LISTS] == backup.lists
 
 
@@ -221,7 +219,9 @@ def test_a_database_is_restored_beside_the_present_one_and_hides_what_that_hides
     # The DENYs of a database are dropped with it, and come back with it, also to a role that has another name now.
     ask(node, "DROP DATABASE films CASCADE ALIASES WAIT")
     ask(node, "RENAME ROLE TO TO renamed")
-    Restore(BackupDirectory(backup.path), remote(source), print).database("films", "films")
+    Restore(BackupDirectory(backup.path), samyama.connect(source.uri), print, 120).database(
+        "films", "films"
+    )
     assert ask(node, query, "films", "ada") == [[["Film"], "Alien"]]
 
 
@@ -230,9 +230,9 @@ def test_a_graph_is_sent_to_the_member_that_will_keep_it(
 ) -> None:
     for name in ("first", "second"):
         said: list[str] = []
-        Restore(BackupDirectory(backup.path), remote(source), said.append).database(
-            "old.books", name
-        )
+        Restore(
+            BackupDirectory(backup.path), samyama.connect(source.uri), said.append, 120
+        ).database("old.books", name)
         [[keeper]] = [one.primaries for one in source.node(1).status().listed if one.name == name]
         assert f"{name}: 100% sent to {source.node(keeper).http}" in said
 
@@ -248,21 +248,17 @@ def test_a_stopped_database_has_the_writes_that_one_member_missed(
     for i in range(1, 31):
         ask(second, f"CREATE (:N {{i: {i}}})", "late")
     ask(second, "STOP DATABASE late WAIT")
-    with pytest.raises(Refused, match="any member may have its last writes"):
-        create_backup(
-            RemoteCluster(second.bolt_uri, "tests", 1), tmp_path / "early", ["late"], print
-        )
+    with pytest.raises(Unavailable, match="any member may have its last writes"):
+        create_backup(samyama.connect(second.bolt_uri), tmp_path / "early", ["late"], print, 1)
     assert list(tmp_path.iterdir()) == []
     source.start()
 
     def last_entry(node: Node) -> Any:
         [group] = [one.group for one in second.status().listed if one.name == "late"]
-        with open_copy(node.http, "late", group, 120) as copy:
+        with Admin(node.http).open_replica("late", group, 120) as copy:
             return copy and copy.last_entry
 
-    saved = create_backup(
-        RemoteCluster(first.bolt_uri, "tests", 120), tmp_path / "b", ["late"], print
-    )
+    saved = create_backup(samyama.connect(first.bolt_uri), tmp_path / "b", ["late"], print, 120)
     assert last_entry(first) < last_entry(second), "the member that is asked first is not behind"
     assert (saved.databases, saved.graphs["late"].nodes) == (["late"], 31)
     assert (
@@ -288,19 +284,24 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
     )
     administer(node, "CREATE ROLE saver", "GRANT BACKUP ON DBMS TO saver")
     create_user(node, "sam", "saver")
-    monkeypatch.setenv(_credentials.USER_VARIABLE, "sam")
+    monkeypatch.setenv(USER_VARIABLE, "sam")
     administer(node, "GRANT CREATE DATABASE ON DBMS TO saver")
     with pytest.raises(BoltFailure, match="Forbidden"):
         ask(node, f"CREATE DATABASE never OPTIONS {{seed: '{'0' * 32}'}}", user="sam")
-    assert create_backup(remote(source), tmp_path / "b", ["films"], print).graphs["films"].nodes > 0
-    with open_copy(keeper.http, "large", listed.group, 120) as copy:
+    assert (
+        create_backup(samyama.connect(source.uri), tmp_path / "b", ["films"], print, 120)
+        .graphs["films"]
+        .nodes
+        > 0
+    )
+    with Admin(keeper.http).open_replica("large", listed.group, 120) as copy:
         assert copy is not None
         administer(node, "REVOKE BACKUP ON DBMS FROM saver")
         (tmp_path / "part").write_bytes(b"".join(copy.pieces))
     with pytest.raises(OSError, match="snapshot"):
         check_checksums(tmp_path / "part")
-    with pytest.raises((Refused, samyama.SamyamaError)):
-        create_backup(remote(source), tmp_path / "c", [], print)
+    with pytest.raises((Rejected, samyama.SamyamaError)):
+        create_backup(samyama.connect(source.uri), tmp_path / "c", [], print, 120)
     ask(node, "DROP DATABASE large")
 
 
@@ -320,7 +321,9 @@ def test_each_missing_or_damaged_file_is_named(
     ]
     assert (done.returncode, named) == (1, ["films", "neo4j", "old.books"])
     with pytest.raises(BackupDamaged, match=r"neo4j\.graph differs"):
-        Restore(BackupDirectory(copy), remote(source), print).database("neo4j", "other")
+        Restore(BackupDirectory(copy), samyama.connect(source.uri), print, 120).database(
+            "neo4j", "other"
+        )
     manifest = copy / "MANIFEST"
     manifest.write_text(manifest.read_text().replace('"nodes": 3', '"nodes": 4'))
     with pytest.raises(BackupDamaged, match="checksum is wrong"):
@@ -333,9 +336,9 @@ def test_a_restore_that_would_leave_no_administrator_changes_nothing(tmp_path: P
             without_logon.node(1),
             f"CREATE USER neo4j SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED",
         )
-        saved = create_backup(remote(without_logon), tmp_path / "b", [], print)
+        saved = create_backup(samyama.connect(without_logon.uri), tmp_path / "b", [], print, 120)
     with secured(1, None) as cluster:
         before = ask(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access")
         with pytest.raises(samyama.SamyamaError, match="no active user who may manage"):
-            Restore(saved, remote(cluster), print).whole_cluster()
+            Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
         assert ask(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access") == before

@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import subprocess
 import threading
-from contextlib import closing
 from pathlib import Path
 
 import neo4j
@@ -14,8 +13,7 @@ from tests.cluster.backup.graphs import fill, picture, picture_of
 from tests.support.command import samyama_command
 
 import samyama
-from samyama._client.credentials import Credentials
-from samyama._client.remote import Logon, Remote
+from samyama import connect
 from samyama._transfer.backup.export import Export
 from samyama._transfer.backup.file import BackupFile, new_head
 from samyama.testing import Cluster
@@ -151,11 +149,11 @@ def test_what_cannot_be_is_refused_with_a_code(source: Path, tmp_path: Path) -> 
 
 
 def _assert_a_brief_deny_is_noticed(
-    uri: str, user: Credentials, admin: neo4j.Driver, hidden: str
+    uri: str, user: tuple[str, str], admin: neo4j.Driver, hidden: str
 ) -> None:
     """The DENY holds for one statement of the transaction, and for none of the export's checks."""
     with (
-        closing(Remote(uri, "a test", logon=Logon(user))) as remote,
+        connect(uri, auth=user) as remote,
         remote.session(default_access_mode="READ") as session,
         session.begin_transaction() as transaction,
     ):
@@ -188,7 +186,7 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
                 refused = as_ada("backup", uri, "--logical", "--to", str(file))
                 assert (refused.returncode, "hide a part" in refused.stderr) == (4, True)
                 driver.execute_query(f"REVOKE DENY {hidden} FROM admin")
-                _assert_a_brief_deny_is_noticed(uri, Credentials("ada", password), driver, hidden)
+                _assert_a_brief_deny_is_noticed(uri, ("ada", password), driver, hidden)
             assert list(tmp_path.iterdir()) == []
             driver.execute_query("DENY CREATE ON GRAPH * NODES Other TO admin")
             done = as_ada("backup", uri, "--logical", "--to", str(file))

@@ -19,7 +19,7 @@ import click
 from tests.cluster.basics.numbers import Numbers
 
 from samyama._base.exit_codes import Exit
-from samyama._ops.cluster.client import fetch_text
+from samyama._client.admin import Admin
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
@@ -151,7 +151,7 @@ def _long_read(place: Place, node: Node) -> str:
 
 
 def _page(_: Place, node: Node) -> str:
-    code, _text = fetch_text(node.http, "/status")
+    code, _text = Admin(node.http).get("/status")
     return f"HTTP {code}"
 
 
@@ -246,7 +246,7 @@ def measure(place: Place, case: PanicCase) -> Measured:
         assert node.metrics()["samyama_panics_total"] > 0
         if case.place == "apply":
             node.wait_ready(60)  # The copy is quarantined until it has been opened again.
-        assert fetch_text(node.http, "/health/ready")[0] == 200
+        assert Admin(node.http).get("/health/ready")[0] == 200
     place.check_all()
     return Measured(told, took_ms)
 

@@ -17,7 +17,8 @@ import neo4j
 import pytest
 from neo4j.exceptions import ClientError, DriverError, IncompleteCommit, Neo4jError
 
-from samyama._ops.cluster.client import NodeUnreachable, NotNow, Refused, transfer_leadership
+from samyama._client.admin import Admin
+from samyama.errors import Rejected, Unavailable, Unreachable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import DISCARD, PULL, RUN
@@ -49,8 +50,8 @@ def kill_leader(cluster: Cluster, but_not: Node | None = None) -> Node:
         leader = cluster.leader()
         if leader is not but_not:
             return leader
-        with suppress(NodeUnreachable, NotNow, Refused):
-            transfer_leadership(leader.http, None)
+        with suppress(Unreachable, Unavailable, Rejected):
+            Admin(leader.http).transfer_leadership(None)
 
     leader = wait_until("a leader that may be killed", another_leader, 60)
     leader.kill()
@@ -182,9 +183,9 @@ def test_every_result_of_a_transaction_goes_on_as_itself(
         begin(NONE)
         match to:
             case "the other":
-                transfer_leadership(leader.http, other.id)
+                Admin(leader.http).transfer_leadership(other.id)
             case "here":
-                transfer_leadership(leader.http, node.id)
+                Admin(leader.http).transfer_leadership(node.id)
             case "whoever is left":
                 leader.kill()
         begin(LATER)

@@ -14,8 +14,9 @@ from tests.support.command import samyama_command
 
 import samyama
 from samyama._base.exit_codes import Exit
+from samyama._client.admin import Admin
 from samyama._engine.config.schema import Limits, Settings
-from samyama._ops.cluster.client import NodeUnreachable, fetch_text
+from samyama.errors import Unreachable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ConnectionLost
@@ -188,10 +189,10 @@ def first_word(node: Node) -> str:
 
     def answer() -> str:
         try:
-            code, text = fetch_text(node.http, "/health/ready")
-            assert fetch_text(node.http, "/health/live") == (200, "live\n")
-            assert "samyama_start_percent" in fetch_text(node.http, "/metrics")[1]
-        except NodeUnreachable:
+            code, text = Admin(node.http).get("/health/ready")
+            assert Admin(node.http).get("/health/live") == (200, "live\n")
+            assert "samyama_start_percent" in Admin(node.http).get("/metrics")[1]
+        except Unreachable:
             return ""
         assert code == 503, "it was ready at once: the graph is too small for this test"
         return text if "step" in text else ""

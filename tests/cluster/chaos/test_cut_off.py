@@ -10,7 +10,8 @@ from typing import Any
 
 import pytest
 
-from samyama._ops.cluster.client import Refused, transfer_leadership
+from samyama._client.admin import Admin
+from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
@@ -178,8 +179,8 @@ def test_a_deposed_leader_does_not_acknowledge_a_write_that_found_nothing_on_its
     old.environment["SAMYAMA_RAFT__ELECTION_TIMEOUT_MS_MAX"] = "60000"
 
     def leads() -> bool:
-        with contextlib.suppress(Refused):
-            transfer_leadership(cluster.leader().http, old.id)
+        with contextlib.suppress(Rejected, Unavailable):
+            Admin(cluster.leader().http).transfer_leadership(old.id)
         return cluster.leader() is old
 
     with cluster, BoltConnection(old.bolt, timeout_s=120) as late:

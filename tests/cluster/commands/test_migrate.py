@@ -36,7 +36,7 @@ def database() -> Iterator[samyama.Database]:
 def digest(database: samyama.Database, graph: str) -> Digest:
     database.execute("MATCH (n) DETACH DELETE n")
     database.execute(graph)
-    return digest_of(Endpoint.embedded("a test", database), lambda _: None)
+    return digest_of(Endpoint("a test", database), lambda _: None)
 
 
 def test_ids_and_order_do_not_matter(database: samyama.Database) -> None:
@@ -107,7 +107,7 @@ def test_what_is_no_property_is_named(value: Any, told: str) -> None:
 def test_a_definition_that_cannot_be_created_is_a_problem(
     database: samyama.Database, statement: str, told: str
 ) -> None:
-    trial, schema = Endpoint.embedded("a test", database), [Definition("index", "i", "", statement)]
+    trial, schema = Endpoint("a test", database), [Definition("index", "i", "", statement)]
     created, (finding,) = try_schema(schema, [], trial)
     assert (created, finding.is_problem) == ([], True)
     assert told in finding.message
@@ -255,7 +255,7 @@ def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "code", "told"),
     [
-        ("neo4j://me:hunter22@host --to data", Exit.WRONG_USE, "holds no user and password"),
+        ("neo4j://me:hunter22@host --to data", Exit.WRONG_USE, "must not contain credentials"),
         ("neo4j://host --to neo4j://host", Exit.WRONG_USE, "together with --database"),
         ("neo4j://host --to data --timeout-s 5", Exit.WRONG_USE, "--timeout-s needs a URI"),
         ("neo4j://host --to data --skip-roles --role-prefix p", Exit.WRONG_USE, "no effect"),

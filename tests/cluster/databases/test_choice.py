@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from tests.cluster.steady import STEADY
 
-from samyama._ops.cluster.client import fetch_text
+from samyama._client.admin import Admin
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RUN
@@ -239,7 +239,7 @@ def test_a_composite_database_is_not_ready_while_a_part_is_stopped(cluster: Clus
     node = cluster.leader()
     with BoltConnection(node.bolt) as operator:
         operator.run("CREATE ALIAS whole.films FOR DATABASE films")
-        ready = partial(fetch_text, node.http, "/health/ready?database=whole")
+        ready = partial(Admin(node.http).get, "/health/ready?database=whole")
         wait_until("the composite database to be ready", lambda: ready()[0] == 200, 60)
         operator.run("STOP DATABASE films WAIT")
         assert ready() == (503, "not ready: part whole.films: the database is stopped\n")

@@ -12,7 +12,7 @@ import pytest
 from tests.cluster.steady import STEADY
 
 import samyama
-from samyama._client.session import Backoff
+from samyama._client.retry import Backoff
 from samyama._transfer.backup.load import NotEmpty, load_graph
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure

@@ -14,8 +14,9 @@ from click.testing import CliRunner
 from neo4j.exceptions import ClientError
 from tests.support.command import samyama_command
 
-from samyama._ops.cluster.client import Refused, transfer_leadership
+from samyama._client.admin import Admin
 from samyama._ops.inspect import group_of, replay, verify
+from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -213,8 +214,8 @@ def test_a_database_on_one_node_is_found_from_all() -> None:
         assert [(row["role"], row["writer"]) for row in rows] == [("primary", True)]
         # Our own commands find it, too, whichever node leads the default database.
         other = next(node for node in cluster if node.bolt != rows[0]["address"])
-        with suppress(Refused):
-            transfer_leadership(cluster.leader().http, other.id)
+        with suppress(Rejected, Unavailable):
+            Admin(cluster.leader().http).transfer_leadership(other.id)
         dumped = samyama_command("dump", other.neo4j_uri, "--database", "small")
         assert "Sale" in dumped.stdout, dumped.stderr
         driver.execute_query("ALTER DATABASE small SET TOPOLOGY 1 PRIMARY 1 SECONDARY")

@@ -14,7 +14,8 @@ from benchmarks.against_neo4j import network
 from tests.support.command import samyama_command
 
 import samyama
-from samyama._ops.cluster.client import Refused, send_seed
+from samyama import connect
+from samyama._client.admin import Admin
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.importer.encoder import Seed
 from samyama._transfer.importer.files import Dialect
@@ -22,6 +23,7 @@ from samyama._transfer.importer.rejects import Rejects
 from samyama._transfer.importer.seed import build_seed
 from samyama._transfer.importer.sources import parse_source
 from samyama._transfer.importer.targets import NewDatabase, NewDirectory
+from samyama.errors import Rejected
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -85,7 +87,7 @@ def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
 
 def test_no_write_is_taken_while_a_member_lacks_the_graph(three: Cluster, seed: Seed) -> None:
     first = three.node(1)
-    id = send_seed(first.http, seed.pieces(), seed.size_bytes, 60)
+    id = Admin(first.http).send_seed(seed.pieces(), seed.size_bytes, 60)
     three.node(2).kill()
     ask(first, "system", CREATE, name="late", id=id)
     assert ask(first, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
@@ -102,14 +104,16 @@ def test_no_write_is_taken_while_a_member_lacks_the_graph(three: Cluster, seed: 
 def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
     three: Cluster, seed: Seed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    send_seed = Admin.send_seed
+
     def send_and_restart(*arguments: Any) -> str:
         id = send_seed(*arguments)
         three.node(2).restart(120)
         return id
 
-    target = NewDatabase(three.node(2).bolt_uri, "lost", 120)
+    target = NewDatabase(connect(three.node(2).bolt_uri), "lost", 120)
     with monkeypatch.context() as patch:
-        patch.setattr("samyama._ops.cluster.seeding.send_seed", send_and_restart)
+        patch.setattr(Admin, "send_seed", send_and_restart)
         with pytest.raises(Unfinished, match="has lost the graph"):
             target.fill(seed, print)
     listed = [one for node in three for one in node.status().listed if one.name == "lost"]
@@ -123,8 +127,8 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
 def test_damaged_seeds_and_other_uses_of_the_option_are_refused(three: Cluster, seed: Seed) -> None:
     whole = b"".join(seed.pieces())
     for bad in (whole[:-1], whole[:-10] + b"\x7f" + whole[-9:], bytes(20 << 20)):
-        with pytest.raises(Refused, match="the seed is refused"):
-            send_seed(three.node(1).http, [bad], len(bad), 60)
+        with pytest.raises(Rejected, match="the seed is refused"):
+            Admin(three.node(1).http).send_seed([bad], len(bad), 60)
     for statement, message in (
         ("CREATE DATABASE bad OPTIONS {seed: 'x'}", "is a UUID"),
         ("CREATE OR REPLACE DATABASE bad OPTIONS {seed: 'x'}", "Only a plain"),

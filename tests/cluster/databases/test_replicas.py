@@ -14,10 +14,10 @@ from tests.cluster.security.tenants import wait_for_logs
 from tests.cluster.steady import STEADY
 
 from samyama._cli.cluster import command
-from samyama._ops.cluster import fetch_text
-from samyama._ops.cluster.client import Refused
+from samyama._client.admin import Admin
 from samyama._ops.inspect import group_of, verify
 from samyama._ops.inspect.checksum import crc32c
+from samyama.errors import Rejected
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -95,7 +95,7 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
     wait_for_one_copy_each()
     for name in names:
         run(cluster, f"STOP DATABASE {name} WAIT")
-    with pytest.raises(Refused, match="shop0 is stopped"):
+    with pytest.raises(Rejected, match="shop0 is stopped"):
         cluster.join(instead_of=1)
     assert [(member.id, member.voter) for member in cluster.leader().status().members] == [
         (id, True) for id in (1, 2, 3)
@@ -191,7 +191,7 @@ def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuil
         connection.run("MATCH (n) RETURN n", db="differs", tx_metadata={"samyama.read": "stale"})
 
     def ready(query: str = "") -> tuple[int, str]:
-        return fetch_text(victim.http, f"/health/ready{query}", TIMEOUT_S)
+        return Admin(victim.http).get(f"/health/ready{query}", TIMEOUT_S)
 
     wait_until("its other databases", lambda: ready("?database=sound")[0] == 200, TIMEOUT_S)
     wait_until(

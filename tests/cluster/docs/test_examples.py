@@ -24,7 +24,7 @@ pytestmark = pytest.mark.cluster
 
 #: The first one starts the program. The others need libraries that only long targets install.
 NOT_IMPORTED = {"samyama.__main__", "samyama.tables.spark"}
-WITH_A_CLUSTER = ("samyama.testing.", "samyama.tables.")
+WITH_A_CLUSTER = ("samyama.testing.", "samyama.tables.", "samyama._client.client.")
 MODULES = [
     "samyama",
     *(

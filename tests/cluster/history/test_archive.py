@@ -14,9 +14,8 @@ import pytest
 from tests.cluster.history.archives import run
 from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
 
-from samyama._client import credentials as _credentials
-from samyama._ops.cluster.client import Refused
-from samyama._ops.cluster.remote import RemoteCluster
+import samyama
+from samyama._client.login import PASSWORD_VARIABLE
 from samyama._transfer.archive import Archive, Archiver, Policy, Until, follower, open_store
 from samyama._transfer.archive.layout import (
     Database,
@@ -27,6 +26,7 @@ from samyama._transfer.archive.layout import (
     write_status,
 )
 from samyama._transfer.backup import BackupDamaged
+from samyama.errors import Rejected
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltFailure
 
@@ -39,7 +39,7 @@ def cluster() -> Iterator[Cluster]:
         pytest.MonkeyPatch.context() as patch,
         secured(1, None, history={"bytes_max": 200_000}) as started,
     ):
-        patch.setenv(_credentials.PASSWORD_VARIABLE, PASSWORD)
+        patch.setenv(PASSWORD_VARIABLE, PASSWORD)
         yield started
 
 
@@ -63,9 +63,10 @@ class Source:
 
     def archiver(self, **policy: float) -> Archiver:
         return Archiver(
-            RemoteCluster(self.cluster.uri, "tests", 60),
+            samyama.connect(self.cluster.uri),
             self.store,
             Policy(interval_s=0.02, **policy),
+            60,
         )
 
     def archive(self, **policy: float) -> None:
@@ -119,7 +120,7 @@ def test_every_transaction_can_be_restored_and_damage_is_named(source: Source) -
         Until.parse("2999-01-01T00:00Z"),
         Until.parse("2001-01-01T00:00Z"),
     ):
-        with pytest.raises(Refused):
+        with pytest.raises(Rejected):
             source.fingerprint(until)
     assert "whole" in run("backup", "verify", source.store)
 
@@ -407,9 +408,7 @@ def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
         node, store = cluster.node(1), open_store(str(tmp_path / "archive"))
 
         def archive() -> Archiver:
-            archiver = Archiver(
-                RemoteCluster(cluster.uri, "tests", 60), store, Policy(interval_s=0.02)
-            )
+            archiver = Archiver(samyama.connect(cluster.uri), store, Policy(interval_s=0.02), 60)
             archiver.run(threading.Event(), 1)
             return archiver
 
@@ -450,8 +449,8 @@ def test_an_archive_takes_no_other_place_and_no_other_cluster(source: Source) ->
         "archive", source.cluster.uri, "--to", source.directory, "--once", code=4
     )
     source.archive()
-    with Cluster(1) as other, pytest.raises(Refused, match="archive of another cluster"):
-        Archiver(RemoteCluster(other.uri, "tests", 60), source.store, Policy())
+    with Cluster(1) as other, pytest.raises(Rejected, match="archive of another cluster"):
+        Archiver(samyama.connect(other.uri), source.store, Policy(), 60)
 
 
 def test_the_past_and_the_feed_obey_the_privileges_of_today(source: Source) -> None:

@@ -20,7 +20,7 @@ from tests.cluster.history.services import SeaweedFs
 from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
 from tests.support.paths import ROOT
 
-from samyama._client import credentials as _credentials
+from samyama._client.login import PASSWORD_VARIABLE
 from samyama._transfer.archive import open_store
 from samyama._transfer.archive.layout import read_status
 from samyama.testing import Cluster, wait_until
@@ -143,7 +143,7 @@ def tell(directory: Path, location: str, outage: Callable[[], None]) -> None:
 
 @pytest.fixture(autouse=True)
 def _password(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv(_credentials.PASSWORD_VARIABLE, PASSWORD)
+    monkeypatch.setenv(PASSWORD_VARIABLE, PASSWORD)
 
 
 def test_with_a_directory(tmp_path: Path) -> None:

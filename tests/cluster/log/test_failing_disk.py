@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from samyama._base.exit_codes import Exit
+from samyama._client.login import Login
 from samyama._ops.cluster.diagnosis import diagnose
 from samyama._ops.cluster.survey import take_survey
 from samyama.testing import Cluster, Node, wait_until
@@ -141,7 +142,7 @@ def test_a_sync_that_hangs_is_shown_while_it_hangs() -> None:
             writing = pool.submit(write, connection, 0)
             wait_until("the status to show it", lambda: node.status().sync_pending_ms > 3_000, 30)
             assert node.metrics()["samyama_log_sync_pending_ms"] > 3_000
-            findings = diagnose(take_survey([node.http]))
+            findings = diagnose(take_survey([node.http], Login()))
             disk.mend()
             writing.result()
         assert any("node 1, which leads, has not finished a sync" in one.text for one in findings)

@@ -7,7 +7,7 @@ from threading import Thread
 
 import pytest
 
-from samyama._ops.cluster.client import NodeStatus
+from samyama._client.status import NodeStatus
 from samyama._ops.inspect import Log, open_snapshot, read_log, replay, snapshot_files, verify
 from samyama._ops.inspect.directory import Replay
 from samyama._ops.inspect.graph import Graph

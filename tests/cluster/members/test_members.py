@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from tests.support.command import cluster_command, samyama_command
 
-from samyama._ops.cluster.client import NotNow, Refused, fetch_text, take_step
+from samyama._client.admin import Admin
+from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -48,7 +49,7 @@ def serves_nobody(node: Node, why: str) -> None:
             connection.run(query)
         assert why in str(told.value), told.value
         assert told.value.code == "Neo.TransientError.General.DatabaseUnavailable"
-    code, text = fetch_text(node.http, "/health/ready")
+    code, text = Admin(node.http).get("/health/ready")
     assert code == 503
     assert why in text
 
@@ -169,7 +170,7 @@ def test_what_would_lose_the_majority_or_makes_no_sense_is_refused() -> None:
         assert f"node {down.id} does not answer: bring it back first" in refused.stderr
         assert {member.id for member in leader.status("system").members} == {1, 2, 3}
         # A page in a browser cannot do it.
-        code, _ = fetch_text(leader.http, "/members/remove")
+        code, _ = Admin(leader.http).get("/members/remove")
         assert code == 404
 
 
@@ -181,13 +182,13 @@ def test_a_leader_that_is_cut_off_changes_nothing_and_the_majority_does() -> Non
         cluster.partition([old.id], [node.id for node in cluster if node is not old] + [new.id])
         with ThreadPoolExecutor(1) as thread:
             body: dict[str, object] = {"id": old.id % 3 + 1}
-            told = thread.submit(take_step, old.http, "remove", body)
+            told = thread.submit(Admin(old.http).change_membership, "remove", body)
             leader = cluster.wait_for_leader(other_than=old.id, database="system")
             added = cluster_command("add", new.http, leader.http)
             assert added.returncode == 0, added.stderr
             write(leader, 1000, 50)
             # The step is refused for now, or its outcome is not known; never is it said to be done.
-            with pytest.raises((NotNow, Refused)) as why:
+            with pytest.raises((Unavailable, Rejected)) as why:
                 told.result()
             assert "does not answer" in str(why.value) or "do not answer" in str(why.value)
         cluster.heal()

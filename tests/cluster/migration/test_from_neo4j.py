@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -12,8 +11,8 @@ from tests.embedded.against_neo4j.neo4j import CURRENT, LTS, Neo4j
 from tests.support.command import samyama_command
 
 import samyama
+from samyama import connect
 from samyama._base.exit_codes import Exit
-from samyama._client.remote import Logon, Remote
 from samyama._client.session import Session
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama._transfer.migrate.migration import Migration
@@ -42,7 +41,7 @@ def empty(session: Session) -> None:
 
 @pytest.fixture
 def neo4j(server: str) -> Iterator[Session]:
-    with closing(Remote(server, "test")) as remote:
+    with connect(server) as remote:
         session = remote.session()
         empty(session)
         graphs.fill(session)
@@ -61,7 +60,7 @@ def test_there_and_back(server: str, neo4j: Session, tmp_path: Path) -> None:
         sides = [server, "--to", uri, "--database", "people"]
         assert "Both sides are equal" in run("migrate", *sides)
         graphs.fill(expected.session())
-        with closing(Remote(uri, "test")) as remote:
+        with connect(uri) as remote:
             copy = remote.session(database="people")
             assert graphs.contents(copy) == graphs.contents(expected.session())
 
@@ -74,8 +73,8 @@ def test_there_and_back(server: str, neo4j: Session, tmp_path: Path) -> None:
 
 
 def test_a_write_during_the_copy_is_noticed(server: str, neo4j: Session, tmp_path: Path) -> None:
-    source = Endpoint.remote(SOURCE, server, None, Logon(None))
-    migration = Migration(source, str(tmp_path / "data"), None, Choices(), 600)
+    source = Endpoint(SOURCE, connect(server))
+    migration = Migration(source, tmp_path / "data", None, Choices(), 600)
     with pytest.raises(SourceChanged):
         migration.run(lambda _: neo4j.run("MATCH (n:Other) SET n.id = n.id - 10").consume())
     assert not list(tmp_path.iterdir())

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -14,9 +13,8 @@ from tests.cluster.security.tenants import PASSWORD, administer, create_user, se
 from tests.support.command import samyama_command
 
 import samyama
+from samyama import connect
 from samyama._base.exit_codes import Exit
-from samyama._client.credentials import Credentials
-from samyama._client.remote import Logon, Remote
 from samyama._transfer.migrate import columns
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama._transfer.migrate.findings import CannotMigrate
@@ -49,15 +47,11 @@ ROLES = [
 ]
 
 
-def logon(user: str = "neo4j") -> Logon:
-    return Logon(Credentials(user, PASSWORD))
-
-
 @pytest.fixture(scope="module")
 def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     with secured(1, tmp_path_factory.mktemp("source")) as cluster:
         node = cluster.nodes[0]
-        with closing(Remote(node.bolt_uri, "test", logon=logon())) as remote:
+        with connect(node.bolt_uri, auth=("neo4j", PASSWORD)) as remote:
             graphs.fill(remote.session())
             remote.session().run(NEWER_TYPES)
         administer(
@@ -73,7 +67,7 @@ def target() -> Iterator[Node]:
 
 
 def rows(node: Node, query: str, database: str = "system") -> list[Any]:
-    with closing(Remote(node.bolt_uri, "test")) as remote:
+    with connect(node.bolt_uri) as remote:
         return remote.session(database=database).run(query).value()
 
 
@@ -91,8 +85,8 @@ def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -
     assert answer["equal"]
     assert sorted(answer["schema"]) == sorted(graphs.SCHEMA | RULES)
     with (
-        closing(Remote(source.bolt_uri, "test", logon=logon())) as before,
-        closing(Remote(target.bolt_uri, "test")) as after,
+        connect(source.bolt_uri, auth=("neo4j", PASSWORD)) as before,
+        connect(target.bolt_uri) as after,
     ):
         assert graphs.contents(after.session(database="people")) == graphs.contents(
             before.session()
@@ -145,8 +139,14 @@ def _at(step: str, action: Callable[[], object]) -> Callable[[str], None]:
 
 
 def _migration(source: Node, to: str, database: str | None) -> Migration:
-    endpoint = Endpoint.remote(SOURCE, source.bolt_uri, None, logon())
-    return Migration(endpoint, to, database, Choices(role_prefix="failed_"), 600)
+    endpoint = Endpoint(SOURCE, connect(source.bolt_uri, auth=("neo4j", PASSWORD)))
+    return Migration(
+        endpoint,
+        connect(to) if database else Path(to),
+        database,
+        Choices(role_prefix="failed_"),
+        600,
+    )
 
 
 def _assert_nothing_is_left(target: Node) -> None:
@@ -189,7 +189,9 @@ def test_a_fault_in_the_copy_is_found_and_the_database_dropped(
 def test_a_user_who_sees_only_a_part_is_refused(source: Node) -> None:
     def view_of(*roles: str) -> str:
         create_user(source, "ada", *roles)
-        return require_complete_view(Endpoint.remote(SOURCE, source.bolt_uri, None, logon("ada")))
+        return require_complete_view(
+            Endpoint(SOURCE, connect(source.bolt_uri, auth=("ada", PASSWORD)))
+        )
 
     assert view_of("reader") == "neo4j"
     for roles in [(), ("reader", "support")]:

@@ -8,8 +8,8 @@ from collections import defaultdict
 import neo4j
 import pytest
 
+from samyama._client.admin import Admin
 from samyama._engine.observability import METRICS
-from samyama._ops.cluster.client import fetch_text, report_archived
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -30,9 +30,9 @@ def families(text: str) -> dict[str, tuple[str, str, set[str]]]:
 def test_the_table_and_a_live_node_agree() -> None:
     with Cluster(3) as cluster:
         for node in cluster:
-            report_archived(node.http, {"system/0": 0}, 60)
-        _, of_leader = fetch_text(cluster.leader().http, "/metrics")
-        _, of_follower = fetch_text(cluster.followers()[0].http, "/metrics")
+            Admin(node.http).report_archived({"system/0": 0}, 60)
+        _, of_leader = Admin(cluster.leader().http).get("/metrics")
+        _, of_follower = Admin(cluster.followers()[0].http).get("/metrics")
     exposed, elsewhere = families(of_leader), families(of_follower)
     table = {
         f"samyama_{metric.name}".removesuffix("_total"): (

@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from samyama._ops.cluster.client import Fingerprints, Follower, ListedDatabase, NodeStatus
+from samyama._client.status import Fingerprints, Follower, ListedDatabase, NodeStatus
 from samyama._ops.cluster.diagnosis import diagnose, is_well
 from samyama._ops.cluster.survey import NodeAnswer, Survey
 from samyama._ops.cluster.verification import Verdict, compare
@@ -210,10 +210,11 @@ def test_equal_means_all_were_compared() -> None:
 def test_the_first_answers_of_a_process_are_decoded_by_many_threads_at_once() -> None:
     program = """if True:
         import sys
-        from samyama._ops.cluster import client, survey
-        client._fetch_page = lambda *_: (200, sys.argv[1])
+        from concurrent.futures import ThreadPoolExecutor
+        from samyama._client.admin import Admin
+        Admin.get = lambda *_: (200, sys.argv[1])
         sys.setswitchinterval(1e-6)
-        survey.take_survey([f"h{i}:7474" for i in range(8)])
+        list(ThreadPoolExecutor(8).map(Admin.status, [Admin("h:7474")] * 8))
     """
     for _ in range(3):
         status = msgspec.json.encode(node(1)).decode()

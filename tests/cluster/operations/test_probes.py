@@ -7,7 +7,8 @@ from contextlib import ExitStack, suppress
 
 import pytest
 
-from samyama._ops.cluster.client import NodeUnreachable, fetch_text
+from samyama._client.admin import Admin
+from samyama.errors import Unreachable
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -24,8 +25,8 @@ def test_connections_that_say_nothing_more_give_their_places_up() -> None:
 
         def is_live() -> bool:
             try:
-                return fetch_text(http, "/health/live")[0] == 200
-            except NodeUnreachable:
+                return Admin(http).get("/health/live")[0] == 200
+            except Unreachable:
                 return False
 
         wait_until("a probe to get through", is_live, 60.0)
@@ -44,7 +45,7 @@ def test_bodies_that_never_end_stop_no_probe() -> None:
             with suppress(OSError):  # The oldest were closed, to make room.
                 connection.sendall(f"{head}Content-Length: 1000\r\n\r\n{{".encode())
         for page in ("/health/live", "/health/ready", "/metrics"):
-            assert fetch_text(http, page, 1.0)[0] == 200
+            assert Admin(http).get(page, 1.0)[0] == 200
         assert connections[-1].recv(100).startswith(b"HTTP/1.1 408"), "none waits for ever"
 
 
@@ -54,9 +55,9 @@ def test_a_node_without_a_majority_is_not_ready() -> None:
         leader, followers = cluster.leader(), cluster.followers()
         for node in followers:
             node.pause()
-        code, text = fetch_text(leader.http, "/health/ready")
+        code, text = Admin(leader.http).get("/health/ready")
         assert (code, text.partition(":")[0]) == (503, "not ready")
-        assert fetch_text(leader.http, "/health/live")[0] == 200
+        assert Admin(leader.http).get("/health/live")[0] == 200
         for node in followers:
             node.resume()
         leader.wait_ready()

@@ -9,6 +9,7 @@ may be missing in the end.
 from __future__ import annotations
 
 import logging
+import os
 import sys
 import threading
 import time
@@ -18,7 +19,6 @@ from typing import Any
 import click
 import neo4j
 
-from samyama._client import credentials as _credentials
 from samyama._ops.cluster.creation import create_cluster
 from samyama.testing import Cluster, Node
 
@@ -136,7 +136,7 @@ def upgrade(old: Path, told: Any) -> list[str]:
             clients = [Client(number, driver) for number in range(CLIENTS)]
             for client in clients:
                 client.start()
-            _credentials.use(_credentials.Credentials(*auth))
+            os.environ["SAMYAMA_USER"], os.environ["SAMYAMA_PASSWORD"] = auth
             time.sleep(1)
             for node in cluster:
                 node.interpreter = sys.executable

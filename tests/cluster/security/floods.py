@@ -22,7 +22,6 @@ from tests.cluster.security.certificates import Files
 from tests.cluster.security.client_ports import ATTACKS
 from tests.cluster.security.peer_client import Target
 
-from samyama._client import credentials as _credentials
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection
 
@@ -93,7 +92,7 @@ def main(seconds: float, rounds: int) -> None:
     if not others:
         raise click.ClickException("this needs two processors: one is for the stranger")
     os.sched_setaffinity(0, others)
-    _credentials.use(_credentials.Credentials("neo4j", PASSWORD))
+    os.environ["SAMYAMA_PASSWORD"] = PASSWORD
     for size in (1, 3):
         cluster = Cluster(size, settings={"security": {"authentication": "on"}})
         files = Files(cluster.directory)

@@ -14,7 +14,7 @@ import pytest
 from neo4j.exceptions import AuthError, ClientError, Forbidden
 from tests.cluster.security.tenants import PASSWORD, audit, secured
 
-from samyama._ops.cluster.client import fetch_text
+from samyama._client.admin import Admin
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -203,11 +203,11 @@ def test_wrong_passwords_do_not_delay_others(node: Node) -> None:
 
 def test_http_wants_an_administrator(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     for path in ("/metrics", "/health/live", "/health/ready"):
-        assert fetch_text(node.http, path)[0] == 200
+        assert Admin(node.http).get(path)[0] == 200
     for path in ("/status", "/fingerprints", "/log/1"):
-        assert fetch_text(node.http, path)[0] == 401
+        assert Admin(node.http).get(path)[0] == 401
     monkeypatch.setenv("SAMYAMA_PASSWORD", "wrong")
-    assert fetch_text(node.http, "/status")[0] == 401
+    assert Admin(node.http).get("/status")[0] == 401
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     assert node.status().id == node.id
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from tests.cluster.security.tenants import PASSWORD, administer, connect, create_user, secured
 
-from samyama._ops.cluster.client import transfer_leadership
+from samyama._client.admin import Admin
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltFailure
 
@@ -141,6 +141,6 @@ def test_a_leader_that_returns_has_no_old_projection(cluster: Cluster) -> None:
     first, second = cluster.leader(), cluster.followers()[0]
     read(first, PROJECT, "old")
     for node in (second, first):
-        transfer_leadership(cluster.leader().http, node.id)
+        Admin(cluster.leader().http).transfer_leadership(node.id)
         wait_until("the handover", lambda node=node: cluster.leader() is node)
         assert read(second, "RETURN gds.graph.exists($name)", "old") == [[False]]

@@ -15,7 +15,8 @@ from neo4j.exceptions import ServiceUnavailable
 from tests.cluster.security.certificates import Files
 from tests.support.command import samyama_command
 
-from samyama._ops.cluster.client import NodeUnreachable, fetch_status, fetch_text
+from samyama._client.admin import Admin
+from samyama.errors import Unreachable
 from samyama.testing import Cluster, wait_until
 from samyama.testing.guard import Guard
 from samyama.testing.node import Node
@@ -51,8 +52,8 @@ def test_every_scheme_works_and_strangers_are_told(
         with pytest.raises(ServiceUnavailable):
             ask(f"bolt://{node.bolt}")
         wait_until("the reason in the log", lambda: "came without TLS" in node.log_text())
-        with pytest.raises(NodeUnreachable, match=f"write https://{node.http}"):
-            fetch_text(node.http, "/health/live")
+        with pytest.raises(Unreachable, match=f"use https://{node.http}"):
+            Admin(node.http).get("/health/live")
 
         monkeypatch.delenv("SSL_CERT_FILE")
         with pytest.raises(ServiceUnavailable):
@@ -87,7 +88,7 @@ def test_one_port_serves_both_kinds_if_it_may(files: Files) -> None:
     with Cluster(1, settings=files.settings("optional")) as cluster:
         node = cluster.nodes[0]
         assert ask(f"bolt://{node.bolt}") == ask(f"bolt+s://{node.bolt}") == 7
-        assert fetch_status(node.http).id == fetch_status(f"https://{node.http}").id == 1
+        assert Admin(node.http).status().id == Admin(f"https://{node.http}").status().id == 1
 
 
 def test_tls_towards_a_node_without_it_fails_with_a_reason(files: Files) -> None:
@@ -96,8 +97,8 @@ def test_tls_towards_a_node_without_it_fails_with_a_reason(files: Files) -> None
         assert ask(f"bolt://{node.bolt}") == 7
         with pytest.raises(ServiceUnavailable):
             ask(f"bolt+s://{node.bolt}")
-        with pytest.raises(NodeUnreachable, match=r"(?i)handshake.failure"):
-            fetch_status(f"https://{node.http}")
+        with pytest.raises(Unreachable, match=r"(?i)handshake.failure"):
+            Admin(f"https://{node.http}").status()
         done = samyama_command("shell", f"bolt+s://{node.bolt}", "-c", "RETURN 1")
         assert "if it has none, use bolt://" in done.stderr
         wait_until("both lines", lambda: node.log_text().count("a client began TLS") >= 2)

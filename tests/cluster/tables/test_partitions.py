@@ -15,9 +15,9 @@ import pytest
 from click.testing import CliRunner
 from tests.cluster.security.certificates import Files
 
+from samyama import connect
 from samyama._base.exit_codes import Exit
 from samyama._cli import main
-from samyama._client.remote import Remote
 from samyama.tables import Filter, Partition, Server, TableReader, TableWriter, selection
 from samyama.testing import Cluster, wait_until
 
@@ -48,7 +48,7 @@ def server(cluster: Cluster) -> Server:
 
 
 def run(cluster: Cluster, query: str, database: str = "neo4j") -> list[Any]:
-    with closing(Remote(cluster.uri, "test")) as remote:
+    with connect(cluster.uri) as remote:
         return remote.session(database=database).execute_write(lambda tx: tx.run(query).value())
 
 

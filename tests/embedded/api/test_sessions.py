@@ -171,7 +171,7 @@ def test_retries_that_go_on_are_logged_once_and_end_with_the_error(
     db.execute_query("STOP DATABASE archive WAIT")
     pauses_s: list[float] = []
     clock = SimpleNamespace(sleep=pauses_s.append, monotonic=lambda: sum(pauses_s))
-    monkeypatch.setattr("samyama._client.session.time", clock)
+    monkeypatch.setattr("samyama._client.retry.time", clock)
     with pytest.raises(TransientError, match="stopped"):
         db.execute_query("RETURN 1", database_="archive")
     (warning,) = caplog.messages

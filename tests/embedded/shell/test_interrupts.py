@@ -6,11 +6,11 @@ import io
 import itertools
 import sys
 from collections.abc import Callable
-from contextlib import closing
 from types import FrameType
 from typing import Any
 
-from samyama._cli.shell import Shell, connect_embedded
+import samyama
+from samyama._cli.shell import Shell
 
 
 def is_interrupted(work: Callable[[], None], at_call: int) -> bool:
@@ -34,7 +34,7 @@ def is_interrupted(work: Callable[[], None], at_call: int) -> bool:
 
 def test_the_shell_prints_again_after_ctrl_c_in_the_middle_of_a_message() -> None:
     out = io.StringIO()
-    with closing(connect_embedded(None)) as connection:
+    with samyama.open() as connection:
         shell = Shell(connection, out, out, format="table")
         call = 0
         while is_interrupted(lambda: shell.say("1 row"), call):

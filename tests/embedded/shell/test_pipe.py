@@ -55,13 +55,13 @@ def test_the_first_failure_stops_and_says_where() -> None:
     [
         (("bolt://127.0.0.1:1", "-c", "RETURN 1"), 3, "127.0.0.1:1"),
         (("http://127.0.0.1", "-c", "RETURN 1"), 2, "neo4j:// or bolt://"),
-        (("bolt+tls://127.0.0.1", "-c", "RETURN 1"), 2, "for TLS with neo4j+s://"),
-        (("bolt://me:secret@127.0.0.1",), 2, "holds no user and password"),
-        (("bolt://127.0.0.1,127.0.0.2",), 2, "bolt:// is one server"),
+        (("bolt+tls://127.0.0.1", "-c", "RETURN 1"), 2, "for TLS neo4j+s://"),
+        (("bolt://me:secret@127.0.0.1",), 2, "must not contain credentials"),
+        (("bolt://127.0.0.1,127.0.0.2",), 2, "bolt:// takes one server"),
         (("neo4j://127.0.0.1:x",), 2, "Port could not be cast"),
         (("neo4j://127.0.0.1:1,127.0.0.1:2",), 3, "127.0.0.1:2: Connection refused"),
         (("neo4j://",), 2, "the host is missing"),
-        (("neo4j://127.0.0.1/db",), 2, "nothing more"),
+        (("neo4j://127.0.0.1/db",), 2, "must not have a path"),
         ((*MEMORY, "bolt://127.0.0.1"), 2, "not both"),
         (("--path", "/proc/nothing", "-c", "RETURN 1"), 4, "/proc/nothing"),
         ((*MEMORY, "--database", "other", "-c", "RETURN 1"), 4, "no database `other`"),
@@ -155,7 +155,7 @@ def test_output_that_has_no_room_is_no_bug() -> None:
     command = [sys.executable, "-m", "samyama", "shell", *MEMORY, "-c", "RETURN 1"]
     with open("/dev/full", "w") as full:
         done = subprocess.run(command, stdout=full, stderr=subprocess.PIPE, text=True, timeout=60)
-    assert (done.returncode, done.stderr) == (4, "samyama: No space left on device\n")
+    assert (done.returncode, done.stderr) == (4, "samyama shell: No space left on device\n")
 
 
 def test_a_closed_pipe_ends_it_without_a_word() -> None:

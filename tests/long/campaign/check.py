@@ -42,7 +42,7 @@ def check_rows(database: Database, rows: list[list[Any]], where: str) -> None:
 
 
 def _copies(run: Run, database: Database) -> dict[int, Any]:
-    """Return the status of each open copy, by the id of its node. Raises: NodeUnreachable."""
+    """Return the status of each open copy, by the id of its node. Raises: Unreachable."""
     return {
         status.id: copy
         for status in run.statuses()

@@ -18,7 +18,8 @@ from tests.long.campaign.settings import REFUSALS
 from tests.support.command import samyama_command
 
 from samyama._base.exit_codes import Exit
-from samyama._ops.cluster.client import NodeStatus, NodeUnreachable
+from samyama._client.status import NodeStatus
+from samyama.errors import SamyamaError
 from samyama.testing import Cluster, Node, told_by, wait_for_rest
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.bolt.connection import PULL, RUN
@@ -284,7 +285,7 @@ class Run:
             self.check_processes()
             try:
                 wrong = what_is_wrong()
-            except NodeUnreachable as error:
+            except SamyamaError as error:
                 wrong = str(error)
             if not wrong:
                 return
@@ -293,7 +294,7 @@ class Run:
             time.sleep(0.1)
 
     def statuses(self) -> list[NodeStatus]:
-        """Return the status of every member, whose top-level fields are about ``system``. Raises: NodeUnreachable."""
+        """Return the status of every member, whose top-level fields are about ``system``. Raises: Unreachable."""
         return [node.status(database="system") for node in self.cluster]
 
     def wait_caught_up(self) -> None:

@@ -23,6 +23,7 @@ NOT_CONSTRUCTED = {
     samyama.AsyncResult,
     samyama.AsyncSession,
     samyama.AsyncTransaction,
+    samyama.Client,
     samyama.GraphArrays,
     samyama.ProcedureContext,
     samyama.Record,

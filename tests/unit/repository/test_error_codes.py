@@ -44,7 +44,7 @@ def test_rows_stand_once_and_say_something() -> None:
         assert one.meaning.endswith("."), one.code
         assert one.advice.endswith("."), one.code
         assert all(re.fullmatch(r"[0-9A-Z]{5}", status) for status in one.gql.split()), one.code
-        assert one.is_retried == (one.raised_as == "TransientError")
+        assert one.is_retried == (one.raised_as in ("TransientError", "Unavailable"))
 
 
 @pytest.mark.parametrize(

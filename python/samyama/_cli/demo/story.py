@@ -13,7 +13,7 @@ from rich.text import Text
 from samyama._cli.demo.families import MARRIAGES, WEALTH
 from samyama._cli.demo.writers import Writers
 from samyama._cli.terminal import Console
-from samyama._ops.cluster.client import fetch_text
+from samyama._client.admin import Admin
 from samyama.testing import Cluster, Node, wait_until
 
 if TYPE_CHECKING:
@@ -123,7 +123,7 @@ def one_write(story: Story) -> None:
         index = int(next(iter(session.last_bookmarks().raw_values)).rsplit(":", 1)[1])
 
     def complete() -> dict[str, Any] | None:
-        code, body = fetch_text(leader.http, f"/log/{index}")
+        code, body = Admin(leader.http).get(f"/log/{index}")
         trace: dict[str, Any] = json.loads(body) if code == 200 else {}
         on_followers = len(trace.get("followers_us", {})) == len(story.cluster.nodes) - 1
         # The followers alone are a majority, so the leader's own flush may be the last stage.

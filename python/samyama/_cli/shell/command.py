@@ -8,17 +8,21 @@ from pathlib import Path
 
 import click
 
-from samyama._base.exit_codes import Exit
-from samyama._cli.addresses import URI_DEFAULT, URI_VARIABLE, ca_option, is_by_default
-from samyama._cli.credentials import credentials_options
+from samyama._cli.connection import (
+    check_local,
+    connect,
+    server_options,
+)
 from samyama._cli.output import echo
-from samyama.errors import SamyamaError
+from samyama._client.base import BaseDatabase
+from samyama._client.database import Database
+from samyama.errors import Unreachable
 
 __all__ = ["command"]
 
 
 @click.command()
-@click.argument("uri", required=False, envvar=URI_VARIABLE)
+@server_options
 @click.option(
     "--path",
     type=click.Path(file_okay=False),
@@ -41,7 +45,6 @@ __all__ = ["command"]
     type=click.Choice(["table", "plain", "csv", "json"]),
     help="How rows are printed (default: table on a terminal, else plain).",
 )
-@credentials_options
 @click.option("--database", help="The database to begin with (default: the user's home database).")
 @click.option(
     "--param",
@@ -55,7 +58,6 @@ __all__ = ["command"]
     default=None,
     help="Say after each statement what it did (default: on a terminal).",
 )
-@ca_option
 def command(
     uri: str | None,
     path: str | None,
@@ -86,27 +88,11 @@ def command(
       echo 'MATCH (n) RETURN count(n);' | samyama shell --format csv neo4j://127.0.0.1:7687
       samyama shell --path ./graph -c 'CREATE (:Person {name: "Ada"})'
     """
-    from samyama._cli.shell import Shell, StatementFailed, connect_embedded, connect_remote
+    from samyama._cli.shell import Shell, StatementFailed
     from samyama._cli.shell.commands import Leave
     from samyama._cli.shell.terminal import run_terminal
 
-    if path is not None and uri is not None and not is_by_default(uri):
-        raise click.UsageError("give a URI or --path, not both")
-    try:
-        if path is not None:
-            connection = connect_embedded(None if path == "MEMORY" else _checked(path))
-        else:
-            connection = connect_remote(uri or URI_DEFAULT)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
-    except OSError as error:
-        echo(f"samyama shell: {error}", err=True)
-        if path is None:
-            echo("`samyama server` starts a server; --path opens a directory.", err=True)
-        sys.exit(Exit.REFUSED if path is not None else Exit.UNREACHABLE)
-    except SamyamaError as error:
-        echo(f"samyama shell: {error}", err=True)
-        sys.exit(Exit.REFUSED)
+    connection = _open(uri, path)
     is_interactive = not commands and not files and sys.stdin.isatty()
     on_terminal = sys.stdout.isatty()
     shell = Shell(
@@ -115,6 +101,7 @@ def command(
         sys.stdout if is_interactive and on_terminal else sys.stderr,
         format=format_ or ("table" if on_terminal else "plain"),
         database=database,
+        path=None if path == "MEMORY" else path,
         summaries=on_terminal if summary is None else summary,
         pages=is_interactive and on_terminal,
     )
@@ -123,7 +110,7 @@ def command(
             for parameter in parameters:
                 shell.run_text(f":param {parameter}", "--param")
             if is_interactive:
-                shell.say(f"Connected to {connection.where()}. :help lists commands, :exit leaves.")
+                shell.say(f"Connected to {shell.location()}. :help lists commands, :exit leaves.")
                 run_terminal(shell)
                 return
             for text in commands:
@@ -139,6 +126,17 @@ def command(
         sys.exit(failed.exit)
     finally:
         connection.close()
+
+
+def _open(uri: str | None, path: str | None) -> BaseDatabase:
+    if path is not None:
+        check_local()
+        return Database(None if path == "MEMORY" else _checked(path))
+    try:
+        return connect(uri)
+    except Unreachable as error:
+        error.add_note("`samyama server` starts a server; --path opens a directory.")
+        raise
 
 
 def _checked(path: str) -> str:

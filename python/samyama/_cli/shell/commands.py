@@ -14,7 +14,9 @@ from urllib.parse import urlencode
 from rich.table import Table
 
 from samyama._cli.shell.render import FORMATS
+from samyama._client.client import Client
 from samyama._client.convert.literals import display, quote_name
+from samyama._client.session import Query
 
 if TYPE_CHECKING:
     from samyama._cli.shell.shell import Shell
@@ -28,6 +30,10 @@ _TRANSACTIONS = """CALL samyama.history.range() YIELD latest
         relationshipsCreated, relationshipsDeleted, propertiesSet
     RETURN txId, commitTime, executingUser AS user, [nodesCreated, -nodesDeleted] AS nodes,
         [relationshipsCreated, -relationshipsDeleted] AS relationships, propertiesSet AS properties"""
+_LEADER = "CALL samyama.cluster() YIELD bolt, role WITH * WHERE role = 'leader' RETURN bolt"
+_CONSOLE = (
+    "CALL samyama.cluster() YIELD http, role RETURN http ORDER BY role = 'leader' DESC LIMIT 1"
+)
 _CHANGES = """CALL samyama.history.changes($number) YIELD event
     RETURN event.operation AS operation, coalesce(event.labels, event.type) AS entity, event.elementId AS elementId,
         event.state.before AS before, event.state.after AS after"""
@@ -198,16 +204,23 @@ def _history(shell: Shell, text: str) -> None:
         shell.print_line(f"{number:>5}  {entry}")
 
 
+def _local_read(client: Client, query: str, database: str | None) -> list[str]:
+    """Read one column from the connected member, which needs no quorum for that."""
+    with client.session(default_access_mode="READ", database=database) as session:
+        return session.run(Query(query, {"samyama.read": "stale"})).value()
+
+
 def _status(shell: Shell, _: str) -> None:
-    shell.print_line(f"connected to {shell.connection.where()}")
+    shell.print_line(f"connected to {shell.location()}")
     shell.print_line(f"database {shell.database_name()}, parameters {len(shell.parameters)}")
     if shell.moment is not None:
         shell.print_line(f"as of {shell.moment}")
         return
     is_open = shell.transaction is not None
     shell.print_line(f"transaction {'open' if is_open else 'none'}")
-    if not is_open and shell.connection.leader is not None:
-        shell.print_line(f"leader {shell.connection.leader(shell.database) or 'unknown'}")
+    if not is_open and isinstance(shell.connection, Client):
+        leaders = _local_read(shell.connection, _LEADER, shell.database)
+        shell.print_line(f"leader {leaders[0] if leaders else 'unknown'}")
         shell.print_query("SHOW SERVERS YIELD name, address, state, health")
 
 
@@ -224,14 +237,16 @@ def _graph(shell: Shell, _: str) -> None:
     Others are left out because they may contain passwords, and the browser remembers addresses. So
     parameters are left out, too.
     """
-    if shell.connection.console is None:
+    if not isinstance(shell.connection, Client):
         raise CommandError("only a server has a console; this database is open in the shell itself")
     if shell.transaction is not None:
         raise CommandError("a transaction is open; :commit or :rollback ends it")
     if not shell.last_read:
         raise CommandError("run a query first; :graph shows the last one that changed nothing")
     place = urlencode({"query": shell.last_read, "database": shell.database_name()})
-    address = f"{shell.connection.console()}#{place}"
+    [http], server = _local_read(shell.connection, _CONSOLE, "system"), shell.connection._address
+    scheme = "http" if server.verify is None else "https"
+    address = f"{scheme}://{server.reachable(http)}/console/#{place}"
     shell.print_line(address)
     has_desktop = sys.platform != "linux" or {"DISPLAY", "WAYLAND_DISPLAY"} & os.environ.keys()
     if shell.console.is_terminal and has_desktop:

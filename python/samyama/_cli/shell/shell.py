@@ -8,25 +8,28 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import IO, Any, Protocol, cast
 
 from rich.text import Text
 
 from samyama._base.exit_codes import Exit
+from samyama._cli.failures import exit_code
 from samyama._cli.shell.commands import CommandError, Leave, run_command
 from samyama._cli.shell.completion import Names
-from samyama._cli.shell.connection import Connection
 from samyama._cli.shell.pager import PagerLeft, Screen
 from samyama._cli.shell.plans import print_plan
 from samyama._cli.shell.render import describe, print_result
 from samyama._cli.terminal import Console
+from samyama._client.base import BaseDatabase
+from samyama._client.client import Client
 from samyama._client.results import Result
 from samyama._client.session import Query, Session, Transaction
 from samyama._client.summary import Summary
 from samyama._cypher import CypherError
 from samyama._cypher.lexer import STRING, tokenize
 from samyama._cypher.statements import Splitter, Statement
-from samyama.errors import OutcomeUnknown, SamyamaError, TransientError
+from samyama.errors import OutcomeUnknown, SamyamaError, Unreachable
 
 __all__ = ["History", "Shell", "StatementFailed"]
 
@@ -61,22 +64,25 @@ class Shell:
         messages: Receives everything else.
         format: ``table``, ``plain``, ``csv`` or ``json``.
         database: The name of the database. None is the user's home database.
+        path: The directory of an embedded database.
         summaries: Print after each statement what it did.
         pages: Show results that are longer than the screen in a pager.
     """
 
     def __init__(
         self,
-        connection: Connection,
+        connection: BaseDatabase,
         out: IO[str],
         messages: IO[str],
         *,
         format: str,
         database: str | None = None,
+        path: str | None = None,
         summaries: bool = True,
         pages: bool = False,
     ) -> None:
         self.connection = connection
+        self._path = path
         self._out = out
         self._messages = messages
         self.format = format
@@ -200,10 +206,16 @@ class Shell:
                 "the value is no valid expression; if it is no secret, RETURN it to see why"
             ) from None
 
+    def location(self) -> str:
+        """Describe what the shell is connected to."""
+        if isinstance(self.connection, Client):
+            return f"{self.connection.server_address(self.database)} ({self.connection.uri})"
+        return f"{Path(self._path).resolve() if self._path else 'memory'} (embedded)"
+
     def session(self) -> Session:
         """Return the current session. After :meth:`use` or a lost connection this is a new one."""
         if self._session is None:
-            self._session = self.connection.session(self.database)
+            self._session = self.connection.session(database=self.database)
         return self._session
 
     # ------------------------------------------------------------------------------------------- transactions
@@ -261,11 +273,9 @@ class Shell:
             self.database_name()
         except SamyamaError as error:
             self.say(error.message, "yellow")
-            if not error.code.endswith("CredentialsExpired"):
+            if not isinstance(error, Unreachable) and not error.code.endswith("CredentialsExpired"):
                 self.database, self._session = "system", None
                 self.say("SHOW DATABASES lists the databases, and :use DATABASE goes to one.")
-        except ConnectionError as error:
-            self._lost(error)
 
     # ---------------------------------------------------------------------------------------------- completion
 
@@ -315,45 +325,21 @@ class Shell:
             self._note_end_of_transaction()
             self.warn("cancelled")
             raise StatementFailed(Exit.NO) from None
-        except OutcomeUnknown as error:
-            self._failed(error)
-            self.warn("Whether it was done is not known: look before you repeat it.")
-            raise StatementFailed(Exit.UNKNOWN) from None
         except SamyamaError as error:
-            self._failed(error)
-            if isinstance(error, TransientError):
-                self.warn("Nothing was done; the same may succeed when it is run again.")
-            raise StatementFailed(Exit.REFUSED) from None
+            self.warn(error.message)
+            self.say(error.code, "red")
+            self._note_end_of_transaction()
+            if isinstance(error, OutcomeUnknown):
+                self.warn("The outcome is unknown: check the data before you retry.")
+            elif error.retryable:
+                self.warn("Nothing was committed; a retry may succeed.")
+            raise StatementFailed(exit_code(error)) from None
         except (OverflowError, TypeError, ValueError) as error:
             # The engine has no type for the value of a parameter.
             self.warn(str(error))
             raise StatementFailed(Exit.WRONG_USE) from None
-        except ConnectionError as error:
-            self._lost(error)
-            raise StatementFailed(Exit.UNKNOWN) from None
-
-    def _failed(self, error: SamyamaError) -> None:
-        self.warn(error.message)
-        self.say(error.code, "red")
-        self._note_end_of_transaction()
 
     def _note_end_of_transaction(self) -> None:
         if self.transaction is not None and self.transaction.closed():
             self.transaction = None
             self.warn("The transaction was rolled back.")
-
-    def _lost(self, error: ConnectionError) -> None:
-        self.warn(str(error))
-        had_transaction, self.transaction, self._session = self.transaction, None, None
-        if had_transaction is not None:
-            self.warn("The transaction is rolled back, unless it was being committed.")
-        else:
-            self.warn("If it was a write, it may have been done: look before you repeat it.")
-        if self.connection.reconnect is None:
-            return
-        try:
-            self.connection.reconnect()
-        except OSError as again:
-            self.warn(f"It could not be connected again: {again}")
-        else:
-            self.say(f"Connected again: {self.connection.where()}")

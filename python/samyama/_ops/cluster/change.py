@@ -9,34 +9,24 @@ interrupted, running the same command again continues where the last one ended.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Container, Iterator, Sequence
 from typing import TypeVar
 
 import msgspec
 
-from samyama._ops.cluster.client import (
-    Follower,
-    NodeStatus,
-    NodeUnreachable,
-    NotNow,
-    Refused,
-    fetch_status,
-    take_step,
-)
+from samyama._client.admin import Admin
+from samyama._client.login import Login
+from samyama._client.retry import Poll
+from samyama._client.status import Follower, NodeStatus
 from samyama._ops.cluster.databases import by_database
 from samyama._ops.cluster.survey import Survey, take_survey
+from samyama.errors import Rejected, Unavailable
 
-__all__ = ["ChangeFailed", "Members", "Progress", "add_member", "remove_member"]
+__all__ = ["Members", "Progress", "add_member", "remove_member"]
 
-_PAUSE_S = 0.1
 #: A learner that lacks fewer entries than this counts as caught up here. The leader decides whether
 #: it may vote.
 _NEARLY = 1_000
-
-
-class ChangeFailed(Exception):
-    """The change was not completed in time. The message says how far it came and what to do."""
 
 
 class Progress(msgspec.Struct, frozen=True, kw_only=True):
@@ -63,36 +53,44 @@ class Members:
     """
 
     def __init__(
-        self, addresses: Sequence[str], timeout_s: float = 60.0, tell: Tell = lambda _: None
+        self,
+        addresses: Sequence[str],
+        login: Login,
+        timeout_s: float = 60.0,
+        tell: Tell = lambda _: None,
     ) -> None:
-        self._addresses = list(addresses)
+        self.addresses = list(addresses)
         self._timeout_s = timeout_s
+        self.login = login
         self._tell = tell
 
     def survey(self) -> tuple[Survey, NodeStatus]:
         """Return the answers of all members, and that of the leader.
 
-        Raises: NodeUnreachable: no node answers. NotNow: there is no leader.
+        Raises: Unreachable: no node answers. Unavailable: there is no leader.
         """
-        survey = take_survey(self._addresses)
-        if not survey.statuses:
-            raise NodeUnreachable("; ".join(str(answer.error) for answer in survey.answers))
-        self._addresses += [one for one in survey.addresses.values() if one not in self._addresses]
+        survey = take_survey(self.addresses, self.login)
+        survey.require_response()
+        self.addresses += [one for one in survey.addresses.values() if one not in self.addresses]
         if survey.leader is None:
-            raise NotNow("nobody leads now: a majority of the voters has to answer")
+            raise Unavailable("nobody leads now: a majority of the voters has to answer")
         return survey, survey.leader
 
     def step(self, name: str, body: dict[str, object]) -> None:
         """Ask the leader to take a step, again and again as long as it may still succeed.
 
-        Raises: Refused: the leader will not take it. ChangeFailed: it was not taken in time.
+        Raises: Rejected: the leader will not take it. TimeoutError: it was not taken in time.
         """
-        self.retry(lambda survey, leader: take_step(survey.addresses[leader.id], name, body))
+        self.retry(
+            lambda survey, leader: Admin(survey.addresses[leader.id], self.login).change_membership(
+                name, body
+            )
+        )
 
     def has(self, id: int) -> bool:
         """Return whether a node is a member.
 
-        Raises: ChangeFailed: no leader answered in time.
+        Raises: TimeoutError: no leader answered in time.
         """
         return self.retry(lambda _, leader: any(member.id == id for member in leader.members))
 
@@ -101,27 +99,24 @@ class Members:
         work: Callable[[Survey, NodeStatus], T],
         advice: str = "Ask again with the same command",
     ) -> T:
-        """Call ``work`` with a new survey and its leader, until it no longer raises NotNow or NodeUnreachable.
+        """Call ``work`` with a new survey and its leader, until it no longer raises Unavailable or Unreachable.
 
-        Raises: ChangeFailed: the time is up. The message ends with ``advice``.
+        Raises: TimeoutError: the time is up. The message ends with ``advice``.
         """
         best: dict[tuple[str, int], tuple[int, int]] = {}
-        progressed_at = time.monotonic()
-        while True:
+        for _ in (poll := Poll(self._timeout_s)):
             try:
                 survey, leader = self.survey()
                 for copy in _catching_up(survey):
                     reached = (copy.applied, copy.snapshot_bytes[0] if copy.snapshot_bytes else -1)
                     if reached > best.get((copy.database, copy.id), (-1, -1)):
-                        best[copy.database, copy.id], progressed_at = reached, time.monotonic()
+                        best[copy.database, copy.id] = reached
+                        poll.reset()
                         self._tell(copy)
                 return work(survey, leader)
-            except (NotNow, NodeUnreachable) as error:
-                if time.monotonic() - progressed_at > self._timeout_s:
-                    raise ChangeFailed(
-                        f"not done within {self._timeout_s:g} s: {error}. {advice}"
-                    ) from None
-                time.sleep(_PAUSE_S)
+            except Unavailable as error:
+                reason = str(error)
+        raise TimeoutError(f"not done within {self._timeout_s:g} s: {reason}. {advice}")
 
 
 def add_member(members: Members, new: str, instead_of: int | None = None) -> NodeStatus:
@@ -129,21 +124,22 @@ def add_member(members: Members, new: str, instead_of: int | None = None) -> Nod
 
     Returns: the status of the new node.
     Raises:
-        NodeUnreachable: the new node does not answer.
-        Refused: the node cannot be added, or the cluster does not accept it.
-        ChangeFailed: the node does not catch up, or no majority answers.
+        Unreachable: the new node does not answer.
+        Rejected: the node cannot be added, or the cluster does not accept it.
+        TimeoutError: the node does not catch up, or no majority answers.
     """
-    node = fetch_status(new)
-    _, leader = members.survey()
+    node = Admin(new, members.login).status()
+    take_survey(members.addresses, members.login).require_response()
+    leader = members.retry(lambda _, leader: leader)
     _check_new(node, leader, new)
     ids = [member.id for member in leader.members]
     # If the new node is a member and the old one is not, an earlier command has already done this.
     if instead_of is not None and instead_of not in ids and node.id not in ids:
-        raise Refused(f"there is no node {instead_of}; members are {', '.join(map(str, ids))}")
+        raise Rejected(f"there is no node {instead_of}; members are {', '.join(map(str, ids))}")
     # The leader would refuse the last step, when the new node is a learner already.
     stopped = next((one.name for one in leader.listed if one.is_stopped), None)
     if instead_of in ids and stopped is not None:
-        raise Refused(
+        raise Rejected(
             f"the database {stopped} is stopped, and only a running one can leave a node:"
             f" START DATABASE {stopped} first, or drop it"
         )
@@ -160,13 +156,13 @@ def remove_member(members: Members, id: int) -> None:
     """Remove a member. If it leads, it hands leadership over first.
 
     Raises:
-        Refused: there is no such member, or the remaining ones would not be a majority.
-        ChangeFailed: the member was not removed in time.
+        Rejected: there is no such member, or the remaining ones would not be a majority.
+        TimeoutError: the member was not removed in time.
     """
     was_there = members.has(id)
     try:
         members.step("remove", {"id": id})
-    except Refused:
+    except Rejected:
         # If the member was there and is gone now, an earlier request succeeded and its answer was
         # lost.
         if not was_there or members.has(id):
@@ -180,18 +176,18 @@ def _check_new(node: NodeStatus, leader: NodeStatus, address: str) -> None:
         f" `samyama server --id {leader.next_id} --join {leader.http or 'HOST:PORT'}`"
     )
     if node.cluster_id != leader.cluster_id:
-        raise Refused(
+        raise Rejected(
             f"node {node.id} at {address} belongs to cluster {node.cluster_id}, and this is {leader.cluster_id}:"
             f" {way_out}"
         )
     if node.membership_state == "removed":
-        raise Refused(
+        raise Rejected(
             f"node {node.id} was removed from this cluster, and ids are used once: {way_out}"
         )
     if any(member.id == node.id and member.voter for member in leader.members):
         if node.membership_state == "member":
             return
-        raise Refused(
+        raise Rejected(
             f"there is a member {node.id} already, and the node at {address} is another one: start it with an empty"
             f" directory and an id of {leader.next_id} or higher"
         )
@@ -221,16 +217,16 @@ def _catching_up(survey: Survey) -> Iterator[Progress]:
 
 def _check_caught_up(survey: Survey, leader: NodeStatus, nodes: Container[int]) -> None:
     if leader.is_placement_pending:
-        raise NotNow("the databases have not been placed on the present members yet")
+        raise Unavailable("the databases have not been placed on the present members yet")
     for copy in _catching_up(survey):
         if copy.id in nodes:
-            raise NotNow(f"the copy of {copy.database} on node {copy.id} does not catch up")
+            raise Unavailable(f"the copy of {copy.database} on node {copy.id} does not catch up")
 
 
 def _wait_until_caught_up(members: Members, id: int) -> None:
     def check(survey: Survey, leader: NodeStatus) -> None:
         if all(member.id != id for member in leader.members):
-            raise ChangeFailed(f"node {id} is no member any more: it was removed meanwhile")
+            raise Rejected(f"node {id} is no member any more: it was removed meanwhile")
         _check_caught_up(survey, leader, [id])
 
     members.retry(
@@ -250,11 +246,11 @@ def _wait_until_placed(members: Members, id: int, state: str) -> None:
                 continue
             is_wanted = id in one.primaries + one.secondaries
             if one.leader is None and is_wanted:
-                raise NotNow(f"the database {one.name} has no leader")
+                raise Unavailable(f"the database {one.name} has no leader")
             if one.is_moving or is_wanted != any(member.id == id for member in one.members):
-                raise NotNow(f"the database {one.name} is still being moved")
+                raise Unavailable(f"the database {one.name} is still being moved")
             if is_wanted and id in survey.addresses and id not in one.copies:
-                raise NotNow(f"node {id} does not serve the database {one.name}")
+                raise Unavailable(f"node {id} does not serve the database {one.name}")
 
     members.retry(
         check, f"Node {id} {state}, and the cluster goes on by itself: see `samyama cluster status`"

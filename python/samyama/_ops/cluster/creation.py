@@ -26,8 +26,9 @@ from samyama._base.directory import create_private
 from samyama._core import make_authority, make_certificate
 from samyama._engine.config.contradictions import contradictions
 from samyama._engine.config.schema import Cluster, Settings
+from samyama.errors import Rejected
 
-__all__ = ["CannotCreate", "create_cluster", "renew_certificates"]
+__all__ = ["create_cluster", "renew_certificates"]
 
 AUTHORITY_DAYS = 3650
 SECRET_BYTES = 32
@@ -35,10 +36,6 @@ PORTS = {"bolt": 7687, "peer": 7688, "http": 7474}
 
 AUTHORITY, AUTHORITY_KEY, SECRET = "authority.pem", "authority.key", "secret"
 CERTIFICATE, KEY, CONFIGURATION = "certificate.pem", "key.pem", "samyama.toml"
-
-
-class CannotCreate(Exception):
-    """The files cannot be made. The message says why, and nothing was changed."""
 
 
 def create_cluster(directory: Path, hosts: Sequence[str], days: int) -> list[Path]:
@@ -50,10 +47,10 @@ def create_cluster(directory: Path, hosts: Sequence[str], days: int) -> list[Pat
         days: How long the nodes' certificates are valid.
 
     Returns: the directories of the nodes, in the order of the hosts.
-    Raises: CannotCreate: the directory exists, or the hosts do not make a cluster.
+    Raises: Rejected: the directory exists, or the hosts do not make a cluster.
     """
     if directory.exists():
-        raise CannotCreate(f"{directory} exists: give a directory to be made")
+        raise Rejected(f"{directory} exists: give a directory to be made")
     configurations = [_configure(id, hosts) for id in range(1, len(hosts) + 1)]
     authority = make_authority(f"Samyama cluster {directory.name}", AUTHORITY_DAYS)
     secret = base64.b64encode(secrets.token_bytes(SECRET_BYTES)).decode() + "\n"
@@ -85,7 +82,7 @@ def renew_certificates(directory: Path, days: int) -> list[tuple[Path, str]]:
     """Make new certificates and keys for all nodes of a directory that :func:`create_cluster` has made.
 
     Returns: the directory and the host of each node.
-    Raises: CannotCreate: the directory has no authority or no nodes, or a file in it cannot be used.
+    Raises: Rejected: the directory has no authority or no nodes, or a file in it cannot be used.
     """
     try:
         authority = (
@@ -95,9 +92,9 @@ def renew_certificates(directory: Path, days: int) -> list[tuple[Path, str]]:
         nodes = sorted(directory.glob(f"node-*/{CONFIGURATION}"))
         found = [(file.parent, *_identity(file)) for file in nodes]
     except OSError as error:
-        raise CannotCreate(f"{error.filename}: {error.strerror}") from None
+        raise Rejected(f"{error.filename}: {error.strerror}") from None
     if not found:
-        raise CannotCreate(f"{directory} has no node-*/{CONFIGURATION}")
+        raise Rejected(f"{directory} has no node-*/{CONFIGURATION}")
     made = [(node, _certify(authority, id, host, days)) for node, id, host in found]
     for node, (certificate, key) in made:
         for name, text in ((CERTIFICATE, certificate), (KEY, key)):
@@ -112,7 +109,7 @@ def _certify(authority: tuple[str, str], id: int, host: str, days: int) -> tuple
     try:
         return make_certificate(authority, f"Samyama node {id}", [host], days)
     except ValueError as error:
-        raise CannotCreate(f"no certificate for {host}: {error}") from None
+        raise Rejected(f"no certificate for {host}: {error}") from None
 
 
 def _identity(file: Path) -> tuple[int, str]:
@@ -121,16 +118,16 @@ def _identity(file: Path) -> tuple[int, str]:
         settings = msgspec.convert(tomllib.loads(file.read_text("utf-8")), Settings)
         member = next(m for m in settings.cluster.members if m.id == settings.node.id)
     except (tomllib.TOMLDecodeError, msgspec.ValidationError) as error:
-        raise CannotCreate(f"{file}: {error}") from None
+        raise Rejected(f"{file}: {error}") from None
     except StopIteration:
-        raise CannotCreate(f"{file}: cluster.members does not contain this node") from None
+        raise Rejected(f"{file}: cluster.members does not contain this node") from None
     return member.id, member.bolt.rpartition(":")[0].strip("[]")
 
 
 def _configure(id: int, hosts: Sequence[str]) -> str:
     """Return the text of a node's configuration.
 
-    Raises: CannotCreate: a node would not start with it, for example because there are two hosts.
+    Raises: Rejected: a node would not start with it, for example because there are two hosts.
     """
     members = [
         {"id": number, **{kind: _address(host, port) for kind, port in PORTS.items()}}
@@ -152,7 +149,7 @@ def _configure(id: int, hosts: Sequence[str]) -> str:
     if any(rule.startswith("listen.") for rule in _broken_rules(document)):
         document["listen"]["insecure"] = True
     for rule in _broken_rules(document):
-        raise CannotCreate(rule)
+        raise Rejected(rule)
     return _render(document)
 
 

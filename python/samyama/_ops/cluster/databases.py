@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from samyama._ops.cluster.client import SYSTEM_DATABASE, DatabaseStatus, Follower, ListedDatabase
+from samyama._client.status import SYSTEM_DATABASE, DatabaseStatus, Follower, ListedDatabase
 from samyama._ops.cluster.survey import Survey
 
 __all__ = [

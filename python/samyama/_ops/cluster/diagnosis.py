@@ -8,7 +8,7 @@ from typing import Literal
 
 import msgspec
 
-from samyama._ops.cluster.client import SYSTEM_DATABASE, Follower
+from samyama._client.status import SYSTEM_DATABASE, Follower
 from samyama._ops.cluster.databases import (
     SILENCE_MS_MAX,
     DatabaseSurvey,

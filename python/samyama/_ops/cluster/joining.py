@@ -2,22 +2,18 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
 
+from samyama._client.admin import Admin
+from samyama._client.retry import Poll
+from samyama._client.status import NodeStatus
 from samyama._engine.config.schema import Settings
-from samyama._ops.cluster.client import NodeStatus, NodeUnreachable, fetch_status
+from samyama.errors import Rejected, Unavailable
 
-__all__ = ["CannotJoin", "resolve_join"]
-
-_PAUSE_S = 0.2
-
-
-class CannotJoin(Exception):
-    """No member answers, or the cluster cannot accept this node. The message says what to do."""
+__all__ = ["resolve_join"]
 
 
 def resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
@@ -25,14 +21,14 @@ def resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
 
     At later starts the id is read from the data directory, and no member is asked.
 
-    Raises: CannotJoin: no member answers, or the node's id was used before.
+    Raises: Rejected: no member answers, or the node's id was used before.
     """
     cluster, node = settings.cluster, settings.node
     if not cluster.join or cluster.id or (Path(node.data_directory) / "IDENTITY").exists():
         return settings
     status = _ask(cluster.join, timeout_s)
     if node.id < status.next_id:
-        raise CannotJoin(
+        raise Rejected(
             f"node.id = {node.id}: ids are used once, and this one is no new one in the cluster: give the node an id of"
             f" {status.next_id} or higher (--id)"
         )
@@ -41,20 +37,17 @@ def resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
 
 
 def _ask(addresses: Sequence[str], timeout_s: float) -> NodeStatus:
-    deadline = time.monotonic() + timeout_s
-    while True:
+    for _ in Poll(timeout_s):
         failures = []
         for address in addresses:
             try:
-                status = fetch_status(address)
-            except NodeUnreachable as error:
+                status = Admin(address).status()
+            except Unavailable as error:
                 failures.append(str(error))
                 continue
             if status.membership_state == "member":
                 return status
             failures.append(f"{address}: that node is no member itself ({status.membership_state})")
-        if time.monotonic() > deadline:
-            raise CannotJoin(
-                f"no member answers ({'; '.join(failures)}): cluster.join takes HTTP addresses (listen.http) of members"
-            )
-        time.sleep(_PAUSE_S)
+    raise Rejected(
+        f"no member answers ({'; '.join(failures)}): cluster.join takes HTTP addresses (listen.http) of members"
+    )

@@ -3,27 +3,22 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Protocol
 
-from samyama._ops.cluster.client import (
-    NodeStatus,
-    NodeUnreachable,
-    Refused,
-    fetch_status,
-    send_seed,
-)
-from samyama._ops.cluster.remote import Member, RemoteCluster
+from samyama._client.admin import Member, list_members
+from samyama._client.client import Client
+from samyama._client.retry import Poll
+from samyama._client.status import NodeStatus
+from samyama.errors import OutcomeUnknown, Rejected, Unavailable
 
 __all__ = ["Seed", "Seeder", "Unfinished", "check_database_name"]
 
-POLL_INTERVAL_S = 0.1
 STATUS_TIMEOUT_S = 30
 
 
-class Unfinished(Exception):
+class Unfinished(OutcomeUnknown):
     """The database may exist, and is not known to be on all members. The message says how to go on."""
 
 
@@ -38,9 +33,9 @@ class Seed(Protocol):
 
 
 def check_database_name(name: str) -> None:
-    """Raise Refused for a name in lower case that CREATE DATABASE would refuse, before a seed is sent in vain."""
+    """Raise Rejected for a name in lower case that CREATE DATABASE would refuse, before a seed is sent in vain."""
     if not re.fullmatch(r"(?!system)[a-z][a-z0-9.-]{2,62}", name):
-        raise Refused(
+        raise Rejected(
             "a database's name has 3 to 63 letters, digits, dots and dashes,"
             " and begins with a letter but not with `system`"
         )
@@ -49,16 +44,16 @@ def check_database_name(name: str) -> None:
 class Seeder:
     """Sends seeds to one member, and waits until the others have them.
 
-    Raises: NodeUnreachable: a member does not answer. Refused: the user may not send seeds.
+    Raises: Unreachable: a member does not answer. Rejected: the user may not send seeds.
     """
 
-    def __init__(self, cluster: RemoteCluster) -> None:
-        self._timeout_s = cluster.timeout_s
-        self.members = cluster.members()
+    def __init__(self, client: Client, timeout_s: float) -> None:
+        self._timeout_s = timeout_s
+        self.members = list_members(client)
         for member in self.members:
-            fetch_status(member.http, STATUS_TIMEOUT_S)
+            member.admin.status(STATUS_TIMEOUT_S)
         self._receiver = next(member for member in self.members if member.is_voter)
-        send_seed(self._receiver.http, [], 0, self._timeout_s)
+        self._receiver.admin.send_seed([], 0, self._timeout_s)
 
     def send(self, seed: Seed, progress: Callable[[str], None], to: int | None = None) -> str:
         """Send a seed, if possible to the member with the id ``to``, and return its id for CREATE DATABASE."""
@@ -71,11 +66,11 @@ class Seeder:
                 progress(f"{sent / seed.size_bytes:.0%} sent to {self._receiver.http}")
                 yield piece
 
-        return send_seed(self._receiver.http, pieces(), seed.size_bytes, self._timeout_s)
+        return self._receiver.admin.send_seed(pieces(), seed.size_bytes, self._timeout_s)
 
     def has_copy(self, name: str, fingerprint: str) -> bool:
         """Return whether any member has a database with this content."""
-        statuses = (fetch_status(member.http, STATUS_TIMEOUT_S) for member in self.members)
+        statuses = (member.admin.status(STATUS_TIMEOUT_S) for member in self.members)
         return any(status.about(name).fingerprint == fingerprint for status in statuses)
 
     def full_members(self) -> list[int]:
@@ -84,8 +79,7 @@ class Seeder:
 
     def wait_for_copies(self, name: str, fingerprint: str, progress: Callable[[str], None]) -> None:
         """Wait until every member that should keep a new database has it. Raises: Unfinished, TimeoutError."""
-        deadline = time.monotonic() + self._timeout_s
-        while True:
+        for _ in Poll(self._timeout_s):
             statuses = {member: _status(member) for member in self.members}
             self._check_not_lost(name, statuses)
             missing = [
@@ -96,9 +90,7 @@ class Seeder:
             if not missing:
                 return
             progress(f"waiting for {', '.join(missing)}")
-            if time.monotonic() > deadline:
-                raise TimeoutError(f"still waiting for {', '.join(missing)}")
-            time.sleep(POLL_INTERVAL_S)
+        raise TimeoutError(f"still waiting for {', '.join(missing)}")
 
     def _check_not_lost(self, name: str, statuses: dict[Member, NodeStatus | None]) -> None:
         """A receiver that has lost its seed opens an empty copy, as the others do."""
@@ -114,8 +106,8 @@ class Seeder:
 
 
 def _status(member: Member) -> NodeStatus | None:
-    with suppress(NodeUnreachable):
-        return fetch_status(member.http)
+    with suppress(Unavailable):
+        return member.admin.status()
     return None
 
 

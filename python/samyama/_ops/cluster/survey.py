@@ -7,7 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import msgspec
 
-from samyama._ops.cluster.client import NodeStatus, NodeUnreachable, fetch_status
+from samyama._client.admin import Admin
+from samyama._client.login import Login
+from samyama._client.status import NodeStatus
+from samyama.errors import SamyamaError, Unreachable
 
 __all__ = ["NodeAnswer", "Survey", "take_survey"]
 
@@ -30,6 +33,13 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
     """The answers of all nodes, sorted by id; nodes with an unknown id come last."""
 
     answers: list[NodeAnswer]
+
+    def require_response(self) -> NodeStatus:
+        """Return :attr:`newest`. Raises: Unreachable: no node responded."""
+        if self.newest is None:
+            hint = "no node answers; addresses are those of HTTP (listen.http)"
+            raise Unreachable("\n".join([*(str(answer.error) for answer in self.answers), hint]))
+        return self.newest
 
     @property
     def statuses(self) -> list[NodeStatus]:
@@ -55,38 +65,43 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
         return {a.status.id: a.http for a in self.answers if a.status is not None}
 
 
-def take_survey(addresses: Sequence[str], timeout_s: float = 2.0) -> Survey:
-    """Ask the given addresses, then the members that they name, and so on until all known members were asked.
+def take_survey(addresses: Sequence[str], login: Login, timeout_s: float = 2.0) -> Survey:
+    """Query the given addresses, and every member that they name, over TLS if any address uses it.
 
-    Members name each other without a scheme. They are asked with TLS if one of the given addresses
-    begins with ``https://``.
+    Raises: AuthError: the login was rejected, after a single attempt.
     """
     scheme = HTTPS if any(address.startswith(HTTPS) for address in addresses) else ""
     answers: dict[str, NodeAnswer] = {}
     known: dict[str, int] = {}
-    waiting = list(dict.fromkeys(addresses))
+    logged_in = False
+
+    def query(address: str) -> NodeAnswer:
+        try:
+            status = Admin(address, login).status(timeout_s)
+        except SamyamaError as error:
+            # If another member has accepted the login, this one is merely behind.
+            if not logged_in and not error.retryable:
+                raise
+            return NodeAnswer(http=address, id=None, status=None, error=str(error))
+        return NodeAnswer(http=address, id=status.id, status=status)
+
     with ThreadPoolExecutor(ASKED_AT_ONCE) as threads:
-        while waiting:
-            found = threads.map(lambda address: _ask(address, timeout_s), waiting)
-            for answer in found:
+        while pending := [
+            http for http in dict.fromkeys([*addresses, *known]) if http not in answers
+        ]:
+            for answer in list(threads.map(query, pending if logged_in else pending[:1])):
                 answers[answer.http] = answer
-                for member in answer.status.members if answer.status is not None else []:
-                    if member.http:
-                        known[scheme + member.http] = member.id
-            waiting = [address for address in known if address not in answers]
+                if status := answer.status:
+                    # A node that is waiting to be added does not check logins.
+                    logged_in |= status.membership_state != "waiting"
+                    known |= {
+                        scheme + member.http: member.id for member in status.members if member.http
+                    }
     named = [
         msgspec.structs.replace(a, id=known.get(a.http)) if a.status is None else a
         for a in answers.values()
     ]
     return Survey(answers=sorted(_once(named), key=lambda a: (a.id is None, a.id or 0, a.http)))
-
-
-def _ask(address: str, timeout_s: float) -> NodeAnswer:
-    try:
-        status = fetch_status(address, timeout_s)
-    except NodeUnreachable as error:
-        return NodeAnswer(http=address, id=None, status=None, error=str(error))
-    return NodeAnswer(http=address, id=status.id, status=status)
 
 
 def _once(answers: list[NodeAnswer]) -> list[NodeAnswer]:

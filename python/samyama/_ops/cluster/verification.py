@@ -6,16 +6,17 @@ compared at the newest log index that all nodes remember.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Sequence
 
 import msgspec
 
-from samyama._ops.cluster.client import Fingerprints, NodeUnreachable, fetch_fingerprints
+from samyama._client.admin import Admin
+from samyama._client.login import Login
+from samyama._client.retry import Poll
+from samyama._client.status import Fingerprints
+from samyama.errors import Unavailable
 
 __all__ = ["Verdict", "compare", "verify"]
-
-_PAUSE_S = 0.1
 
 
 class Verdict(msgspec.Struct, frozen=True, kw_only=True):
@@ -54,19 +55,18 @@ def compare(nodes: Sequence[Fingerprints]) -> tuple[int, dict[int, str]] | None:
     return index, {id: table[index] for id, table in tables.items()}
 
 
-def verify(addresses: Sequence[str], timeout_s: float, database: str) -> Verdict:
+def verify(addresses: Sequence[str], login: Login, timeout_s: float, database: str) -> Verdict:
     """Ask all these nodes until their graphs of a database can be compared, or the time is up."""
-    deadline = time.monotonic() + timeout_s
-    while True:
+    for _ in Poll(timeout_s):
         answers: list[Fingerprints] = []
         silent: dict[str, str] = {}
         for address in addresses:
             try:
-                answers.append(fetch_fingerprints(address, database))
-            except NodeUnreachable as error:
+                answers.append(Admin(address, login).fingerprints(database))
+            except Unavailable as error:
                 silent[address] = str(error)
         found = compare(answers)
-        if (found is not None and not silent) or time.monotonic() > deadline:
-            index, fingerprints = found if found is not None else (None, {})
-            return Verdict(index=index, fingerprints=fingerprints, silent=silent)
-        time.sleep(_PAUSE_S)
+        if found is not None and not silent:
+            break
+    index, fingerprints = found or (None, {})
+    return Verdict(index=index, fingerprints=fingerprints, silent=silent)

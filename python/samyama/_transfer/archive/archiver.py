@@ -19,8 +19,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
-from samyama._ops.cluster.client import DatabaseGone, NodeUnreachable, NotNow, Refused
-from samyama._ops.cluster.remote import Member, RemoteCluster
+from samyama._client.admin import Member, list_members
+from samyama._client.client import Client
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.archive import layout, retention
 from samyama._transfer.archive.follower import Diverged, Follower, Policy, check_snapshot
@@ -29,7 +29,13 @@ from samyama._transfer.archive.sources import Report, Source, ask
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.download import Download, download_catalog
 from samyama._transfer.backup.file import BackupDamaged
-from samyama.errors import SamyamaError
+from samyama.errors import (
+    RATE_LIMIT_CODE,
+    AuthError,
+    Rejected,
+    SamyamaError,
+    Unavailable,
+)
 
 __all__ = ["Archiver"]
 
@@ -44,7 +50,6 @@ STATUS_EVERY_S, REPEAT_EVERY_S = 4, 60
 #: The least pause between two snapshots of one database, in rounds.
 SNAPSHOT_PAUSE_ROUNDS = 2
 
-_EXPECTED = (OSError, NodeUnreachable, NotNow, Refused, DatabaseGone, SamyamaError, BackupDamaged)
 
 log = logging.getLogger("samyama.archive")
 
@@ -64,13 +69,15 @@ def _in_background(work: Callable[[], T]) -> Future[T]:
 
 
 class Archiver:
-    """Raises: NodeUnreachable, Refused, SamyamaError, BackupDamaged, OSError: it cannot begin.
+    """Raises: SamyamaError, OSError: it cannot begin.
 
-    Later failures are logged, and tried again in the next round.
+    Later failures are logged, and retried in the next round, unless no member accepts the password.
     """
 
-    def __init__(self, cluster: RemoteCluster, store: Store, policy: Policy) -> None:
-        self._cluster, self._store, self._policy = cluster, store, policy
+    def __init__(self, client: Client, store: Store, policy: Policy, timeout_s: float) -> None:
+        self._client, self._store, self._policy = client, store, policy
+        self._timeout_s = timeout_s
+        self._login_error: AuthError | None = None
         self._members = self._look_up_members()
         first = self._first_report()
         #: The id of the cluster, and its clock when the archiver began.
@@ -93,13 +100,13 @@ class Archiver:
         self._status_of_store: dict[Database, Progress] = {}
 
     def _look_up_members(self) -> list[Member]:
-        members = self._cluster.members()
-        self._cluster.widen_to(members)
+        members = list_members(self._client)
+        self._client._pool.add_servers(member.bolt for member in members)
         return members
 
     def _first_report(self) -> Report:
         for member in self._members[:-1]:
-            with suppress(NodeUnreachable, NotNow):
+            with suppress(Unavailable):
                 return ask(member, {})
         return ask(self._members[-1], {})
 
@@ -144,7 +151,9 @@ class Archiver:
         """Log a failure when it begins, from time to time, and when it is over."""
         try:
             result = work()
-        except _EXPECTED as error:
+        except (OSError, SamyamaError) as error:
+            if isinstance(error, AuthError) and error.code != RATE_LIMIT_CODE:
+                self._login_error = error
             self._note_problem(what, str(error) or type(error).__name__)
             return None
         if self.problems.pop(what, None) is not None:
@@ -163,6 +172,7 @@ class Archiver:
 
     def _round(self, pool: ThreadPoolExecutor) -> None:
         self._collect()
+        self._login_error = None
         archived = {
             database: 0
             if one.has_diverged or database not in self._written
@@ -177,6 +187,8 @@ class Archiver:
             lambda one: self._attempt(f"node {one.id}", lambda: ask(one, archived)), self._members
         )
         own = [report for report in reports if report is not None and report.cluster == self._id]
+        if not own and self._login_error:
+            raise self._login_error
         sources: dict[Database, list[Source]] = defaultdict(list)
         for database, source in (item for report in own for item in report.sources.items()):
             sources[database].append(source)
@@ -211,7 +223,7 @@ class Archiver:
             self._catalog = (self._system_last, _in_background(self._databases))
 
     def _databases(self) -> dict[Database, int | None]:
-        standard = download_catalog(self._cluster, self._members).standard.values()
+        standard = download_catalog(self._members, self._timeout_s).standard.values()
         stopped_us = {
             Database(one.name, one.group or 0): one.changed_millis * 1_000 if one.stopped else None
             for one in standard
@@ -288,7 +300,7 @@ class Archiver:
             download = Download(
                 *database,
                 Path(directory, "graph"),
-                self._cluster.timeout_s,
+                self._timeout_s,
                 lambda _: None,
                 end and end[0],
             )
@@ -297,7 +309,7 @@ class Archiver:
             if (
                 time_us := stopped_us if download.commit_us is None else download.commit_us
             ) is None:
-                raise NotNow("it was stopped just now")
+                raise Unavailable("it was stopped just now")
             with GraphFile(download.path) as graph:
                 file = SnapshotFile(
                     graph.header.transaction_number,
@@ -350,7 +362,7 @@ class Archiver:
 
     def _expire(self, before_us: int) -> None:
         if layout.check_marker(self._store) != self._id:
-            raise Refused(f"{self._store} has become the archive of another cluster")
+            raise Rejected(f"{self._store} has become the archive of another cluster")
         self._list()
         self._store.remove_unfinished()
         for database, follower in list(self._followers.items()):

@@ -7,11 +7,11 @@ import logging
 from contextlib import suppress
 from dataclasses import dataclass
 
-from samyama._ops.cluster.client import Refused
 from samyama._transfer.archive.layout import Progress, RunFile, SnapshotFile, Timeline, check_of
 from samyama._transfer.archive.sources import Source, fetch_run
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.graphs import HistoryRun
+from samyama.errors import Rejected
 
 __all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
 
@@ -33,7 +33,7 @@ class Policy:
     interval_s: float = 1.0
 
 
-class Diverged(Refused):
+class Diverged(Rejected):
     """The cluster has other transactions than the archive under the same numbers."""
 
     def __init__(self, why: str) -> None:
@@ -65,7 +65,7 @@ class Follower:
         self.has_diverged = False
 
     def step(self, sources: list[Source]) -> None:
-        """Archive the transactions that these members have reported. Raises: OSError, NotNow, Refused."""
+        """Archive the transactions that these members have reported. Raises: OSError, Unavailable, Rejected."""
         try:
             self._catch_up(sorted(sources, key=lambda source: -source.last))
         except Diverged:

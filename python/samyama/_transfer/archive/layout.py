@@ -9,10 +9,11 @@ from typing import NamedTuple
 
 import msgspec
 
-from samyama._ops.cluster.client import SYSTEM_DATABASE, Refused
+from samyama._client.status import SYSTEM_DATABASE
 from samyama._transfer.archive.store import MARKER, Store
 from samyama._transfer.backup.cluster.directory import open_sealed, sealed
 from samyama._transfer.backup.file import BackupDamaged
+from samyama.errors import Rejected
 
 __all__ = [
     "STATUS",
@@ -174,13 +175,13 @@ def check_marker(store: Store) -> str:
 
 
 def claim(store: Store, cluster: str) -> None:
-    """Make a store the archive of a cluster, if it is empty. Raises: Refused, BackupDamaged, OSError."""
+    """Make a store the archive of a cluster, if it is empty. Raises: Rejected, BackupDamaged, OSError."""
     if MARKER not in (names := store.sizes()):
         if other := [name for name in names if not name.endswith(".part")]:
-            raise Refused(f"{store} is no archive, and has {other[0]}: give an empty place")
+            raise Rejected(f"{store} is no archive, and has {other[0]}: give an empty place")
         store.write_first(MARKER, sealed(_Marker(*FORMAT, cluster)))
     if check_marker(store) != cluster:
-        raise Refused(
+        raise Rejected(
             f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"
             " so it needs an archive of its own: give an empty place"
         )

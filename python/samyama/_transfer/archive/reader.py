@@ -12,7 +12,6 @@ from typing import Any
 
 from samyama import __version__
 from samyama._base.directory import create_private
-from samyama._ops.cluster.client import Refused
 from samyama._transfer.archive import layout, retention
 from samyama._transfer.archive.layout import (
     SYSTEM,
@@ -27,6 +26,7 @@ from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
 from samyama._transfer.backup.file import BackupDamaged
+from samyama.errors import Rejected
 
 __all__ = ["Archive", "Verdict"]
 
@@ -48,7 +48,7 @@ def _listed(catalog: Catalog) -> dict[str, Database]:
 class Archive:
     """An archive as it is when this is made. An archiver may go on writing to it.
 
-    The constructor and the methods raise BackupDamaged if something is missing or damaged, Refused if the archive
+    The constructor and the methods raise BackupDamaged if something is missing or damaged, Rejected if the archive
     never had what is asked for, and OSError if the store fails.
     """
 
@@ -79,7 +79,7 @@ class Archive:
         """Return the newest database with a name."""
         if not (found := [one for one in self._timelines if one.name == name]):
             names = sorted({one.name for one in self._timelines})
-            raise Refused(f"the archive has no database `{name}`; it has {', '.join(names)}")
+            raise Rejected(f"the archive has no database `{name}`; it has {', '.join(names)}")
         if len(found) > 1:
             self.notes.append(
                 f"{len(found)} databases have had the name `{name}`."
@@ -108,7 +108,7 @@ class Archive:
         replay = self._replay(database)
         try:
             state = replay.state_at(until)
-        except (Refused, BackupDamaged):
+        except (Rejected, BackupDamaged):
             # The runs cannot tell that a database did not change while it was stopped. `system` can.
             copies = [
                 one
@@ -135,7 +135,7 @@ class Archive:
         catalog, time_us = self._catalog(until, directory)
         listed = _listed(catalog)
         if name is not None and name not in listed:
-            raise Refused(
+            raise Rejected(
                 f"there was no database `{name}` at {until}; there were {', '.join(listed)}"
             )
         wanted = [one for one in listed.values() if name in (None, one.name)]
@@ -164,7 +164,7 @@ class Archive:
 
     def _backup_of_one(self, directory: Path, until: Until, database: Database) -> BackupDirectory:
         if database == SYSTEM:
-            raise Refused("`system` comes back only with the whole cluster")
+            raise Rejected("`system` comes back only with the whole cluster")
         time_us = self._write(database, until, directory)
         if until == Until() and self._listing(database, [until], directory):
             self.notes += filter(None, [self._shortfall(database)])
@@ -173,7 +173,7 @@ class Archive:
         with suppress(BackupDamaged):
             then = self._listing(database, [Until(time_us=time_us + 1)], directory)
         if not self._last_listing(database, directory):
-            raise Refused(
+            raise Rejected(
                 f"the archive has no moment at which `system` lists `{database.name}`: give --until a time"
             )
         backup = self._finish(directory, [database], time_us)
@@ -185,7 +185,7 @@ class Archive:
     ) -> Catalog | None:
         """Write ``system`` at the first of these moments at which it lists a database. Returns that catalog, if any."""
         for moment in moments:
-            with suppress(Refused):
+            with suppress(Rejected):
                 catalog, _ = self._catalog(moment, directory)
                 if database in _listed(catalog).values():
                     return catalog

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from pathlib import Path
 
-from samyama._ops.cluster.client import Refused
 from samyama._transfer.archive.layout import (
     EPOCH,
     SYSTEM,
@@ -22,6 +21,7 @@ from samyama._transfer.archive.layout import (
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.graphs import HistoryRun, LoadedGraph, load_graph
 from samyama._transfer.backup.file import BackupDamaged
+from samyama.errors import Rejected
 
 __all__ = ["Replay", "State", "Until"]
 
@@ -96,7 +96,7 @@ class Replay:
         self.was_read: set[str] = set()
 
     def state_at(self, until: Until) -> State:
-        """Raises: BackupDamaged: an object is missing or damaged. Refused: the archive never had that moment."""
+        """Raises: BackupDamaged: an object is missing or damaged. Rejected: the archive never had that moment."""
         snapshots = [
             one
             for one in reversed(self.timeline.snapshots)
@@ -119,7 +119,7 @@ class Replay:
         if state is None:
             raise self._before_first(until)
         if (why := self._why_not_reached(state, until)) is not None:
-            kind = BackupDamaged if self.damaged or state.number < self.last() else Refused
+            kind = BackupDamaged if self.damaged or state.number < self.last() else Rejected
             lines = [
                 f"`{self._database.name}` cannot be brought to {until}: {why}.",
                 *self.damaged.values(),
@@ -217,7 +217,7 @@ class Replay:
             ]
             return BackupDamaged("\n".join(lines))
         since = f" of {time_text(first.time_us)}" if first.time_us else ""
-        return Refused(
+        return Rejected(
             f"`{name}` cannot be brought to {until}: its archive begins after transaction {first.number}{since}"
         )
 

@@ -7,10 +7,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from samyama._ops.cluster.client import NodeUnreachable, NotNow, open_copy, report_archived
-from samyama._ops.cluster.remote import Member
+from samyama._client.admin import Member
 from samyama._transfer.archive.layout import Database
 from samyama._transfer.backup.cluster.graphs import HistoryRun
+from samyama.errors import Unavailable, Unreachable
 
 __all__ = ["Report", "Source", "ask", "fetch_run"]
 
@@ -57,12 +57,12 @@ _DECODER = msgspec.json.Decoder(_Answer)
 
 
 def ask(member: Member, archived: dict[Database, int]) -> Report:
-    """Tell a member the last archived transaction of each database. Raises: Refused, NotNow, NodeUnreachable."""
+    """Tell a member the last archived transaction of each database. Raises: Refused, Unavailable, Unreachable."""
     told = {str(database): number for database, number in archived.items()}
     try:
-        answer = _DECODER.decode(report_archived(member.http, told, REPORT_TIMEOUT_S))
+        answer = _DECODER.decode(member.admin.report_archived(told, REPORT_TIMEOUT_S))
     except msgspec.DecodeError as error:
-        raise NodeUnreachable(f"{member.http}: its answer is no report: {error}") from None
+        raise Unreachable(f"{member.http}: its answer is no report: {error}") from None
     sources = {
         Database.parse(name): Source(member, one.base, one.last, one.check, one.complete_us)
         for name, one in answer.databases.items()
@@ -71,17 +71,17 @@ def ask(member: Member, archived: dict[Database, int]) -> Report:
 
 
 def fetch_run(database: Database, after: int, sources: list[Source]) -> tuple[HistoryRun, bytes]:
-    """Return some of the next transactions, from the first source that sends them. Raises: NotNow, Refused."""
+    """Return some of the next transactions, from the first source that sends them. Raises: Unavailable, Refused."""
     problems = []
-    for http in (source.member.http for source in sources):
+    for member in (source.member for source in sources):
         try:
-            with _DOWNLOADS, open_copy(http, *database, RUN_TIMEOUT_S, after) as copy:
+            with _DOWNLOADS, member.admin.open_replica(*database, RUN_TIMEOUT_S, after) as copy:
                 if copy is None:
-                    raise NotNow(f"{http} no longer keeps them")
+                    raise Unavailable(f"{member.http} no longer keeps them")
                 content = b"".join(copy.pieces)
             return HistoryRun(content), content
-        except (NotNow, NodeUnreachable) as error:
+        except Unavailable as error:
             problems.append(str(error))
         except OSError as error:
-            problems.append(f"{http}: {error}")
-    raise NotNow(f"no member sends the transactions after {after}: {'; '.join(problems)}")
+            problems.append(f"{member.http}: {error}")
+    raise Unavailable(f"no member sends the transactions after {after}: {'; '.join(problems)}")

@@ -21,6 +21,7 @@ import msgspec
 
 from samyama._base.directory import create_private, sync_directory
 from samyama._transfer.backup.records import check_record
+from samyama.errors import CheckFailed
 
 __all__ = ["BackupDamaged", "BackupFile", "Contents", "Head"]
 
@@ -33,7 +34,7 @@ _encoder = msgspec.json.Encoder()
 _decoder = msgspec.json.Decoder()
 
 
-class BackupDamaged(Exception):
+class BackupDamaged(CheckFailed):
     """The file is not a backup, or is damaged or incomplete; the message says what is wrong and where."""
 
 

@@ -15,7 +15,8 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, TypeVar
 
 from samyama._client.convert.literals import quote_name
-from samyama._client.session import Session, Transaction, retried
+from samyama._client.retry import DEFAULT_RETRY
+from samyama._client.session import Session, Transaction
 from samyama._transfer.backup.file import Contents
 from samyama._transfer.backup.values import decode
 from samyama._transfer.backup.visibility import sees_everything
@@ -50,8 +51,8 @@ def load_graph(
             or a record cannot be loaded although the file is undamaged.
         SamyamaError: the database refuses a record, for example because it violates a constraint.
     """
-    loader = retried(lambda: _Loader(session, progress))
-    retried(lambda: require_empty(session))
+    loader = DEFAULT_RETRY.call(lambda: _Loader(session, progress))
+    DEFAULT_RETRY.call(lambda: require_empty(session))
     for record in records:
         loader.take(record)
     loader.finish()
@@ -124,7 +125,7 @@ class _Loader:
         self._flush()
         for statement in self._indexes:
             self._define(statement)
-        retried(lambda: self._check_database(self._session))
+        DEFAULT_RETRY.call(lambda: self._check_database(self._session))
 
     def _check_database(self, runner: Session | Transaction) -> None:
         """Each transaction looks its database up by name, which an administrator can give to another one."""
@@ -138,7 +139,7 @@ class _Loader:
             self._check_database(self._session)
             self._session.run(statement).consume()
 
-        retried(checked)
+        DEFAULT_RETRY.call(checked)
         self.loaded.schema += 1
         self._progress(self.loaded)
 

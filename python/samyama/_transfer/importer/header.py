@@ -6,6 +6,8 @@ import re
 from collections import Counter
 from dataclasses import dataclass
 
+from samyama.errors import CheckFailed
+
 __all__ = ["BadInput", "Field", "parse_header"]
 
 _ROLES = ("id", "start_id", "end_id", "label", "type", "ignore")
@@ -36,7 +38,7 @@ _DIMENSIONS_MAX = 4096
 _FIELD = re.compile(r"([^{]*):(\w+)(\[\])?(?:\(([^)]*)\))?\s*(?:\{(.*)\})?")
 
 
-class BadInput(Exception):
+class BadInput(CheckFailed):
     """The files cannot be imported. The message says where and why."""
 
 

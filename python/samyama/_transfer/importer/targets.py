@@ -4,16 +4,16 @@ from __future__ import annotations
 
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 
 from samyama._base.directory import create_private, make_private_directory, sync_directory
+from samyama._client.client import Client
 from samyama._client.database import Database
-from samyama._client.remote import Remote
-from samyama._ops.cluster.client import Refused
-from samyama._ops.cluster.remote import RemoteCluster
+from samyama._client.status import SYSTEM_DATABASE
 from samyama._ops.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
-from samyama.errors import ClientError, SamyamaError
+from samyama.errors import ClientError, Rejected, SamyamaError
 
 __all__ = ["NewDatabase", "NewDirectory"]
 
@@ -23,9 +23,9 @@ class NewDirectory:
 
     def __init__(self, path: Path) -> None:
         if path.exists():
-            raise Refused(f"{path} exists; give a directory to be made")
+            raise Rejected(f"{path} exists; give a directory to be made")
         if not path.parent.is_dir():
-            raise Refused(f"there is no directory {path.parent}")
+            raise Rejected(f"there is no directory {path.parent}")
         self._path = path
 
     def fill(self, seed: Seed, progress: Callable[[str], None], schema: Sequence[str] = ()) -> str:
@@ -59,16 +59,14 @@ class NewDirectory:
 class NewDatabase:
     """A database in a running cluster. The constructor checks what it can, before any time is spent on the files."""
 
-    def __init__(
-        self, uri: str, name: str, timeout_s: float, program: str = "samyama import"
-    ) -> None:
-        self._uri, self._program, self._name = uri, program, name.lower()
+    def __init__(self, client: Client, name: str, timeout_s: float) -> None:
+        self._client, self._name = client, name.lower()
         check_database_name(self._name)
-        self._cluster = RemoteCluster(uri, program, timeout_s)
+        self._run_system = partial(client.execute_query, database_=SYSTEM_DATABASE)
         query = "SHOW DATABASES YIELD name WHERE name = $name RETURN name"
-        if self._cluster.run(query, name=self._name):
-            raise Refused(f"the database `{name}` exists; an import makes a new one")
-        self._seeder = Seeder(self._cluster)
+        if self._run_system(query, name=self._name).records:
+            raise Rejected(f"the database `{name}` exists; an import makes a new one")
+        self._seeder = Seeder(client, timeout_s)
         #: Whether this object has created the database. None means that CREATE DATABASE has an unknown outcome.
         self.is_created: bool | None = False
 
@@ -80,7 +78,7 @@ class NewDatabase:
             self.allow_writes()
             self._run_each(missing, progress)
         except (SamyamaError, OSError, KeyboardInterrupt) as error:
-            if self.is_created is False:
+            if self.is_created is False or isinstance(error, Unfinished):
                 raise
             raise Unfinished(
                 f"{str(error) or 'interrupted'}\nIf `{name}` was created, the cluster goes on copying it. When"
@@ -93,8 +91,7 @@ class NewDatabase:
         """Remove each statement from the list when it is done."""
         if not statements:
             return
-        with closing(Remote(self._uri, self._program)) as remote:
-            session = remote.session(database=self._name)
+        with self._client.session(database=self._name) as session:
             while statements:
                 progress(statements[0])
                 session.execute_write(lambda transaction: transaction.run(statements[0]).consume())
@@ -110,7 +107,7 @@ class NewDatabase:
         id, name = self._seeder.send(seed, progress), self._name
         self.is_created = None
         try:
-            self._cluster.run("CREATE DATABASE $name OPTIONS {seed: $seed}", name=name, seed=id)
+            self._run_system("CREATE DATABASE $name OPTIONS {seed: $seed}", name=name, seed=id)
         except ClientError:
             self.is_created = False
             raise
@@ -118,8 +115,8 @@ class NewDatabase:
         self._seeder.wait_for_copies(name, seed.fingerprint, progress)
 
     def allow_writes(self) -> None:
-        self._cluster.run("ALTER DATABASE $name SET ACCESS READ WRITE WAIT", name=self._name)
+        self._run_system("ALTER DATABASE $name SET ACCESS READ WRITE WAIT", name=self._name)
 
     def drop(self) -> None:
         assert self.is_created, "only a database that this object has created may be dropped"
-        self._cluster.run("DROP DATABASE $name IF EXISTS", name=self._name)
+        self._run_system("DROP DATABASE $name IF EXISTS", name=self._name)

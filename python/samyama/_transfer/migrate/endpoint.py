@@ -5,17 +5,15 @@ from __future__ import annotations
 import gc
 from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import closing, contextmanager
 from typing import Any
 
-from samyama._client.database import Database
-from samyama._client.remote import Logon, Remote
+from samyama._client.base import BaseDatabase
 from samyama._client.session import AccessMode, Query, Session
-from samyama.errors import SamyamaError
+from samyama.errors import AuthError, SamyamaError
 
-__all__ = ["PROGRAM", "SOURCE", "SYSTEM", "TARGET", "Endpoint", "Row"]
+__all__ = ["SOURCE", "SYSTEM", "TARGET", "Endpoint", "Row"]
 
-PROGRAM = "samyama migrate"
 SYSTEM = "system"
 #: The titles of the two sides.
 SOURCE, TARGET = "the source", "the target"
@@ -37,50 +35,30 @@ _SCANS = {
 }
 
 Row = tuple[Any, ...]
-_Connect = Callable[[str | None, AccessMode], AbstractContextManager[Session]]
 
 
 class Endpoint:
-    """Each call has a connection of its own, because minutes may have passed since the last one.
+    """One side of a migration.
 
     ``title`` names the database in messages, and is added to errors as a note. ``database`` is None for the home
     database.
     """
 
-    def __init__(self, title: str, connect: _Connect, database: str | None) -> None:
-        self.title, self._connect, self._database = title, connect, database
-
-    @classmethod
-    def remote(
-        cls, title: str, uri: str, database: str | None, logon: Logon | None = None
-    ) -> Endpoint:
-        """Without ``logon``, the credentials are those of the process."""
-
-        @contextmanager
-        def connect(name: str | None, mode: AccessMode) -> Iterator[Session]:
-            with closing(Remote(uri, PROGRAM, logon=logon)) as remote:
-                yield remote.session(
-                    database=name, default_access_mode=mode, fetch_size=BATCH_ROWS_FIRST
-                )
-
-        return cls(title, connect, database)
-
-    @classmethod
-    def embedded(cls, title: str, database: Database) -> Endpoint:
-        return cls(
-            title,
-            lambda name, mode: database.session(database=name, default_access_mode=mode),
-            None,
-        )
+    def __init__(self, title: str, server: BaseDatabase, database: str | None = None) -> None:
+        self.title, self._server, self._database = title, server, database
 
     @contextmanager
     def _session(self, mode: AccessMode, *, in_system: bool = False) -> Iterator[Session]:
         try:
-            with self._connect(SYSTEM if in_system else self._database, mode) as session:
+            with self._server.session(
+                database=SYSTEM if in_system else self._database,
+                default_access_mode=mode,
+                fetch_size=BATCH_ROWS_FIRST,
+            ) as session:
                 yield session
-        except (SamyamaError, ConnectionError) as error:
+        except SamyamaError as error:
             error.add_note(f"This error comes from {self.title}.")
-            if self.title == SOURCE and str(getattr(error, "code", "")).endswith(".Unauthorized"):
+            if self.title == SOURCE and isinstance(error, AuthError):
                 error.add_note("Give --source-user, and --source-password-file or NEO4J_PASSWORD.")
             if "does not speak Bolt" in str(error):
                 error.add_note("Neo4j must have version 5.26 or later. Upgrade a copy of it first.")

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from samyama.errors import CheckFailed
+
 __all__ = ["CannotMigrate", "Finding", "has_problems", "note", "problem"]
 
 
-class CannotMigrate(Exception):
+class CannotMigrate(CheckFailed):
     """The copy would not be right. The message says why, and what to do."""
 
 

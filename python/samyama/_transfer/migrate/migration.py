@@ -9,12 +9,13 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from samyama._base.escaping import quoted_name
+from samyama._client.client import Client
 from samyama._engine.admin.cluster import DEFAULT_DATABASE
 from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.importer.encoder import Seed
 from samyama._transfer.importer.targets import NewDatabase, NewDirectory
 from samyama._transfer.migrate.comparison import Digest, differences, digest_of
-from samyama._transfer.migrate.endpoint import PROGRAM, TARGET, Endpoint
+from samyama._transfer.migrate.endpoint import TARGET, Endpoint
 from samyama._transfer.migrate.findings import CannotMigrate, has_problems
 from samyama._transfer.migrate.plan import Choices, Plan, make_plan
 from samyama._transfer.migrate.schema import read_schema, schema_differences
@@ -42,15 +43,18 @@ class Migration:
     """
 
     def __init__(
-        self, source: Endpoint, to: str, database: str | None, choices: Choices, timeout_s: float
+        self,
+        source: Endpoint,
+        to: Client | Path,
+        database: str | None,
+        choices: Choices,
+        timeout_s: float,
     ) -> None:
         self._source, self._to, self._choices = source, to, choices
         self._name = DEFAULT_DATABASE if database is None else database.lower()
-        self._server = None if database is None else Endpoint.remote(TARGET, to, self._name)
+        self._server = None if isinstance(to, Path) else Endpoint(TARGET, to, self._name)
         self._target = (
-            NewDirectory(Path(to))
-            if database is None
-            else NewDatabase(to, database, timeout_s, PROGRAM)
+            NewDirectory(to) if isinstance(to, Path) else NewDatabase(to, self._name, timeout_s)
         )
         self._bookmark = source.bookmark()
         if not self._bookmark:
@@ -80,10 +84,10 @@ class Migration:
                 outcome.place = self._target.place
             else:
                 with self._target.staged(seed, progress) as database:
-                    copy = Endpoint.embedded(TARGET, database)
+                    copy = Endpoint(TARGET, database)
                     self._compare_graph(copy, progress)
                     self._complete(copy, progress)
-                outcome.place = self._to
+                outcome.place = str(self._to)
         return outcome
 
     def _into_server(
@@ -110,7 +114,7 @@ class Migration:
             target.drop()
         except (SamyamaError, OSError, KeyboardInterrupt) as error:
             raise Unfinished(f"{reason}\n{name} could not be dropped: {error}\n{advice}") from None
-        if isinstance(cause, Unfinished) and not isinstance(cause, _RolesUnknown):
+        if isinstance(cause, OutcomeUnknown) and not isinstance(cause, _RolesUnknown):
             raise CannotMigrate(f"{reason}\n{name} has been dropped") from None
 
     def _compare_graph(self, copy: Endpoint, progress: Callable[[str], None]) -> None:

@@ -51,7 +51,7 @@ class Plan:
 @contextmanager
 def trial_database() -> Iterator[Endpoint]:
     with Database(None) as database:
-        yield Endpoint.embedded("a trial in memory", database)
+        yield Endpoint("a trial in memory", database)
 
 
 def require_complete_view(source: Endpoint) -> str:

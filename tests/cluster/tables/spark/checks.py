@@ -22,8 +22,7 @@ from tests.cluster.docs.test_documents import Reader
 from tests.cluster.drivers.installed import jars
 from tests.support.paths import ROOT
 
-from samyama import Query, SamyamaError
-from samyama._client.remote import Remote
+from samyama import Query, SamyamaError, connect
 from samyama.tables.spark import register
 from samyama.testing import Cluster
 from samyama.testing.node import wait_until
@@ -92,7 +91,7 @@ def cluster() -> Iterator[Cluster]:
 
 
 def run(cluster: Cluster, query: str | Query, mode: Any = "WRITE") -> list[list[Any]]:
-    with closing(Remote(cluster.uri, "test")) as remote:
+    with connect(cluster.uri) as remote:
         return remote.session(default_access_mode=mode).run(query).values()
 
 
@@ -137,7 +136,7 @@ def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_kille
     served: set[int] = set()
 
     def kill_the_leader_while_it_serves() -> None:
-        remotes = {node.id: Remote(node.bolt_uri, "test") for node in cluster}
+        remotes = {node.id: connect(node.bolt_uri) for node in cluster}
 
         def is_due() -> bool:
             busy = {id for id, one in remotes.items() if one.session().run(reading).values()}
@@ -177,7 +176,7 @@ def test_a_write_with_killed_tasks_and_a_killed_leader_has_no_row_twice(
     uri, leader_pid = cluster.uri, cluster.leader().pid
 
     def written(part: int) -> int:
-        with closing(Remote(uri, "test")) as remote, suppress(SamyamaError, OSError):
+        with connect(uri) as remote, suppress(SamyamaError, OSError):
             query = "MATCH (n:Row {part: $part}) RETURN count(n)"
             return int(remote.session(default_access_mode="READ").run(query, part=part).value()[0])
         return 0

@@ -17,12 +17,11 @@ from tests.long.campaign.registry import operation
 from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 from tests.support.mirror import GRAPH, Mirror, entities
 
-from samyama import Change, ChangeFeed, Point, SamyamaError, Vector
-from samyama._client.remote import Remote
-from samyama._ops.cluster.client import NodeUnreachable, Refused
+from samyama import Change, ChangeFeed, Point, SamyamaError, Vector, connect
 from samyama._transfer.archive import Archive, Until, layout, open_store
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup import BackupDamaged
+from samyama.errors import Rejected
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.packstream import Structure
 
@@ -122,7 +121,7 @@ def _restorable(run: Run) -> list[Moment]:
 def note_a_moment(run: Run) -> None:
     state, database = _state(run), run.pick(run.model.started())
     progress: dict[layout.Database, layout.Progress] = {}
-    with suppress(NodeUnreachable, OSError, BackupDamaged):
+    with suppress(SamyamaError, OSError):
         groups = {
             one.name: one.group for one in run.pick(run.cluster).status(database="system").listed
         }
@@ -140,7 +139,7 @@ def note_a_moment(run: Run) -> None:
     if (outcome := run.send(read)).told != "acknowledged":
         raise Skip
     (number, rows), fingerprint = outcome.value, None
-    with suppress(NodeUnreachable):
+    with suppress(SamyamaError):
         copy = run.pick(run.cluster).status(database=database.name)
         fingerprint = (
             copy.fingerprint if copy.transaction_number == number and not run.has_fault else None
@@ -285,7 +284,7 @@ class _AnyMember:
     def session(self, **options: Any) -> Any:
         self._uris.append(self._uris.pop(0))
         self._stack.close()
-        self._stack.callback((remote := Remote(self._uris[0], "campaign")).close)
+        self._stack.callback((remote := connect(self._uris[0])).close)
         return remote.session(**options)
 
 
@@ -387,7 +386,7 @@ def _check_everything(run: Run) -> None:
                 saved = archive.as_backup(
                     Path(directory), Until(moment.number + 1), moment.database.name
                 )
-            except (BackupDamaged, Refused) as error:
+            except (BackupDamaged, Rejected) as error:
                 if _may_be_gone(run):
                     continue
                 raise Finding("a moment is not in the archive", str(error)) from None

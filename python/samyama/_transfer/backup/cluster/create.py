@@ -10,12 +10,14 @@ from pathlib import Path
 
 from samyama import __version__
 from samyama._base.directory import make_private_directory, sync_directory
+from samyama._client.admin import DatabaseGone, list_members
+from samyama._client.client import Client
+from samyama._client.status import SYSTEM_DATABASE
 from samyama._engine.admin.cluster import DatabaseNode
-from samyama._ops.cluster.client import SYSTEM_DATABASE, DatabaseGone, Refused
-from samyama._ops.cluster.remote import RemoteCluster
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
 from samyama._transfer.backup.cluster.download import Download
+from samyama.errors import Rejected
 
 __all__ = ["create_backup"]
 
@@ -24,13 +26,17 @@ ROUNDS_MAX = 10
 
 
 def create_backup(
-    cluster: RemoteCluster, target: Path, names: Sequence[str], progress: Callable[[str], None]
+    client: Client,
+    target: Path,
+    names: Sequence[str],
+    progress: Callable[[str], None],
+    timeout_s: float,
 ) -> BackupDirectory:
     """Copy ``system``, and the databases with these names or else all, into a new directory.
 
     The directory gets its name when it is complete and on the disk.
 
-    Raises: FileExistsError: ``target`` exists. Refused: a database cannot be copied. SamyamaError, OSError.
+    Raises: FileExistsError: ``target`` exists. Rejected: a database cannot be copied. SamyamaError, OSError.
     """
     if target.exists() or target.is_symlink():
         raise FileExistsError(f"{target} exists; give a directory to be made")
@@ -38,7 +44,7 @@ def create_backup(
     with tempfile.TemporaryDirectory(".part", f"{target.name}.", target.parent) as parent:
         directory = Path(parent, "backup")
         make_private_directory(directory)
-        databases = _copy_all(cluster, directory, names, progress)
+        databases = _copy_all(client, directory, names, progress, timeout_s)
         progress("syncing the files")
         write_manifest(directory, [SYSTEM_DATABASE, *databases], f"samyama {__version__}", began)
         directory.rename(target)
@@ -47,15 +53,19 @@ def create_backup(
 
 
 def _copy_all(
-    cluster: RemoteCluster, directory: Path, names: Sequence[str], progress: Callable[[str], None]
+    client: Client,
+    directory: Path,
+    names: Sequence[str],
+    progress: Callable[[str], None],
+    timeout_s: float,
 ) -> list[str]:
     """Copy the databases, and last a ``system`` that lists exactly these. Returns their names."""
     system = graph_path(directory, SYSTEM_DATABASE)
     # A database is copied again if it was replaced, started or stopped, because its copies may have moved meanwhile.
     copied: dict[str, tuple[int | None, int]] = {}
     for _ in range(ROUNDS_MAX):
-        members = cluster.members()
-        Download(SYSTEM_DATABASE, 0, system, cluster.timeout_s, progress).run(members)
+        members = list_members(client)
+        Download(SYSTEM_DATABASE, 0, system, timeout_s, progress).run(members)
         wanted = _chosen(Catalog.read(system), names)
         missing = [
             one
@@ -71,9 +81,9 @@ def _copy_all(
                 continue  # The members have changed, and the next round knows the new ones.
             with suppress(DatabaseGone):
                 path = graph_path(directory, one.name)
-                Download(one.name, one.group or 0, path, cluster.timeout_s, progress).run(members)
+                Download(one.name, one.group or 0, path, timeout_s, progress).run(members)
                 copied[one.name] = (one.group, one.changed_millis)
-    raise Refused(
+    raise Rejected(
         "databases or members change faster than they are copied: name some with --database"
     )
 
@@ -82,7 +92,7 @@ def _chosen(catalog: Catalog, names: Sequence[str]) -> dict[str, DatabaseNode]:
     """Return the databases with these names, or all if there are no names."""
     wanted = {name.lower() for name in names}
     if unknown := wanted - {SYSTEM_DATABASE, *catalog.standard}:
-        raise Refused(
+        raise Rejected(
             f"`{min(unknown)}` is no database with a graph of its own;"
             f" there are {', '.join([SYSTEM_DATABASE, *catalog.standard])}"
         )

@@ -13,7 +13,8 @@ from typing import Annotated, TypeVar
 import msgspec
 
 from samyama._base.directory import create_private, sync_directory
-from samyama._ops.cluster.client import PIECE_BYTES, SYSTEM_DATABASE
+from samyama._client.admin import PIECE_BYTES
+from samyama._client.status import SYSTEM_DATABASE
 from samyama._ops.inspect import Damage
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.backup.cluster.catalog import Catalog

@@ -4,27 +4,20 @@ from __future__ import annotations
 
 import os
 import tempfile
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
 from samyama._base.directory import create_private
-from samyama._ops.cluster.client import (
-    SYSTEM_DATABASE,
-    DatabaseCopy,
-    NodeUnreachable,
-    NotNow,
-    Refused,
-    open_copy,
-)
-from samyama._ops.cluster.remote import Member, RemoteCluster
+from samyama._client.admin import Member, ReplicaStream
+from samyama._client.retry import RetryPolicy
+from samyama._client.status import SYSTEM_DATABASE
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.graphs import check_checksums, replay_in_place
+from samyama.errors import Unavailable
 
 __all__ = ["Download", "download_catalog"]
 
-RETRY_PAUSE_S = 0.2
 #: One sync at the end would stall the commits of a node that shares the disk.
 UNSYNCED_BYTES_MAX = 4 << 20
 
@@ -47,15 +40,17 @@ class Download:
     def run(self, members: list[Member], *, retries: bool = True) -> None:
         """Ask the members in turns, until one has sent the graph, or ``timeout_s`` have passed after the first turn.
 
-        Raises: Refused: it says what each member has answered. DatabaseGone. OSError: the file cannot be written.
+        Raises: Unavailable: it says what each member has answered. DatabaseGone. OSError: the file cannot be written.
         """
-        deadline = None
-        while problems := self._ask_all(members):
-            deadline = deadline or time.monotonic() + self.timeout_s
-            if not retries or time.monotonic() > deadline:
-                raise Refused("\n  ".join([f"no member can send `{self.database}`:", *problems]))
-            self.progress(f"{self.database}: {problems[0]}")
-            time.sleep(RETRY_PAUSE_S)
+
+        def attempt() -> None:
+            if problems := self._ask_all(members):
+                self.progress(f"{self.database}: {problems[0]}")
+                raise Unavailable(
+                    "\n  ".join([f"no member can send `{self.database}`:", *problems])
+                )
+
+        RetryPolicy(self.timeout_s if retries else 0).call(attempt)
 
     def _ask_all(self, members: list[Member]) -> list[str]:
         """Return nothing if the graph is in the file, and otherwise why it is not."""
@@ -63,13 +58,13 @@ class Download:
         stopped: dict[Member, tuple[int, ...]] = {}
         for member in members:
             try:
-                with open_copy(member.http, self.database, self.group, self.timeout_s) as copy:
+                with member.admin.open_replica(self.database, self.group, self.timeout_s) as copy:
                     if copy is not None and copy.last_entry is not None:
                         stopped[member] = copy.last_entry
                     elif copy is not None:
                         self._save(member, copy)
                         return []
-            except (NotNow, NodeUnreachable) as error:
+            except Unavailable as error:
                 problems.append(str(error))
         if stopped and problems:
             advice = "It is stopped, so any member may have its last writes. START DATABASE needs only a majority."
@@ -81,16 +76,16 @@ class Download:
         problems = []
         for member in [member for member, last in stopped.items() if last == max(stopped.values())]:
             try:
-                with open_copy(member.http, self.database, self.group, self.timeout_s) as copy:
+                with member.admin.open_replica(self.database, self.group, self.timeout_s) as copy:
                     if copy is not None and copy.last_entry in (None, stopped[member]):
                         self._save(member, copy)
                         return []
                 problems.append(f"{member.http}: its copy has changed")
-            except (NotNow, NodeUnreachable) as error:
+            except Unavailable as error:
                 problems.append(str(error))
         return problems or ["none of them has a copy"]
 
-    def _save(self, member: Member, copy: DatabaseCopy) -> None:
+    def _save(self, member: Member, copy: ReplicaStream) -> None:
         self.commit_us = copy.commit_us
         with create_private(self.path, may_exist=True) as file:
             unsynced_bytes = 0
@@ -107,12 +102,12 @@ class Download:
                 self.progress(f"{self.database}: replaying its log")
                 self.earlier_fingerprint = replay_in_place(self.path, self.earlier)
         except OSError as error:
-            raise NotNow(f"{member.http}: its copy cannot be used: {error}") from None
+            raise Unavailable(f"{member.http}: its copy cannot be used: {error}") from None
 
 
-def download_catalog(cluster: RemoteCluster, members: list[Member]) -> Catalog:
+def download_catalog(members: list[Member], timeout_s: float) -> Catalog:
     """Return the present catalog of a cluster. Raises: as :meth:`Download.run`."""
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory, SYSTEM_DATABASE)
-        Download(SYSTEM_DATABASE, 0, path, cluster.timeout_s, lambda _: None).run(members)
+        Download(SYSTEM_DATABASE, 0, path, timeout_s, lambda _: None).run(members)
         return Catalog.read(path)

@@ -8,12 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 
+from samyama._client.client import Client
 from samyama._client.session import Transaction
+from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._engine.admin.cluster import DatabaseNode
 from samyama._engine.admin.placement import place
-from samyama._ops.cluster.client import DEFAULT_DATABASE, NodeUnreachable, Refused
-from samyama._ops.cluster.remote import RemoteCluster
 from samyama._ops.cluster.seeding import Seed, Seeder, Unfinished, check_database_name
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.commands import (
@@ -29,7 +30,7 @@ from samyama._transfer.backup.cluster.commands import (
 from samyama._transfer.backup.cluster.directory import BackupDirectory
 from samyama._transfer.backup.cluster.download import download_catalog
 from samyama._transfer.backup.load import NotEmpty, require_empty
-from samyama.errors import SamyamaError
+from samyama.errors import Rejected, SamyamaError
 
 __all__ = ["Restore"]
 
@@ -37,16 +38,22 @@ __all__ = ["Restore"]
 class Restore:
     """One restore into a running cluster, all of whose members have to answer.
 
-    The constructor and the methods raise BackupDamaged, Refused, NodeUnreachable, SamyamaError or OSError if nothing
+    The constructor and the methods raise BackupDamaged, SamyamaError or OSError if nothing
     was changed, and Unfinished otherwise.
     """
 
     def __init__(
-        self, backup: BackupDirectory, cluster: RemoteCluster, progress: Callable[[str], None]
+        self,
+        backup: BackupDirectory,
+        client: Client,
+        progress: Callable[[str], None],
+        timeout_s: float,
     ) -> None:
-        self._backup, self._cluster, self._progress = backup, cluster, progress
+        self._backup, self._client, self._progress = backup, client, progress
+        self._timeout_s = timeout_s
+        self._run_system = partial(client.execute_query, database_=SYSTEM_DATABASE)
         self._saved = backup.catalog()
-        self._seeder = Seeder(cluster)
+        self._seeder = Seeder(client, timeout_s)
         self._has_changed = False
         #: Sentences about what differs from the backup.
         self.notes: list[str] = []
@@ -92,9 +99,9 @@ class Restore:
         seed, saved = self._checked_seed(source), self._saved.databases[source]
         present = self._present()
         if any(alias["name"] == name for alias in present.aliases):
-            raise Refused(f"an alias has the name `{name}`: choose another one with --as")
+            raise Rejected(f"an alias has the name `{name}`: choose another one with --as")
         if name in present.databases and not self._is_unfinished(present.databases[name], seed):
-            raise Refused(_exists(present.databases[name]))
+            raise Rejected(_exists(present.databases[name]))
         # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
         denied, left_out = denials(
             [self._saved, *self._backup.other_catalogs], present, source, name
@@ -106,7 +113,7 @@ class Restore:
             self._wait(name, seed)
             self._note_shortcomings(self._present(), {name: saved})
             access = "ONLY" if saved.read_only else "WRITE"
-            self._cluster.run(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
+            self._run_system(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
         if denied:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
         self.notes += [f"Left out, because there is no such role: {one}" for one in left_out]
@@ -116,7 +123,7 @@ class Restore:
         return self._backup.seed(name)
 
     def _present(self) -> Catalog:
-        return download_catalog(self._cluster, self._seeder.members)
+        return download_catalog(self._seeder.members, self._timeout_s)
 
     def _is_unfinished(self, database: DatabaseNode, seed: Seed) -> bool:
         """Return whether an earlier restore has created a database from this seed, and nobody has used it since."""
@@ -128,7 +135,7 @@ class Restore:
         for name, one in present.databases.items():
             if name in seeds and one.uuid == saved.databases[name].uuid and one.seeding:
                 if not self._is_unfinished(one, seeds[name]):
-                    raise Refused(_exists(one))
+                    raise Rejected(_exists(one))
                 unfinished.add(name)
             elif name == DEFAULT_DATABASE and one.group == 1 and not one.stopped:
                 self._check_default_is_empty()
@@ -138,7 +145,7 @@ class Restore:
             raise _not_new("it has users, roles, privileges or aliases of its own")
         for name in present.users:
             if saved.users.get(name, {}).get("suspended"):
-                raise Refused(
+                raise Rejected(
                     f"the user `{name}` is suspended in the backup, and nobody can suspend themselves:"
                     " give the user of the new cluster another name with RENAME USER"
                 )
@@ -151,13 +158,16 @@ class Restore:
         commands: list[Command] = [("DROP DATABASE $name", {"name": name}) for name in dropped]
         commands += [("CREATE DATABASE $name", {"name": name}) for name in created]
         commands += catalog_commands(saved, present)
-        with self._cluster.session() as session, session.begin_transaction() as transaction:
+        with (
+            self._client.session(database=SYSTEM_DATABASE) as session,
+            session.begin_transaction() as transaction,
+        ):
             _run(transaction, commands, expected_privileges(saved, present))
             transaction.rollback()
 
     def _check_default_is_empty(self) -> None:
         try:
-            with self._cluster.session(DEFAULT_DATABASE) as session:
+            with self._client.session(database=DEFAULT_DATABASE) as session:
                 require_empty(session)
         except (NotEmpty, ValueError) as error:
             raise _not_new(f"`{DEFAULT_DATABASE}` is not empty: {error}") from None
@@ -165,14 +175,14 @@ class Restore:
     def _drop_default(self) -> None:
         """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
         self._has_changed = True
-        self._cluster.run("ALTER DATABASE $name SET ACCESS READ ONLY WAIT", name=DEFAULT_DATABASE)
+        self._run_system("ALTER DATABASE $name SET ACCESS READ ONLY WAIT", name=DEFAULT_DATABASE)
         try:
             self._check_default_is_empty()
-        except Refused:
-            self._cluster.run("ALTER DATABASE $name SET ACCESS READ WRITE", name=DEFAULT_DATABASE)
+        except Rejected:
+            self._run_system("ALTER DATABASE $name SET ACCESS READ WRITE", name=DEFAULT_DATABASE)
             self._has_changed = False
             raise
-        self._cluster.run("DROP DATABASE $name", name=DEFAULT_DATABASE)
+        self._run_system("DROP DATABASE $name", name=DEFAULT_DATABASE)
 
     def _create(
         self,
@@ -235,7 +245,10 @@ class Restore:
         )
 
     def _commit(self, commands: Iterable[Command], privileges: set[str] | None = None) -> None:
-        with self._cluster.session() as session, session.begin_transaction() as transaction:
+        with (
+            self._client.session(database=SYSTEM_DATABASE) as session,
+            session.begin_transaction() as transaction,
+        ):
             _run(transaction, commands, privileges)
             self._has_changed = True
             transaction.commit()
@@ -245,8 +258,8 @@ class Restore:
         """Turn a failure after the first change into Unfinished."""
         try:
             yield
-        except (Refused, NodeUnreachable, SamyamaError, OSError, KeyboardInterrupt) as error:
-            if not self._has_changed:
+        except (SamyamaError, OSError, KeyboardInterrupt) as error:
+            if not self._has_changed or isinstance(error, Unfinished):
                 raise
             raise Unfinished(
                 f"{str(error) or 'interrupted'}\nThe restore may be incomplete. Its databases are read-only until"
@@ -263,17 +276,17 @@ def _topology(database: DatabaseNode) -> str:
 def _run(
     transaction: Transaction, commands: Iterable[Command], privileges: set[str] | None
 ) -> None:
-    """Run commands. If ``privileges`` are given, raise Refused unless the cluster then has exactly these."""
+    """Run commands. If ``privileges`` are given, raise Rejected unless the cluster then has exactly these."""
     for statement, parameters in commands:
         transaction.run(statement, parameters).consume()
     if privileges is not None:
         shown = transaction.run("SHOW PRIVILEGES AS COMMANDS YIELD command").value()
         if different := privileges ^ set(shown):
-            raise Refused(f"this privilege cannot be brought back: {min(different)}")
+            raise Rejected(f"this privilege cannot be brought back: {min(different)}")
 
 
-def _not_new(why: str) -> Refused:
-    return Refused(
+def _not_new(why: str) -> Rejected:
+    return Rejected(
         f"the cluster is not new: {why}. A restore replaces nothing."
         " Use a new cluster, or restore one database with --database and --as"
     )

@@ -1,0 +1,157 @@
+"""A thread-safe pool of Bolt connections that routes each database to its leader."""
+
+from __future__ import annotations
+
+import os
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import dataclass
+from weakref import WeakSet
+
+from samyama import _core
+from samyama._client.address import Address
+from samyama._client.login import Login
+from samyama.errors import SamyamaError, TransientError, Unreachable
+
+__all__ = ["NETWORK_ERRORS", "Connection", "Pool"]
+
+#: The native client has closed its socket when it raises one of these.
+NETWORK_ERRORS = (ConnectionError, TimeoutError)
+_CONNECT_TIMEOUT_S = 5.0
+_MAX_IDLE_PER_SERVER = 32
+
+
+@dataclass(eq=False)
+class Connection:
+    server: str
+    bolt: _core.Client
+    #: The server may have closed such a connection while it was in the pool.
+    was_idle: bool = False
+
+
+class Pool:
+    """Opens connections on demand. The lock is never held during network I/O."""
+
+    def __init__(self, address: Address, login: Login, user_agent: str) -> None:
+        self._address, self._login, self._user_agent = address, login, user_agent
+        self.routed = address.routed
+        self._lock = threading.Lock()
+        #: Known servers, in the order in which to try them.
+        self._servers = list(address.servers)
+        #: Each database's server, and when that route expires.
+        self._routes: dict[str | None, tuple[str, float]] = {}
+        self._idle: defaultdict[str, list[Connection]] = defaultdict(list)
+        self._open: WeakSet[Connection] = WeakSet()
+        self._closed = False
+        self._pid = os.getpid()
+
+    def acquire(self, database: str | None) -> Connection:
+        """Return a connection for a database. Tries each server once, and stops at a rejected login."""
+        self.require_open()
+        with self._lock:
+            routed_to, expiry = self._routes.get(database, ("", 0.0))
+            cached = [routed_to] if time.monotonic() < expiry else []
+            candidates = dict.fromkeys([*cached, *self._servers, *self._address.servers])
+        failures: list[Exception] = []
+        for server in candidates:
+            try:
+                if not self.routed or server in cached:
+                    return self._checkout(server)
+                return self._route(server, database)
+            except (OSError, TransientError) as error:
+                self.demote(server)
+                failures.append(error)
+        busy = (error for error in failures if isinstance(error, TransientError))
+        raise next(busy, Unreachable("; ".join(map(str, failures))))
+
+    def release(self, connection: Connection) -> None:
+        """Take back a connection that has no open result or transaction."""
+        connection.was_idle = True
+        with self._lock:
+            idle = self._idle[connection.server]
+            if len(idle) < _MAX_IDLE_PER_SERVER:
+                idle.append(connection)
+                return
+        connection.bolt.close()
+
+    def demote(self, server: str) -> None:
+        """Drop the routes to a server, and try it last: it may be partitioned from the others."""
+        with self._lock:
+            self._routes = {
+                name: route for name, route in self._routes.items() if route[0] != server
+            }
+            self._servers.sort(key=lambda known: known == server)
+
+    def add_servers(self, servers: Iterable[str]) -> None:
+        """Allow failover to these members, even if the URI named a single server."""
+        with self._lock:
+            self._servers = list(dict.fromkeys([*self._servers, *servers]))
+            self.routed = True
+
+    def require_open(self) -> None:
+        if self._closed:
+            raise RuntimeError("the client is closed")
+        if self._pid != os.getpid():
+            # Two processes on one socket would read each other's results.
+            raise RuntimeError("a client cannot be used after fork(): connect in the child process")
+
+    def close(self) -> None:
+        """Close all connections, including those in use."""
+        with self._lock:
+            self._closed = True
+            connections = list(self._open)
+            self._idle.clear()
+        for connection in connections:
+            connection.bolt.interrupt()
+            connection.bolt.close()
+
+    def _checkout(self, server: str) -> Connection:
+        with self._lock:
+            if idle := self._idle[server]:
+                return idle.pop()
+        login, verify = self._login, self._address.verify
+        bolt = _core.Client.connect(
+            server, self._user_agent, _CONNECT_TIMEOUT_S, login.auth, verify, login.ca
+        )
+        connection = Connection(server, bolt)
+        with self._lock:
+            self.require_open()
+            self._open.add(connection)
+        return connection
+
+    def _route(self, router: str, database: str | None) -> Connection:
+        """Connect to the database's leader, or else to another replica, according to ``router``.
+
+        Falls back to the router itself, which explains why if it cannot run a statement.
+        """
+        connection = self._checkout(router)
+        try:
+            table = connection.bolt.route(router, database)
+        except NETWORK_ERRORS:
+            if not connection.was_idle:
+                raise
+            return self._route(router, database)
+        except SamyamaError:
+            # The database is missing, stopped or forbidden.
+            connection.bolt.reset()
+            return connection
+        connection.was_idle = False
+        roles = defaultdict(list, {entry["role"]: entry["addresses"] for entry in table["servers"]})
+        with self._lock:
+            # Keep the order, so that a demoted server stays last.
+            members = [router, *roles["WRITE"], *roles["ROUTE"]]
+            known = [server for server in self._servers if server in members]
+            self._servers = list(dict.fromkeys([*known, *members]))
+        for server in dict.fromkeys([*roles["WRITE"], *roles["READ"]]):
+            if server == router:
+                break
+            with suppress(OSError, TransientError):
+                connection, unused = self._checkout(server), connection
+                self.release(unused)
+                break
+        with self._lock:
+            self._routes[database] = (connection.server, time.monotonic() + table["ttl"])
+        return connection

@@ -1,0 +1,101 @@
+"""The retry policy: which failures are retried, how often, and for how long."""
+
+from __future__ import annotations
+
+import logging
+import random
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import TypeVar
+
+from samyama.errors import AuthError, OutcomeUnknown, TransientError
+
+__all__ = ["DEFAULT_RETRY", "IDEMPOTENCY_KEY", "Backoff", "Poll", "RetryPolicy"]
+
+T = TypeVar("T")
+
+#: The transaction metadata entry that makes a write safe to resend.
+IDEMPOTENCY_KEY = "samyama.idempotency_key"
+#: Servers remember an idempotency key for at least this long.
+_KEY_RETENTION_S = 60.0
+_FIRST_PAUSE_S, _MAX_PAUSE_S = 0.002, 0.5
+_POLL_INTERVAL_S = 0.1
+
+
+@dataclass(frozen=True)
+class RetryPolicy:
+    """Retries transient errors for ``timeout_s`` after the first failure."""
+
+    timeout_s: float = 30.0
+
+    def __post_init__(self) -> None:
+        if not self.timeout_s >= 0:
+            raise ValueError(f"`retry_s` must be at least 0, got {self.timeout_s}")
+
+    def call(self, work: Callable[[], T], *, idempotent: bool = False) -> T:
+        """Call ``work`` until it succeeds. An unknown outcome is retried only if it is ``idempotent``."""
+        retryable = (TransientError, OutcomeUnknown) if idempotent else TransientError
+        backoff = Backoff(self)
+        while True:
+            try:
+                return work()
+            except retryable as error:
+                backoff.wait(error)
+            except AuthError as error:
+                raise backoff.unknown_outcome or error from None
+
+
+DEFAULT_RETRY = RetryPolicy()
+
+
+class Backoff:
+    """Exponential backoff for one operation. Streams use it directly, and reset it when they advance."""
+
+    def __init__(self, policy: RetryPolicy) -> None:
+        self._timeout_s = policy.timeout_s
+        self.reset()
+
+    def reset(self) -> None:
+        self._deadline = float("inf")
+        self._pause_s = _FIRST_PAUSE_S
+        #: Reported instead of later errors, which would wrongly imply that nothing was written.
+        self.unknown_outcome: OutcomeUnknown | None = None
+
+    def pause_s(self, error: Exception) -> float:
+        """Return the delay before the next attempt, or raise ``error`` if the time is up."""
+        now = time.monotonic()
+        self._deadline = min(self._deadline, now + self._timeout_s)
+        if isinstance(error, OutcomeUnknown):
+            self.unknown_outcome = error
+            self._deadline = min(self._deadline, now + _KEY_RETENTION_S)
+        pause_s, self._pause_s = self._pause_s, min(self._pause_s * 2, _MAX_PAUSE_S)
+        if now + pause_s >= self._deadline:
+            raise self.unknown_outcome or error
+        if pause_s < self._pause_s == _MAX_PAUSE_S:
+            logging.getLogger("samyama").warning(
+                "Retrying for up to %g s: %s", self._timeout_s, error
+            )
+        # Jitter keeps two conflicting transactions from colliding again.
+        return pause_s * random.uniform(0.5, 1.0)
+
+    def wait(self, error: Exception) -> None:
+        """Sleep until the next attempt, or raise ``error`` if the time is up."""
+        time.sleep(self.pause_s(error))
+
+
+class Poll:
+    """Paces a loop that waits for a condition: iterates at least once, and until ``timeout_s`` has passed."""
+
+    def __init__(self, timeout_s: float) -> None:
+        self._timeout_s = timeout_s
+        self.reset()
+
+    def reset(self) -> None:
+        self._deadline = time.monotonic() + self._timeout_s
+
+    def __iter__(self) -> Iterator[None]:
+        yield
+        while time.monotonic() <= self._deadline:
+            time.sleep(_POLL_INTERVAL_S)
+            yield
