@@ -1,7 +1,7 @@
 """Shows where the processor time of writes and linearizable reads goes on three nodes. Needs ``perf``.
 
 It prints the microseconds that one request costs all nodes and the load generator together, as a table of Markdown.
-``docs/decisions/0360-what-consensus-costs.md`` explains the figures.
+``docs/architecture/replication.md`` explains the figures.
 """
 
 from __future__ import annotations

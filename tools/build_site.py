@@ -4,7 +4,7 @@ The pages are written to be read in the repository. This program copies them to 
 what Zensical reads differently from GitHub, and runs Zensical with ``mkdocs.yml``. It needs no compiled engine.
 
 Links to source files lead below the address in the environment variable ``SOURCE_URL``. Without that variable, they
-become plain text. Decision 0712 gives the reasons.
+become plain text. ``docs/architecture/tools.md`` gives the reasons.
 """
 
 from __future__ import annotations

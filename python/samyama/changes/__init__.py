@@ -1,4 +1,4 @@
-"""Follows the change feed of a database (decision 0720).
+"""Follows the change feed of a database (``docs/architecture/tools.md``).
 
 - ``change`` is one row, and ``feed`` the iterator. It works with an embedded database, and with Neo4j's driver.
 - ``first_copy`` reads the graph that fits a cursor.

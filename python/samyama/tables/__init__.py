@@ -1,4 +1,4 @@
-"""A graph as tables, for other engines. It needs pyarrow (decision 0813).
+"""A graph as tables, for other engines. It needs pyarrow (``docs/architecture/tools.md``).
 
 :mod:`columns` gives properties their Arrow types, and :mod:`selection` reads rows by ranges of ids. On these rest
 ``samyama export`` (:mod:`parquet`, :mod:`manifest`, :mod:`loading`) and the :mod:`reader` of partitions. :mod:`spark`

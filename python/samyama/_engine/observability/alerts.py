@@ -371,7 +371,7 @@ ALERTS = (
         ("`samyama cluster status` names the database and the reason.", _LOG),
         (
             "Copy the node's data directory, and report it: graphs must never differ.",
-            "`samyama cluster rebuild DATABASE NODE` gets a new copy ([quarantine](../replicas.md#a-quarantined-copy)).",
+            "`samyama cluster rebuild DATABASE NODE` gets a new copy ([quarantine](../replicas.md#quarantine)).",
             "If the database is `system`, [replace the node](../membership.md) instead.",
         ),
     ),
