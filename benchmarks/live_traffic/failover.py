@@ -17,7 +17,7 @@ from samyama.testing.bolt import BoltConnection
 __all__ = ["failovers_s"]
 
 _FIRST_FAILURE_AT_S = 0.5
-#: A member that was paused twice within 10 s considers its host overloaded, and backs off (``docs/architecture/replication.md``).
+#: A member that was paused twice within 10 s considers its host overloaded, and backs off.
 _SETTLE_S = 11
 
 

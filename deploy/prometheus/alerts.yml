@@ -8,9 +8,9 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: Node {{ $labels.instance }} does not answer.
-      description: Prometheus cannot fetch `/metrics` of this node. The cluster goes
-        on as long as a majority is up, but survives one failure less.
+      summary: Node {{ $labels.instance }} is unreachable.
+      description: Prometheus cannot scrape this node. The cluster stays available
+        while a majority is up, with reduced fault tolerance.
       runbook: docs/operations/alerts/node_down.md
   - alert: SamyamaQuorumLost
     expr: sum by (job) (up{job=~"samyama.*"}) <= count by (job) (up{job=~"samyama.*"})
@@ -19,10 +19,9 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: 'No majority of the nodes of {{ $labels.job }} answers: no writes.'
-      description: Half of the nodes or more do not answer. Nothing is acknowledged,
-        linearizable reads fail, stale reads work on the nodes that are left. Nothing
-        that was acknowledged is lost.
+      summary: '{{ $labels.job }} has lost quorum and cannot accept writes.'
+      description: At least half of the nodes are unreachable. Writes and linearizable
+        reads fail, and stale reads still work. Acknowledged writes are safe.
       runbook: docs/operations/alerts/quorum_lost.md
   - alert: SamyamaNoTargets
     expr: absent(up{job=~"samyama.*"})
@@ -30,7 +29,7 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: Prometheus watches no node at all.
+      summary: Prometheus has no Samyama targets.
       description: Prometheus has no target in any job whose name begins with `samyama`.
         The nodes were deleted, or Prometheus no longer finds them. No other alert
         can fire in this state, because there are no series to compare.
@@ -41,10 +40,10 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: 'Nobody leads {{ $labels.database }} in {{ $labels.job }}: no writes.'
-      description: The nodes that answer have no leader among them for longer than
-        an election takes. If the database is `system`, users, databases and members
-        cannot be changed.
+      summary: '{{ $labels.database }} in {{ $labels.job }} has no leader and cannot
+        accept writes.'
+      description: No reachable node has been leader for longer than an election takes.
+        If the database is `system`, users, databases and members cannot be changed.
       runbook: docs/operations/alerts/no_leader.md
   - alert: SamyamaLeaderUnknown
     expr: samyama_raft_leader_known == 0
@@ -65,9 +64,8 @@ groups:
     annotations:
       summary: '{{ $value }} nodes of {{ $labels.job }} believe that they lead {{
         $labels.database }}.'
-      description: One of them has the highest term and a majority; the other is cut
-        off from it and has not noticed. It acknowledges nothing, so nothing is lost
-        and nothing is answered wrongly.
+      description: A former leader is partitioned and has not seen the new term. It
+        cannot acknowledge writes, so consistency is not at risk.
       runbook: docs/operations/alerts/two_leaders.md
   - alert: SamyamaElectionsUnstable
     expr: sum by (job, database) (increase(samyama_raft_elections_started_total[10m]))
@@ -78,7 +76,7 @@ groups:
     annotations:
       summary: '{{ $value }} elections for {{ $labels.database }} in {{ $labels.job
         }} within ten minutes.'
-      description: Leadership moves, or somebody keeps trying to get it. Each election
+      description: Leadership is flapping, or a node keeps campaigning. Each election
         costs a few hundred milliseconds of writes.
       runbook: docs/operations/alerts/elections_unstable.md
   - alert: SamyamaHeartbeatTimeouts
@@ -87,11 +85,10 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: Node {{ $labels.instance }} gave up on the leader of {{ $labels.database
-        }} {{ $value }} times within ten minutes.
-      description: 'This node does not hear from the leader in time although there
-        is one: its network, its CPU or its disk, rather than the leader''s if the
-        others are quiet.'
+      summary: Node {{ $labels.instance }} timed out waiting for the leader of {{
+        $labels.database }} {{ $value }} times within ten minutes.
+      description: Heartbeats are arriving late. If other nodes are unaffected, suspect
+        this node's network, CPU or disk.
       runbook: docs/operations/alerts/heartbeat_timeouts.md
   - alert: SamyamaFollowerLagging
     expr: samyama_raft_replication_lag_ms > 5000
@@ -101,8 +98,8 @@ groups:
     annotations:
       summary: Follower {{ $labels.follower }} is {{ $value }} ms behind in {{ $labels.database
         }}.
-      description: The follower does not keep up, or is down. While it lags, the cluster
-        survives one failure less, and its stale reads are old.
+      description: The follower is slow or down. Fault tolerance is reduced, and its
+        stale reads are out of date.
       runbook: docs/operations/alerts/follower_lagging.md
   - alert: SamyamaLeaderIsolated
     expr: samyama_raft_quorum_acked_ms > 1000
@@ -123,9 +120,9 @@ groups:
     annotations:
       summary: A sync of the log of {{ $labels.instance }} has not returned for {{
         $value }} ms.
-      description: The disk does not answer. The node makes nothing durable, and cannot
-        vote. Writes to the databases that it leads may wait, although it still sends
-        heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.
+      description: The disk is unresponsive, so the node cannot flush or vote. Writes
+        to the databases that it leads may wait, although it still sends heartbeats.
+        [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.
       runbook: docs/operations/alerts/disk_hangs.md
   - alert: SamyamaSlowDisk
     expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_log_fsync_seconds_bucket[5m])))
@@ -135,9 +132,9 @@ groups:
       severity: warning
     annotations:
       summary: fdatasync takes {{ $value }} s on {{ $labels.instance }} (99th percentile).
-      description: The disk of the log is slow. On the leader every write waits for
-        it; on a follower writes wait only when it is needed for the majority. Above
-        the election timeout it costs leadership.
+      description: The log disk is slow. On the leader every write waits for it; on
+        a follower writes wait only when it is needed for the majority. Above the
+        election timeout it costs leadership.
       runbook: docs/operations/alerts/slow_disk.md
   - alert: SamyamaSlowCommits
     expr: histogram_quantile(0.99, sum by (job, instance, database, le) (rate(samyama_commit_seconds_bucket[5m])))
@@ -148,8 +145,8 @@ groups:
     annotations:
       summary: Commits to {{ $labels.database }} take {{ $value }} s on {{ $labels.instance
         }} (99th percentile).
-      description: 'From proposal to applied on the leader: its disk, the network,
-        the disks of the fastest majority, applying.'
+      description: Commit latency covers the leader's disk, the network, the fastest
+        majority's disks, and applying the entry.
       runbook: docs/operations/alerts/slow_commits.md
   - alert: SamyamaUnknownOutcomes
     expr: increase(samyama_writer_unknown_outcomes_total[10m]) > 0
@@ -158,10 +155,10 @@ groups:
       severity: warning
     annotations:
       summary: The outcome of {{ $value }} entries of {{ $labels.database }} on {{
-        $labels.instance }} had to be found out.
-      description: Leadership was lost while entries were on their way, or no majority
-        confirmed them within `limits.commit_timeout_ms`. The node looked up what
-        became of them. Where that took too long, clients were told `Neo.DatabaseError.Transaction.TransactionCommitFailed`,
+        $labels.instance }} was in doubt.
+      description: Leadership was lost while entries were in flight, or no majority
+        confirmed them within `limits.commit_timeout_ms`. The node tried to resolve
+        them. Where that took too long, clients received `Neo.DatabaseError.Transaction.TransactionCommitFailed`,
         which no driver retries.
       runbook: docs/operations/alerts/unknown_outcomes.md
   - alert: SamyamaDatabaseErrors
@@ -171,10 +168,9 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: '{{ $value }} statements failed on {{ $labels.instance }} for a reason
-        of the node''s.'
-      description: 'Neither the request was wrong nor is it worth repeating: an unknown
-        outcome, a failed disk, or a bug.'
+      summary: '{{ $value }} statements failed on {{ $labels.instance }} with a server
+        error.'
+      description: The cause is an unknown outcome, a disk failure or a bug.
       runbook: docs/operations/alerts/database_errors.md
   - alert: SamyamaTransientErrors
     expr: sum by (job) (rate(samyama_statement_failures_total{class="transient"}[5m]))
@@ -183,10 +179,10 @@ groups:
     labels:
       severity: warning
     annotations:
-      summary: More than 5 % of the statements of {{ $labels.job }} are to be sent
-        again.
-      description: 'Drivers retry these, so users see delay, not errors: conflicts
-        between transactions, leadership that moves, or a limit that is reached.'
+      summary: More than 5 % of the statements of {{ $labels.job }} fail with retryable
+        errors.
+      description: Conflicts, leader changes or resource limits are causing driver
+        retries, which add latency.
       runbook: docs/operations/alerts/transient_errors.md
   - alert: SamyamaConnectionsRefused
     expr: increase(samyama_bolt_connections_refused_total[10m]) > 0
@@ -204,8 +200,8 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $value }} compilations wait on {{ $labels.instance }}.'
-      description: 'Queries come faster than they are compiled: most likely the text
-        of each is different, so that the plan cache does not help.'
+      description: Queries arrive faster than they compile, probably because each
+        is unique and misses the plan cache.
       runbook: docs/operations/alerts/planner_busy.md
   - alert: SamyamaPlanCacheMisses
     expr: sum by (job, instance) (rate(samyama_plan_cache_lookups_total{outcome="miss"}[5m]))
@@ -215,8 +211,7 @@ groups:
       severity: info
     annotations:
       summary: '{{ $value }} plans a second are compiled on {{ $labels.instance }}.'
-      description: A compilation costs about a millisecond of the one planner thread;
-        a hit costs a microsecond.
+      description: A compilation takes about a millisecond, and a cache hit a microsecond.
       runbook: docs/operations/alerts/plan_cache_misses.md
   - alert: SamyamaLogGrows
     expr: samyama_log_bytes > 1073741824 + samyama_raft_snapshot_bytes
@@ -226,9 +221,8 @@ groups:
     annotations:
       summary: The log of {{ $labels.database }} on {{ $labels.instance }} is {{ $value
         }} bytes long.
-      description: Snapshots that would let the log be shortened are not built, or
-        a follower is so far behind that what it needs is kept. A long log makes the
-        next start slow.
+      description: The log is not being compacted, because snapshots are failing or
+        a follower is far behind. This slows down startup.
       runbook: docs/operations/alerts/log_grows.md
   - alert: SamyamaLogNotReclaimed
     expr: sum by (job, instance) (samyama_log_disk_bytes) > 4294967296 + 2 * sum by
@@ -249,9 +243,9 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: 'The disk of {{ $labels.instance }} is full: it takes no writes.'
-      description: There is no room for the next piece of the log. Reads are served;
-        what was acknowledged is safe. A leader hands over to a node that has room.
+      summary: 'The disk of {{ $labels.instance }} is full: it rejects writes.'
+      description: The next log segment cannot be allocated. Reads continue, and acknowledged
+        writes are safe. A leader transfers leadership to a node with free space.
       runbook: docs/operations/alerts/log_full.md
   - alert: SamyamaCopyQuarantined
     expr: samyama_database_is_quarantined == 1
@@ -259,10 +253,11 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: The copy of {{ $labels.database }} on {{ $labels.instance }} is quarantined.
+      summary: The replica of {{ $labels.database }} on {{ $labels.instance }} is
+        quarantined.
       description: Its graph differs from that of a majority, or its files cannot
         be read. The node does not serve this database and keeps its files. Its other
-        databases go on.
+        databases are unaffected.
       runbook: docs/operations/alerts/copy_quarantined.md
   - alert: SamyamaCertificateExpires
     expr: samyama_certificate_expires_seconds < 2592000
@@ -283,9 +278,8 @@ groups:
       severity: warning
     annotations:
       summary: The disk of {{ $labels.instance }} will be full within four hours.
-      description: More than half of the disk is in use, and if it goes on filling
-        as in the last hour, nothing is free in four hours. The node then refuses
-        writes ([SamyamaLogFull](log_full.md)).
+      description: More than half of the disk is in use, and at the last hour's rate
+        it will be full in four hours. The node then rejects writes ([SamyamaLogFull](log_full.md)).
       runbook: docs/operations/alerts/disk_fills_up.md
   - alert: SamyamaMemoryHigh
     expr: samyama_memory_used_bytes > 0.8 * samyama_memory_limit_bytes
@@ -307,8 +301,8 @@ groups:
       summary: '{{ $labels.instance }} uses {{ $value }} bytes of memory: the graph
         may not grow.'
       description: If this node leads, writes that make the graph grow fail with `Neo.TransientError.General.OutOfMemoryError`.
-        Reads and deletes go on. A follower applies everything, so one with less memory
-        than the leader may be killed.
+        Reads and deletes continue. A follower applies everything, so one with less
+        memory than the leader may be killed.
       runbook: docs/operations/alerts/memory_full.md
   - alert: SamyamaSlowStatements
     expr: sum by (job, instance) (increase(samyama_slow_statements_total[10m])) >
@@ -327,10 +321,9 @@ groups:
     labels:
       severity: critical
     annotations:
-      summary: '{{ $labels.instance }} has met {{ $value }} bugs of its own.'
-      description: A thread panicked, which is a bug of Samyama. Where that is safe
-        the statement ended with `Neo.DatabaseError.General.UnknownError`, the graph
-        is unchanged, and the node goes on.
+      summary: '{{ $labels.instance }} had {{ $value }} panics.'
+      description: A thread hit a bug. Where it is safe, only the statement fails,
+        with `Neo.DatabaseError.General.UnknownError`, and the node continues.
       runbook: docs/operations/alerts/panics.md
   - alert: SamyamaLogLinesDropped
     expr: increase(samyama_log_lines_dropped_total[10m]) > 0
@@ -350,8 +343,8 @@ groups:
       severity: warning
     annotations:
       summary: '{{ $labels.instance }} started {{ $value }} times within fifteen minutes.'
-      description: 'The process ends and is started again, over and over: a failed
-        disk, a damaged log, a lack of memory.'
+      description: The node is in a crash loop. Likely causes are a failed disk, a
+        corrupt log or insufficient memory.
       runbook: docs/operations/alerts/restart_loop.md
   - alert: SamyamaArchiveBehind
     expr: min by (job, database) (samyama_archive_lag_ms) > 60000
@@ -362,8 +355,8 @@ groups:
       summary: The archive of {{ $labels.database }} in {{ $labels.job }} is more
         than a minute behind.
       description: Transactions were committed that `samyama archive` has not stored.
-        They would be lost with all disks. If they leave the history first, their
-        moments cannot be restored.
+        They are not protected against losing all disks. If they expire from the history
+        first, the archive will have a gap.
       runbook: docs/operations/alerts/archive_behind.md
   - alert: SamyamaArchiveMissing
     expr: count by (job) (max_over_time(samyama_archive_lag_ms[24h])) unless count
@@ -383,5 +376,5 @@ groups:
       severity: info
     annotations:
       summary: The nodes of {{ $labels.job }} run {{ $value }} versions.
-      description: An upgrade was begun and not ended.
+      description: A rolling upgrade is incomplete.
       runbook: docs/operations/alerts/versions_differ.md

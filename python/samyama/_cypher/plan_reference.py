@@ -9,7 +9,7 @@ from samyama._cypher import plan as p
 
 __all__ = ["render"]
 
-_HEAD = """# Plans and warnings
+_HEAD = """# Execution plans: EXPLAIN and PROFILE
 
 `EXPLAIN` in front of a query shows its plan without running it. `PROFILE` runs the query, and shows for each operator
 how many rows it returned, how often it accessed the graph, and how long it took. Read a plan from the bottom to the
@@ -37,7 +37,7 @@ This page is generated from the code.
 _WARNINGS = """
 ## Warnings
 
-They come with the result, as notifications and as GQL status, and change nothing. Drivers can switch them off.
+Warnings accompany the result as notifications and GQL statuses. Drivers can disable them.
 
 | GQL status | category | when |
 | --- | --- | --- |

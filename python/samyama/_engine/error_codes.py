@@ -45,140 +45,140 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Cluster.KeyOutdated",
         "08N07",
-        "Said by one member to another: the key under which a write was forwarded was resolved or dropped before. Clients are not told it; the forwarding node knows what it means.",
+        "Internal: a forwarded write's key was already resolved or evicted. Never sent to clients.",
         "Nothing.",
     ),
     ErrorCode(
         "ClientError.Cluster.NotALeader",
         "08N07",
-        "The node does not keep the database. Members also say it to each other when a write was forwarded to a node that does not lead any more; the forwarding node then looks for the leader.",
+        "This node does not host the database. Also used internally when a write is forwarded to a former leader.",
         "Connect with `neo4j://`, and name the database in the session.",
     ),
     ErrorCode(
         "ClientError.Database.DatabaseNotFound",
         "22000 22N51 42N01 42NA7",
-        "There is no database of that name, or the composite database has no graph of that name.",
+        "The database or constituent does not exist.",
         "`SHOW DATABASES` lists them; `START DATABASE`. Without a name, a session uses the home database of its user.",
     ),
     ErrorCode(
         "ClientError.Database.ExistingAliasFound",
         "42NFF",
-        "The name belongs to an alias of a database.",
+        "An alias with this name already exists.",
         "Choose another name, or drop the alias.",
     ),
     ErrorCode(
         "ClientError.Database.ExistingDatabaseFound",
         "42NFF",
-        "There is a database of that name.",
-        "Choose another name; `IF NOT EXISTS` makes it no error.",
+        "A database with this name already exists.",
+        "Choose another name, or use `IF NOT EXISTS`.",
     ),
     ErrorCode(
         "ClientError.General.WriteOnReadOnlyAccessDatabase",
         "08N08",
         "The database is read-only.",
-        "`ALTER DATABASE name SET ACCESS READ WRITE`, if it should change.",
+        "`ALTER DATABASE name SET ACCESS READ WRITE`.",
     ),
     ErrorCode(
         "ClientError.General.TransactionOutOfMemoryError",
         "51N73",
-        "The query, or what it returns in a transaction that may write, needs more memory than `limits.query_memory_bytes_max`; or the transaction changes too much at once. The message says which.",
+        "The query or its buffered result exceeds `limits.query_memory_bytes_max`, or the transaction is too large.",
         "Return less at a time, aggregate earlier, or raise the limit.",
     ),
     ErrorCode(
         "ClientError.Procedure.ProcedureCallFailed",
         "52N37",
-        "A procedure or function refused its arguments, or its Python code raised an exception, crashed or passed a limit.",
-        "As the message says.",
+        "A procedure or function rejected its arguments, or its Python code raised an exception, crashed or exceeded a limit.",
+        "See the message.",
     ),
     ErrorCode(
         "ClientError.Procedure.ProcedureNotFound",
         "42N08",
-        "There is no procedure of that name.",
+        "The procedure does not exist.",
         "`SHOW PROCEDURES` lists them.",
     ),
     ErrorCode(
         "ClientError.Request.Invalid",
         "08N06",
-        "The client broke the protocol, or asked for something out of its order: COMMIT without a transaction, an unknown key `samyama.*` in the metadata, a query that is too long.",
-        "As the message says.",
+        "A protocol violation or invalid request, such as COMMIT outside a transaction, an unknown `samyama.*` metadata key, or an oversized query.",
+        "See the message.",
     ),
     ErrorCode(
         "ClientError.Request.InvalidFormat",
         "08N06",
-        "The body of a request to `/db/NAME/tx` is not the JSON that this endpoint takes. Nothing was done.",
-        "As the message says.",
+        "The request body for `/db/NAME/tx` is invalid.",
+        "See the message.",
     ),
     ErrorCode(
         "ClientError.Schema.ConstraintAlreadyExists",
         "22N65 22N74",
-        "There is a constraint like it under another name, or an index is asked for that a constraint has brought with it.",
-        "`IF NOT EXISTS` makes it no error.",
+        "An equivalent constraint exists under another name, or a constraint already owns the requested index.",
+        "Use `IF NOT EXISTS`.",
     ),
     ErrorCode(
         "ClientError.Schema.ConstraintValidationFailed",
         "22N77 22N78 22N79",
-        "A constraint would be violated, or a node would be deleted that still has relationships. Nothing was done.",
+        "The write violates a constraint, or deletes a node that still has relationships.",
         "Change the data; `MERGE` instead of `CREATE`; `DETACH DELETE`.",
     ),
     ErrorCode(
         "ClientError.Schema.ConstraintWithNameAlreadyExists",
         "22N67",
-        "There is a constraint of that name, and it is another one.",
-        "Choose another name; `IF NOT EXISTS` makes it no error.",
+        "A different constraint has this name.",
+        "Choose another name, or use `IF NOT EXISTS`.",
     ),
     ErrorCode(
         "ClientError.Schema.EquivalentSchemaRuleAlreadyExists",
         "22N65 22N70",
-        "There is the same index or constraint already, under the same name.",
-        "`IF NOT EXISTS` makes it no error.",
+        "An identical index or constraint already exists.",
+        "Use `IF NOT EXISTS`.",
     ),
     ErrorCode(
         "ClientError.Schema.IndexAlreadyExists",
         "22N70 22N73",
-        "There is an index like it under another name, or one that is in the way of a constraint.",
-        "`IF NOT EXISTS` makes it no error; drop the index before the constraint is made.",
+        "An equivalent index exists under another name, or an index conflicts with the constraint.",
+        "Use `IF NOT EXISTS`, or drop the index before creating the constraint.",
     ),
     ErrorCode(
         "ClientError.Schema.IndexWithNameAlreadyExists",
         "22N71",
-        "There is an index of that name, and it is another one.",
-        "Choose another name; `IF NOT EXISTS` makes it no error.",
+        "A different index has this name.",
+        "Choose another name, or use `IF NOT EXISTS`.",
     ),
     ErrorCode(
         "ClientError.Security.AuthProviderFailed",
         "42NFF",
-        "The node could not read the keys of the identity provider yet, so it cannot check tokens. Its log says why.",
+        "The node has not been able to load the identity provider's keys. See its log.",
         "Check `oidc.keys_url`, and whether the node can reach that address.",
     ),
     ErrorCode(
         "ClientError.Security.AuthenticationRateLimit",
         "42NFF",
-        "Three wrong passwords in a row were given for this user from this address.",
+        "Three consecutive failed logins for this user from this address.",
         "Wait five seconds before the next attempt.",
     ),
     ErrorCode(
         "ClientError.Security.CredentialsExpired",
         "42NFF",
-        "The user has to choose a new password before anything else.",
+        "The user must change their password first.",
         "`ALTER CURRENT USER SET PASSWORD FROM 'old' TO 'new'`.",
     ),
     ErrorCode(
         "ClientError.Security.Forbidden",
         "42NFF",
-        "The user has no privilege for what the statement does, or for impersonating another user. The message names the privilege.",
+        "The user lacks the privilege named in the message.",
         "Ask an administrator to grant it: `GRANT`.",
     ),
     ErrorCode(
         "ClientError.Security.TokenExpired",
         "42NFF",
-        "The token with which the client has logged on has expired. A transaction that is open is rolled back.",
-        "Log on with a new token. Drivers do it themselves with an auth manager (`AuthManagers.bearer` in Python).",
+        "The token has expired. Any open transaction is rolled back.",
+        "Log in with a new token. Drivers do this automatically with an auth manager (`AuthManagers.bearer` in Python).",
     ),
     ErrorCode(
         "ClientError.Security.Unauthorized",
         "42NFF",
-        "The client did not log on, the user name, the password or the token is wrong, or the user was dropped or suspended while the connection was open.",
-        "Log on with a user name and a password (scheme `basic`), or with a token (`bearer`). The audit log says why a token is refused.",
+        "The credentials are missing or invalid, or the user was dropped or suspended.",
+        "Log in with a password (`basic`) or token (`bearer`). The audit log shows why a token was rejected.",
     ),
     ErrorCode(
         "ClientError.Statement.AccessMode",
@@ -189,26 +189,26 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Statement.ArgumentError",
         "22003 22G03 22N05 22N89 42N09 42N10 42N12 42N13 42NFF 51N2A",
-        "A function or clause was given a value that it cannot take, or a value cannot be sent; or a command names a user or role that does not exist, or exists already.",
+        "An argument is invalid, a value cannot be sent, or a named user or role is missing or already exists.",
         "Change the value; the message says which.",
     ),
     ErrorCode(
         "ClientError.Statement.ArithmeticError",
         "22012 22N28",
-        "Division by zero, or an integer beyond 64 bits.",
+        "Division by zero or integer overflow.",
         "Change the data or the query.",
     ),
     ErrorCode(
         "ClientError.Statement.EntityNotFound",
         "25N13",
-        "Something was asked of a node or relationship that this transaction has deleted.",
+        "The query accessed a node or relationship that this transaction deleted.",
         _QUERY,
     ),
     ErrorCode(
         "ClientError.Statement.ExternalResourceFailed",
         "22003",
-        "`LOAD CSV` cannot read the file or address: not below `load.csv_directory` or `load.csv_web_allowed`, not there, too large, too slow, or not CSV.",
-        "As the message says.",
+        "The `LOAD CSV` source is missing, malformed, too large, too slow, or not allowed by `load.csv_directory` or `load.csv_web_allowed`.",
+        "See the message.",
     ),
     ErrorCode(
         "ClientError.Statement.ParameterMissing",
@@ -219,44 +219,44 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Statement.SemanticError",
         "42N51 42N05 42N17 42N72",
-        "The query is well-formed and cannot be done with these values (MERGE on null, for example) or on this kind of database.",
+        "The query is invalid for these values (such as MERGE on null) or this kind of database.",
         _QUERY,
     ),
     ErrorCode(
         "ClientError.Statement.SyntaxError",
         "42001 42I06 42N62",
-        "The query cannot be compiled. The message shows the line with a caret, and often what was meant.",
+        "The query does not compile. The message shows the position.",
         _QUERY,
     ),
     ErrorCode(
         "ClientError.Statement.TypeError",
         "22N01 22G03 22N16",
-        "A value has a type that the operation cannot take.",
+        "A value has the wrong type.",
         "Change the value or the query.",
     ),
     ErrorCode(
         "ClientError.Statement.UnsupportedOperationError",
         "42NA1",
         "A clause outside of USE needs a graph, and a composite database has none of its own.",
-        "Put the clause behind `USE`, which names the graph.",
+        "Select a graph with `USE`.",
     ),
     ErrorCode(
         "ClientError.Transaction.InvalidBookmark",
         "08N12",
-        "The bookmark is not one of this database.",
-        "Take bookmarks from this cluster only.",
+        "The bookmark does not belong to this database.",
+        "Use only bookmarks from this cluster.",
     ),
     ErrorCode(
         "ClientError.Transaction.LockClientStopped",
         "25N14",
-        "The transaction has reached its time limit while it waited for another transaction. Nothing was done.",
-        "Run it again. If it happens often: make transactions shorter, or give this one more time.",
+        "The transaction timed out while waiting for a lock, and was rolled back.",
+        "Retry. If it recurs, shorten transactions or raise the timeout.",
     ),
     ErrorCode(
         "ClientError.Transaction.Terminated",
         "25N14",
-        "The transaction was ended before it was done: by a RESET of the client (Ctrl-C), or by `TERMINATE TRANSACTIONS`.",
-        "Nothing was done; run it again if it is wanted.",
+        "The transaction was cancelled by RESET (Ctrl-C) or `TERMINATE TRANSACTIONS`, and rolled back.",
+        "Retry if needed.",
     ),
     ErrorCode(
         "ClientError.Transaction.TransactionAccessedConcurrently",
@@ -273,69 +273,68 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.Transaction.TransactionTimedOut",
         "50N42",
-        "It took longer than `limits.query_timeout_ms`, or ten seconds to compile. Nothing was done.",
-        "Make it quicker (`PROFILE`), or raise the limit. A client's own timeout cannot lift it.",
+        "The transaction exceeded `limits.query_timeout_ms`, or took ten seconds to compile, and was rolled back.",
+        "Optimize the query (`PROFILE`), or raise the server's limit.",
     ),
     ErrorCode(
         "ClientError.Transaction.TransactionTimedOutClientConfiguration",
         "50N42",
-        "It took longer than the timeout that the client gave it. Nothing was done.",
-        "Make it quicker (`PROFILE`), or give it more time.",
+        "The transaction exceeded the client's timeout, and was rolled back.",
+        "Optimize the query (`PROFILE`), or raise the timeout.",
     ),
     ErrorCode(
         "TransientError.Database.DatabaseUnavailable",
         "08N09",
-        "The database is stopped, is being opened on this node, or its copy here is quarantined. Nothing was done.",
-        "Drivers try again. Connect with `neo4j://`, which finds the nodes that keep the database.",
+        "The database is stopped, or its replica on this node is starting or quarantined.",
+        "Connect with `neo4j://`, which routes to available replicas.",
     ),
     ErrorCode(
         "TransientError.General.DatabaseUnavailable",
         "08N09",
-        "No leader is known, or a majority cannot be reached. With GQL status 51N73: the leader's disk is full, and the message "
-        "says which. Nothing was done.",
-        "Drivers try again for 30 seconds. If it stays: `samyama cluster status`; of a full disk, make room.",
+        "There is no leader or quorum. With GQL status 51N73, the leader's disk is full.",
+        "Drivers retry for 30 seconds. If it persists, run `samyama cluster status`.",
     ),
     ErrorCode(
         "TransientError.General.MemoryPoolOutOfMemoryError",
         "51N73",
-        "All statements of a node together, with unread results and half-received messages, need more memory than `limits.memory_bytes_max` leaves beside the graph. Nothing of this one was done.",
+        "Running statements, unread results and incoming messages have exhausted `limits.memory_bytes_max`.",
         "Run fewer large queries at a time, return less, or raise the limit on a machine that has the memory.",
     ),
     ErrorCode(
         "TransientError.General.OutOfMemoryError",
         "51N73",
-        "The write would make the graph grow, and nine tenths of `limits.memory_bytes_max` are used. Nothing was changed. Reads and deletes go on.",
-        "Delete what is not needed, or give all nodes more memory: `docs/operations/memory.md`.",
+        "The graph cannot grow, because 90 % of `limits.memory_bytes_max` is in use. Reads and deletes still work.",
+        "Delete data, or [add memory](../operations/memory.md) to all nodes.",
     ),
     ErrorCode(
         "TransientError.Request.NoThreadsAvailable",
         "51N73",
-        "Too many statements wait to be compiled or executed, or for their clients to read; or the node or the user has too many connections. Nothing was done.",
-        "Send less at a time; pass values as parameters; read results to their end or close their sessions.",
+        "Too many statements are queued or have unread results, or a connection limit was reached.",
+        "Reduce concurrency, use parameters, and consume or close results.",
     ),
     ErrorCode(
         "TransientError.Transaction.BookmarkTimeout",
         "08N13",
-        "This node has not applied what the bookmark names within `reads.timeout_ms`.",
-        "Drivers try again. If it stays, the node lags: `samyama cluster status`.",
+        "This node did not reach the bookmark within `reads.timeout_ms`.",
+        "If it persists, check replication lag with `samyama cluster status`.",
     ),
     ErrorCode(
         "TransientError.Transaction.DeadlockDetected",
         "50N05",
-        "Transactions waited for each other; this one was ended so that the others go on. Nothing was done.",
-        "Drivers run it again. Touch things in the same order in all transactions.",
+        "The transaction was aborted to resolve a deadlock.",
+        "Access entities in a consistent order.",
     ),
     ErrorCode(
         "ClientError.Transaction.HistoryNotKept",
         "22N52",
-        "The moment that `samyama.as_of` names has left the history, or a later transaction was too large for it.",
-        "Restore that moment from the archive, or raise `history.bytes_max` and `history.retention_ms`.",
+        "`samyama.as_of` is outside the retained history, or a later transaction was too large to retain.",
+        "Restore from the archive, or raise `history.bytes_max` and `history.retention_ms`.",
     ),
     ErrorCode(
         "ClientError.ChangeDataCapture.InvalidIdentifier",
         "52N26",
         "The change identifier is malformed, of another database, or from before a restore.",
-        "Take a new first copy, or begin with `db.cdc.earliest()`.",
+        "Take a new initial snapshot, or begin with `db.cdc.earliest()`.",
     ),
     ErrorCode(
         "DatabaseError.ChangeDataCapture.Disabled",
@@ -347,79 +346,79 @@ ERROR_CODES = (
         "DatabaseError.ChangeDataCapture.ScanFailure",
         "52N29",
         "Changes after the identifier are not kept: they are too old or too large, or the feed was off.",
-        "Take a new first copy. Raise `history.bytes_max` and `history.retention_ms`.",
+        "Take a new initial snapshot. Raise `history.bytes_max` and `history.retention_ms`.",
     ),
     ErrorCode(
         "TransientError.Transaction.MaximumTransactionLimitReached",
         "51N73",
-        "`limits.transactions_max` explicit transactions are open on this node, or the user or the database has its share of them.",
+        "`limits.transactions_max` explicit transactions are open on this node, or the user or the database has reached its share.",
         "Close transactions sooner, or raise the limit.",
     ),
     ErrorCode(
         "TransientError.Transaction.LeaseExpired",
         "25N11",
-        "Leadership moved while the transaction was open, or the node on which it lived is lost. Nothing was done.",
-        "Drivers run it again.",
+        "The leader changed or failed while the transaction was open.",
+        "Retry the transaction.",
     ),
     ErrorCode(
         "TransientError.Transaction.LockAcquisitionTimeout",
         "25N11",
-        "The transaction waited for a lock for longer than `limits.lock_timeout_ms`. Nothing was done.",
-        "Drivers run it again. `SHOW TRANSACTIONS` on the leader shows which transaction blocks others.",
+        "The transaction waited for a lock for longer than `limits.lock_timeout_ms`.",
+        "`SHOW TRANSACTIONS` on the leader shows which transaction blocks others.",
     ),
     ErrorCode(
         "TransientError.Transaction.Outdated",
         "25N11",
-        "Something that the transaction has read was changed by another, it blocked others while idle, leadership moved, or its user lost a privilege while it was open. Nothing was done.",
-        "Drivers run it again.",
+        "The transaction had a read conflict, blocked others while idle, or was open during a leader change or a loss of privileges.",
+        "Retry the transaction.",
     ),
     ErrorCode(
         "DatabaseError.Database.UnableToStartDatabase",
         "08N09",
-        "A command with `WAIT` has taken effect, but its database has no leader, is not yet on the nodes that should have it, or is not yet closed on nodes that do not answer.",
+        "The command took effect, but `WAIT` timed out: the database has no leader, is still moving, or may be open on unreachable nodes.",
         "Do not repeat the command. `samyama cluster status` says what is missing.",
     ),
     ErrorCode(
         "DatabaseError.General.UnknownError",
         "50N00 50N42",
-        "The node has failed, or met a bug; the message says which, and the node's log says more.",
-        "`samyama cluster status`. A bug is worth a report.",
+        "The node failed or hit a bug. See its log.",
+        "Run `samyama cluster status`, and report any bug.",
     ),
     ErrorCode(
         "DatabaseError.Schema.TokenLimitReached",
         "50N42",
-        "All names of labels, relationship types or properties that a database can have are used: 65,536, 65,536 and 1,048,576.",
-        "Put what varies into the values of properties.",
+        "The database has reached 65,536 labels, 65,536 relationship types or 1,048,576 property keys.",
+        "Store variable data in property values.",
     ),
     ErrorCode(
         "DatabaseError.Schema.ConstraintCreationFailed",
         "50N11",
-        "The data that are there do not fulfil the constraint; the message shows where. Nothing was done.",
+        "Existing data violates the constraint.",
         "Change the data first.",
     ),
     ErrorCode(
         "DatabaseError.Schema.ConstraintDropFailed",
         "50N12",
-        "There is no constraint of that name.",
-        "`SHOW CONSTRAINTS` lists them; `IF EXISTS` makes it no error.",
+        "The constraint does not exist.",
+        "Check `SHOW CONSTRAINTS`, or use `IF EXISTS`.",
     ),
     ErrorCode(
         "DatabaseError.Schema.IndexDropFailed",
         "22N69 50N10",
-        "There is no index of that name, or it belongs to a constraint or to the store.",
+        "The index does not exist, is built in, or belongs to a constraint.",
         "`SHOW INDEXES` lists them; drop the constraint instead.",
     ),
     ErrorCode(
         "DatabaseError.Statement.ExecutionFailed",
         "50N00 50N42",
-        "A bug: the executor met a state that it should not. Or all ids are used, of which a database has 2^52. Or `IN TRANSACTIONS` was ended after some batches were committed. The message says which.",
+        "An internal error, exhaustion of the 2^52 ids, or an `IN TRANSACTIONS` statement interrupted after some batches committed. See the message.",
         "Report it, with the query and the node's log.",
     ),
     ErrorCode(
         "DatabaseError.Transaction.TransactionCommitFailed",
         "08007",
-        "The outcome is not known: no majority confirmed the transaction in time (`limits.commit_timeout_ms`), or leadership was lost while it was being committed, and what became of it could not be found out. It may have been done, and may still be. Or it was done and the rest of its rows is lost: the message says which.",
-        "Look before you run it again: read what it would have written; under an [idempotency key](../operations/transaction_outcomes.md) it can be run again without looking. Drivers do not retry it.",
+        "The outcome is unknown after `limits.commit_timeout_ms` or a leader change, and the transaction may still commit. Or it committed, but its result was lost. See the message.",
+        "Check whether it committed before retrying, unless it has an [idempotency key](../operations/transaction_outcomes.md). Drivers do not retry it.",
     ),
     ErrorCode(
         "DatabaseError.Transaction.TransactionStartFailed",
@@ -429,18 +428,18 @@ ERROR_CODES = (
     ),
 )
 
-HEAD = """# Errors
+HEAD = """# Error codes
 
-Over Bolt every failure has Neo4j's code and a GQL status, so drivers do the right thing: they run transactions again that
-failed with a `TransientError` (nothing was done), and nothing else. The embedded API raises a class for each family
-(`samyama.errors`). For errors of queries the diagnostic record holds the openCypher TCK's words under `_error_type`, `_phase` and
-`_detail`, and the place under `_position`. This page is generated from `python/samyama/_engine/error_codes.py`.
+Every error has a Neo4j status code and a GQL status. A `TransientError` means that nothing was committed, and drivers
+retry it. The Python API raises the classes in `samyama.errors`. For query errors, the diagnostic record includes
+`_position` and the openCypher TCK's `_error_type`, `_phase` and `_detail`. This page is generated from
+`python/samyama/_engine/error_codes.py`.
 """
 
 _FAMILIES = {
-    "ClientError": "The request is wrong: sending it again gives the same",
-    "TransientError": "Nothing was done: drivers send it again",
-    "DatabaseError": "The node is at fault, the outcome is not known, or a change of the schema failed",
+    "ClientError": "Client errors: fix the request",
+    "TransientError": "Transient errors: safe to retry",
+    "DatabaseError": "Database errors: server failures, unknown outcomes and failed schema changes",
 }
 
 
@@ -453,7 +452,7 @@ def render() -> str:
             "| --- | --- | --- | --- | --- |\n"
         )
         parts += [
-            f"| `{one.full}` | {one.gql} | `{one.raised_as}` | {one.meaning} | {one.advice} |\n"
-            for one in codes
+            f"| `{error.full}` | {error.gql} | `{error.raised_as}` | {error.meaning} | {error.advice} |\n"
+            for error in codes
         ]
     return "".join(parts)

@@ -2,8 +2,8 @@
 
     python -m tests.cluster.basics.panics
 
-plants each once on one node and on three, and prints the table of ``docs/operations/high_availability.md``. A node that ends is
-started again at once, as a service manager does. ``make test`` runs most of them (``test_panics.py``).
+injects each on one node and on three, and prints the outcomes and recovery times. A node that exits is restarted
+immediately. ``make verify`` runs most of them (``test_panics.py``).
 """
 
 from __future__ import annotations

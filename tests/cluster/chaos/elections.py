@@ -36,7 +36,7 @@ class Replacement(NamedTuple):
 def silence_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) -> Replacement:
     """Pause the leader until a write through a follower is acknowledged.
 
-    Elections that follow each other closely back off (``docs/architecture/replication.md``), so the leader first writes for ``stable_s``.
+    Elections that follow each other closely back off, so the leader first writes for ``stable_s``.
     """
     leader, follower = cluster.leader(), cluster.followers()[0]
     with BoltConnection(follower.bolt, timeout_s=30) as connection:

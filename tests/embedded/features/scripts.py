@@ -196,11 +196,11 @@ def table_of_features() -> str:
     lines = [
         "# Cypher beyond the openCypher TCK",
         "",
-        "Every row is a script that runs in `make test`: follow its link for queries with their answers. This page is",
-        "generated from `tests/embedded/features` (`make fix` rewrites it). *partly* and *refused* mean: what is",
-        "missing fails with an error that says so, never with a wrong answer.",
+        "Each row links to tested example queries and their results. This page is",
+        "generated from `tests/embedded/features`. Where support is partial, the missing",
+        "forms raise an error instead of returning a wrong result.",
         "",
-        "| feature | what it is | state |",
+        "| feature | description | support |",
         "| --- | --- | --- |",
     ]
     for script in load_all():

@@ -109,6 +109,18 @@ def test_links_in_documents_lead_somewhere() -> None:
     assert not broken, broken
 
 
+def test_referenced_pages_and_decision_records_exist() -> None:
+    records = {path.name[:4] for path in (ROOT / "docs/decisions").iterdir()}
+    missing = []
+    for path in structure.tracked(".md", ".py", ".rs", ".ts", ".tsx", ".toml", ".yml", ".yaml"):
+        text = path.read_text("utf-8")
+        pages = re.findall(r"docs/[\w/-]+\.md", text)
+        numbers = re.findall(r"[Dd]ecisions?[\s/!#]+(\d{4})", text)
+        missing += [f"{path}: {page}" for page in pages if not (ROOT / page).exists()]
+        missing += [f"{path}: decision {number}" for number in numbers if number not in records]
+    assert not missing, "\n".join(missing)
+
+
 def test_every_dependency_has_its_reason() -> None:
     import tomllib
 

@@ -31,17 +31,15 @@ def contradictions(settings: Settings) -> Iterator[str]:
     for address in settings.load.csv_web_allowed:
         if not _is_web(address):
             yield (
-                f"load.csv_web_allowed: `{address}` is not scheme, host and path, as in"
-                " https://data.example.org/exports/"
+                f"load.csv_web_allowed: expected a URL such as https://data.example.org/exports/, got `{address}`"
             )
     for origin in settings.security.web_origins:
         if origin not in ("*", "null") and not _is_origin(origin):
             yield (
-                f"security.web_origins: `{origin}` is not scheme, host and perhaps port, as in https://example.com, and"
-                " nothing after them"
+                f"security.web_origins: expected an origin such as https://example.com, got `{origin}`"
             )
     if bool(settings.tls.certificate_file) != bool(settings.tls.key_file):
-        yield "tls.certificate_file and tls.key_file belong together: set both, or none for no TLS"
+        yield "tls.certificate_file and tls.key_file must be set together"
     tls = settings.tls
     if tls.peers != "off" and not (tls.certificate_file and tls.authority_file):
         yield (
@@ -53,27 +51,26 @@ def contradictions(settings: Settings) -> Iterator[str]:
 
 
 def _tokens(settings: Settings) -> Iterator[str]:
-    """Check that it is clear which tokens are accepted, and that nobody can slip in other keys."""
+    """Check that the accepted tokens are fully specified and that keys are fetched securely."""
     oidc = settings.oidc
     if oidc == Oidc():
         return
     if not oidc.issuer or not oidc.audience:
         yield (
-            "oidc.issuer and oidc.audience belong together: without both, tokens for other services would be accepted"
+            "oidc.issuer and oidc.audience must be set together, or tokens for other services would be accepted"
         )
     if bool(oidc.keys_file) == bool(oidc.keys_url):
         yield "oidc.keys_file or oidc.keys_url: set one of them, so that tokens can be checked"
     if oidc.keys_url and not (_is_web(oidc.keys_url) and oidc.keys_url.startswith("https://")):
         yield (
-            f"oidc.keys_url: `{oidc.keys_url}` is not an address as https://login.example.org/keys; without https,"
-            " somebody on the way could slip in other keys"
+            f"oidc.keys_url: expected an HTTPS URL such as https://login.example.org/keys, got `{oidc.keys_url}`"
         )
     if bool(oidc.groups_claim) != bool(oidc.group_roles):
-        yield "oidc.groups_claim and oidc.group_roles belong together: set both, or none if tokens give no roles"
+        yield "oidc.groups_claim and oidc.group_roles must be set together"
 
 
 def _exposed(settings: Settings) -> Iterator[str]:
-    """Check that strangers can neither use nor overhear a node that other machines can reach."""
+    """Check that a node reachable from other machines uses authentication and encryption."""
     dangers = []
     if settings.security.authentication == "off":
         dangers.append(
@@ -81,14 +78,14 @@ def _exposed(settings: Settings) -> Iterator[str]:
         )
     if not settings.tls.certificate_file or settings.tls.clients == "off":
         dangers.append(
-            "there is no TLS (tls.certificate_file), so passwords and data could be overheard"
+            "there is no TLS (tls.certificate_file), so passwords and data could be intercepted"
         )
     for name in ("bolt", "http"):
         address = getattr(settings.listen, name)
         if dangers and not _is_loopback(address) and not settings.listen.insecure:
             yield (
                 f"listen.{name} = {address}: other machines can reach this address, and {', and '.join(dangers)};"
-                " set listen.insecure = true if that is meant"
+                " set listen.insecure = true to allow this"
             )
 
 
@@ -100,7 +97,7 @@ def _peers(settings: Settings) -> Iterator[str]:
         yield (
             f"listen.peer = {address}: without a secret everyone who can reach this address can take the cluster over;"
             " set cluster.secret_file to a file with the same secret on all nodes"
-            " (`head -c 32 /dev/urandom | base64`), or listen.insecure = true if that is meant"
+            " (`head -c 32 /dev/urandom | base64`), or listen.insecure = true to allow this"
         )
     elif cluster.unproven_peers_allowed:
         yield (
@@ -119,16 +116,16 @@ def _numbers(settings: Settings) -> Iterator[str]:
 def _times(settings: Settings) -> Iterator[str]:
     raft = settings.raft
     if raft.election_timeout_ms_min >= raft.election_timeout_ms_max:
-        yield "raft.election_timeout_ms_min must be below raft.election_timeout_ms_max: the range is what breaks ties"
+        yield "raft.election_timeout_ms_min must be below raft.election_timeout_ms_max"
     if raft.heartbeat_interval_ms * 2 > raft.election_timeout_ms_min:
         yield (
-            "raft.heartbeat_interval_ms must be at most half of raft.election_timeout_ms_min,"
-            " or every lost message is an election"
+            "raft.heartbeat_interval_ms must be at most half of raft.election_timeout_ms_min, or "
+            "every lost message causes an election"
         )
     if settings.limits.commit_timeout_ms <= raft.election_timeout_ms_max:
         yield (
-            "limits.commit_timeout_ms must be above raft.election_timeout_ms_max, or outcomes are unknown that an"
-            " election would settle"
+            "limits.commit_timeout_ms must be above raft.election_timeout_ms_max, or commits time "
+            "out before a failover completes"
         )
 
 
@@ -140,7 +137,7 @@ def _addresses(settings: Settings) -> Iterator[str]:
     for name, address in named:
         other = taken.setdefault(address, name)
         if other != name and _port(address) != 0:
-            yield f"{name} = {address}: {other} is the same; every listener has a port of its own"
+            yield f"{name} = {address}: already used by {other}"
     named += [(f"advertise.{kind}", getattr(advertise, kind)) for kind in ("bolt", "peer", "http")]
     named += [("cluster.join", address) for address in cluster.join]
     named += [("cluster.dial", address) for address in cluster.dial.values()]
@@ -155,24 +152,22 @@ def _cluster(settings: Settings) -> Iterator[str]:
     cluster = settings.cluster
     digits = cluster.id.replace("-", "")
     if cluster.id and (len(digits) != CLUSTER_ID_DIGITS or set(digits) - set(string.hexdigits)):
-        yield f"cluster.id: `{cluster.id}` is no cluster's id; `cluster_id` of a member's /status is"
+        yield f"cluster.id: `{cluster.id}` is not a valid cluster id; use `cluster_id` from a member's /status"
     for id in cluster.dial:
         if not id.isdecimal():
-            yield f'cluster.dial: `{id}` is no node id; write {{ 2 = "HOST:PORT" }}'
+            yield f'cluster.dial: `{id}` is not a node id; write {{ 2 = "HOST:PORT" }}'
     if not cluster.members or cluster.join or cluster.id:
         return
     ids = [member.id for member in cluster.members]
     if len(set(ids)) != len(ids):
-        yield "cluster.members: an id stands twice; every member has its own"
+        yield "cluster.members: duplicate node id"
     if len(ids) not in CLUSTER_SIZES:
-        yield (
-            f"cluster.members: {len(ids)} members; a cluster has 1, 3, 5 or 7, so that a majority is clear"
-        )
+        yield (f"cluster.members: {len(ids)} members; a cluster has 1, 3, 5 or 7")
     for kind in ("peer", "bolt", "http"):
         addresses = [getattr(member, kind) for member in cluster.members]
         twice = next((a for a in addresses if a and addresses.count(a) > 1), None)
         if twice is not None:
-            yield f"cluster.members: two members have the {kind} address {twice}; every member has its own"
+            yield f"cluster.members: two members have the {kind} address {twice}"
     if settings.node.id not in ids:
         yield (
             f"cluster.members: this node's id {settings.node.id} (node.id) is not in the list;"
@@ -185,7 +180,7 @@ def _port(address: str) -> int:
 
 
 def _is_origin(origin: str) -> bool:
-    """Whether a browser can send this as the site of a page."""
+    """Whether this is a valid browser origin."""
     parts = urlsplit(origin)
     return bool(parts.scheme and parts.netloc) and origin == f"{parts.scheme}://{parts.netloc}"
 

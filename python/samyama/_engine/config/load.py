@@ -96,7 +96,7 @@ def _file_layer(file: Path | None) -> tuple[Layer, Any]:
     for section, values in data.items():
         if not isinstance(values, dict):
             raise ConfigError(
-                f"{path}: `{section}` stands outside a section; write it as [section] and key = value"
+                f"{path}: `{section}` is outside a section; write it as [section] and key = value"
             )
     return data, lambda *_: str(path)
 

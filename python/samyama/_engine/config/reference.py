@@ -14,8 +14,8 @@ __all__ = ["render"]
 
 HEAD = f"""# Configuration
 
-Defaults < `samyama.toml` < environment (`{ENVIRONMENT_PREFIX}SECTION__KEY`) < flags. An unknown key is an error with
-the nearest name. `samyama config show --origin` prints each value with the place it came from. This page is generated
+Flags override environment variables (`{ENVIRONMENT_PREFIX}SECTION__KEY`), which override `samyama.toml`. Unknown
+settings are rejected. `samyama config show --origin` prints each value with its source. This page is generated
 from `python/samyama/_engine/config/schema.py`.
 """
 

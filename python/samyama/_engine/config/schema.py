@@ -52,21 +52,19 @@ class _Section(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
 class Node(_Section, frozen=True):
     id: Annotated[
         int,
-        Meta(ge=1, description="This node's number in the cluster; never given to another node."),
+        Meta(ge=1, description="Unique node id. Ids are never reused."),
     ] = 1
     data_directory: Annotated[
         str,
-        Meta(
-            description="Where the log and the snapshots live. One node only; created when missing."
-        ),
+        Meta(description="Directory for this node's log and snapshots. Created if missing."),
     ] = "samyama-data"
     poll_us: Annotated[
         int,
         Meta(
             ge=0,
             le=2_000,
-            description="While requests follow each other closely and cores are free, up to two threads look for new"
-            " work this long before they sleep. Answers come sooner, and the node shows more processor time. 0: never.",
+            description="How long up to two threads busy-poll between closely spaced requests, if cores are "
+            "free. Trades CPU for latency. 0 disables polling.",
         ),
     ] = 500
 
@@ -76,8 +74,7 @@ class Listen(_Section, frozen=True):
     peer: Annotated[
         Address,
         Meta(
-            description="host:port for the other nodes. A node that is alone and has no cluster.secret_file does not"
-            " open it."
+            description="host:port for peers. Not opened by a single node without cluster.secret_file."
         ),
     ] = "127.0.0.1:7688"
     http: Annotated[
@@ -85,10 +82,7 @@ class Listen(_Section, frozen=True):
     ] = "127.0.0.1:7474"
     insecure: Annotated[
         bool,
-        Meta(
-            description="Listen on addresses other than loopback although clients need no password, or nothing is"
-            " encrypted."
-        ),
+        Meta(description="Allow non-loopback addresses without authentication or encryption."),
     ] = False
 
 
@@ -96,35 +90,31 @@ class Tls(_Section, frozen=True):
     certificate_file: Annotated[
         str,
         Meta(
-            description="PEM: this node's certificate, then those between it and its authority. Loaded again when it"
-            " changes. Empty: no TLS."
+            description="PEM certificate chain, starting with this node's. Reloaded on change. Empty disables TLS."
         ),
     ] = ""
     key_file: Annotated[
         str,
-        Meta(description="PEM: the private key of the certificate, readable by its owner alone."),
+        Meta(description="PEM private key, readable only by its owner."),
     ] = ""
     clients: Annotated[
         str,
         Meta(
             pattern="^(required|optional|off)$",
-            description="Whether clients of Bolt and HTTP use TLS when there is a certificate; optional: both kinds, on"
-            " the same ports.",
+            description="TLS mode for Bolt and HTTP if a certificate is set. `optional` also accepts plaintext.",
         ),
     ] = "required"
     peers: Annotated[
         str,
         Meta(
             pattern="^(required|optional|off)$",
-            description="Whether the nodes use TLS with each other (listen.peer), both with their certificates;"
-            " optional: where both can. Use optional only while TLS is switched on node by node.",
+            description="Mutual TLS between nodes. Use `optional` only during a rollout.",
         ),
     ] = "off"
     authority_file: Annotated[
         str,
         Meta(
-            description="PEM: the authorities that sign the certificates of the cluster's nodes. tls.peers needs it."
-            " Loaded again when it changes."
+            description="PEM file of the CAs that sign node certificates. Required by tls.peers. Reloaded on change."
         ),
     ] = ""
 
@@ -133,23 +123,23 @@ class Advertise(_Section, frozen=True):
     bolt: Annotated[
         AddressOrNone,
         Meta(
-            description="host:port that clients are told to dial. Empty: the address in cluster.members; without that,"
-            " listen.bolt, and for a node that is alone the address by which the client came."
+            description="host:port advertised to clients. Defaults to the entry in cluster.members, then "
+            "listen.bolt. A single node advertises the address that the client used."
         ),
     ] = ""
     peer: Annotated[
-        AddressOrNone, Meta(description="host:port that peers dial; empty: as in listen.peer.")
+        AddressOrNone, Meta(description="host:port advertised to peers. Defaults to listen.peer.")
     ] = ""
     http: Annotated[
         AddressOrNone,
-        Meta(description="host:port of HTTP as others see it; empty: as in listen.http."),
+        Meta(description="host:port advertised for HTTP. Defaults to listen.http."),
     ] = ""
 
 
 class Member(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """One of the first members of a cluster, as an entry of ``cluster.members``."""
+    """An initial member: one entry of ``cluster.members``."""
 
-    id: Annotated[int, Meta(ge=1, description="The member's number.")]
+    id: Annotated[int, Meta(ge=1, description="The member's node id.")]
     peer: Annotated[Address, Meta(description="host:port of its peer transport.")]
     bolt: Annotated[
         Address, Meta(description="host:port of its Bolt listener, as clients dial it.")
@@ -161,80 +151,70 @@ class Cluster(_Section, frozen=True):
     members: Annotated[
         list[Member],
         Meta(
-            description="The first members, this node among them: 1, 3, 5 or 7. Empty: this node alone."
+            description="The 1, 3, 5 or 7 initial members, including this node. Empty means a single node."
         ),
     ] = []
     join: Annotated[
         list[Address],
         Meta(
-            description="HTTP addresses of members: this node joins their cluster, and waits to be added."
-            " Read at its first start."
+            description="HTTP addresses of a cluster to join. Read at first startup; the node waits to be added."
         ),
     ] = []
     id: Annotated[
         str,
         Meta(
-            description="The cluster that this node joins, as /status says it; empty: asked of cluster.join."
+            description="Id of the cluster to join, as shown by /status. Fetched from cluster.join if empty."
         ),
     ] = ""
     dial: Annotated[
         dict[str, Address],
-        Meta(
-            description="Peer addresses by node id that this node dials instead of the members' own (tunnels, tests)."
-        ),
+        Meta(description="Peer address overrides by node id, for tunnels and tests."),
     ] = {}
     secret_file: Annotated[
         str,
         Meta(
-            description="A file with the cluster's secret, the same on all nodes and readable by its owner alone."
-            " Nobody else is heard on listen.peer. One secret a line: the first is used, all are accepted, and the"
-            " file is read again when it changes. Empty: none."
+            description="File with the shared secret that authenticates peers, readable only by its owner. One"
+            " secret per line: the first is used, and all are accepted. Reloaded on change."
         ),
     ] = ""
     unproven_peers_allowed: Annotated[
         bool,
-        Meta(
-            description="Speak with nodes that do not have the secret, too. Only for the minutes in which a secret is"
-            " introduced node by node."
-        ),
+        Meta(description="Accept peers without the secret. Use only while rolling out a secret."),
     ] = False
 
 
 class Raft(_Section, frozen=True):
     election_timeout_ms_min: Annotated[
         Milliseconds,
-        Meta(
-            description="Shortest time for which a leader is silent before a follower stands for election."
-        ),
+        Meta(description="Minimum time without a heartbeat before a follower starts an election."),
     ] = 150
     election_timeout_ms_max: Annotated[
         Milliseconds,
         Meta(
-            description="Longest such time; also how long a leader accepts writes without hearing from a majority, and"
-            " how long a member may take to be dialled (three round trips, four with TLS; twice as long for a"
-            " client's session that is forwarded) or to say nothing."
+            description="Maximum election timeout. Also limits how long a leader accepts writes without a "
+            "quorum, and is the peer response and connect timeout (three round trips, four with "
+            "TLS; doubled for forwarded sessions)."
         ),
     ] = 300
     heartbeat_interval_ms: Annotated[
         Milliseconds,
         Meta(
-            description="How often a leader sends a sign of life; also how long its answer may take, so more than a"
-            " round trip."
+            description="Heartbeat interval and response timeout. Must exceed the network round-trip time."
         ),
     ] = 50
     snapshot_log_bytes: Annotated[
-        Bytes, Meta(description="A snapshot is built when the log since the last one is this long.")
+        Bytes, Meta(description="Log growth that triggers a snapshot.")
     ] = 64 * 1024 * 1024
     snapshot_log_entries: Annotated[
-        int, Meta(ge=1, description="Or when it holds this many entries.")
+        int, Meta(ge=1, description="Number of new log entries that triggers a snapshot.")
     ] = 1_000_000
     snapshot_log_percent: Annotated[
         int,
         Meta(
             ge=0,
-            description="But not before the log since the last snapshot is this share of that snapshot's size: a large"
-            " graph is not written anew for few changes. More means less writing, but more memory and a slower start."
-            " 0: whatever its size.",
+            description="Defer a snapshot until the log reaches this percentage of the previous one's size. "
+            "Higher values reduce disk writes, but use more memory and slow down startup. 0 "
+            "disables this.",
         ),
     ] = 25
 
@@ -244,25 +224,25 @@ class Storage(_Section, frozen=True):
         str,
         Meta(
             pattern="^(files|rocksdb)$",
-            description="Where the log is kept. `rocksdb` needs an engine with it; see `samyama log move`.",
+            description="Log backend. `rocksdb` requires a build with that feature; see `samyama log move`.",
         ),
     ] = "files"
     fsync: Annotated[
         bool,
         Meta(
-            description="Wait for the disk before a write is acknowledged. Off means that a power cut loses writes."
+            description="Flush writes to disk before acknowledging them. If false, a power failure loses writes."
         ),
     ] = True
     segment_bytes: Annotated[
-        int, Meta(ge=4096, le=1 << 30, description="Size of one file of the log.")
+        int, Meta(ge=4096, le=1 << 30, description="Size of a log segment.")
     ] = 64 * 1024 * 1024
     entity_id_min: Annotated[
         int,
         Meta(
             ge=0,
             le=1 << 51,
-            description="The lowest id that this node gives to a new node or relationship while it leads. Use it to"
-            " test an application with large ids. Ids never go back, even if it is lowered.",
+            description="Lowest node or relationship id that this member allocates as leader. Ids never "
+            "decrease, even if this is lowered.",
         ),
     ] = 0
 
@@ -273,9 +253,8 @@ class History(_Section, frozen=True):
         Meta(
             ge=0,
             le=1 << 50,
-            description="The newest transactions of one database, in memory and in its snapshots, for the archive, the"
-            " change feed and reads of the past. Those of all databases together take at most a sixteenth of"
-            " limits.memory_bytes_max. 0: none are kept.",
+            description="History retained per database for archiving, change data capture and time travel. The"
+            " total is capped at 1/16 of limits.memory_bytes_max. 0 disables history.",
         ),
     ] = 256 * 1024 * 1024
     retention_ms: Annotated[
@@ -283,7 +262,7 @@ class History(_Section, frozen=True):
         Meta(
             ge=1,
             le=1 << 40,
-            description="How long a transaction stays in that history, with the values that it has deleted.",
+            description="How long transactions, including deleted values, are retained.",
         ),
     ] = 24 * 3_600_000
 
@@ -293,7 +272,7 @@ class Reads(_Section, frozen=True):
         str,
         Meta(
             pattern="^(linearizable|lease|bookmark|stale)$",
-            description="What a read promises that does not say it itself (tx_metadata samyama.read).",
+            description="Default consistency level. The transaction metadata samyama.read overrides it.",
         ),
     ] = "linearizable"
     timeout_ms: Annotated[
@@ -302,41 +281,44 @@ class Reads(_Section, frozen=True):
     leases_allowed: Annotated[
         bool,
         Meta(
-            description="Whether reads at the level lease may rely on clocks. If false, this node asks a majority for"
-            " them, and gives other leaders no leases."
+            description="Allow clock-based leases. If false, this node serves lease reads as linearizable and "
+            "grants no leases."
         ),
     ] = True
 
 
 class Limits(_Section, frozen=True):
-    connections_max: Annotated[int, Meta(ge=1, description="Open Bolt connections.")] = 1_000
-    message_bytes_max: Annotated[Bytes, Meta(description="One Bolt message.")] = 64 * 1024 * 1024
+    connections_max: Annotated[int, Meta(ge=1, description="Maximum open Bolt connections.")] = (
+        1_000
+    )
+    message_bytes_max: Annotated[Bytes, Meta(description="Maximum size of a Bolt message.")] = (
+        64 * 1024 * 1024
+    )
     memory_bytes_max: Annotated[
         int,
         Meta(
             ge=0,
-            description="Memory of the whole process: the graph, and what all queries, unread results and half-received"
-            " messages need. Above nine tenths of it the graph may not grow. 0: 80 % of what the machine or its"
-            " container (cgroup) has.",
+            description="Memory limit for the whole process. Above 90 % of it, graphs cannot grow. 0 means 80 % of the "
+            "machine's or container's memory.",
         ),
     ] = 0
-    query_memory_bytes_max: Annotated[Bytes, Meta(description="Memory of one query.")] = (
+    query_memory_bytes_max: Annotated[Bytes, Meta(description="Memory limit per query.")] = (
         256 * 1024 * 1024
     )
     spill_bytes_max: Annotated[
         int,
         Meta(
             ge=0,
-            description="Space in the data directory for sorts and groupings that do not fit into the memory of their"
-            " query, for all queries together. They always leave 1 GiB of the disk free. 0: such queries fail.",
+            description="Total disk space for sorts and groupings that exceed query memory. 1 GiB is always "
+            "left free. 0 disables spilling.",
         ),
     ] = 4 * 1024 * 1024 * 1024
     query_timeout_ms: Annotated[
         int,
         Meta(
             ge=0,
-            description="How long a transaction may take at most; a client can set a shorter limit, but no longer one."
-            " 0: no limit. Each transaction of CALL { } IN TRANSACTIONS has this time for itself.",
+            description="Transaction timeout, which clients can lower but not raise. Applies to each batch of "
+            "CALL { } IN TRANSACTIONS. 0: no limit.",
         ),
     ] = 0
     lock_timeout_ms: Annotated[
@@ -386,7 +368,7 @@ class Limits(_Section, frozen=True):
         ),
     ] = 256 << 20
     transactions_max: Annotated[
-        int, Meta(ge=1, description="Open explicit transactions on one node.")
+        int, Meta(ge=1, description="Maximum open explicit transactions per node.")
     ] = 1_000
     plan_cache_bytes_max: Annotated[
         Bytes,
@@ -395,12 +377,12 @@ class Limits(_Section, frozen=True):
         ),
     ] = 64 * 1024 * 1024
     uncommitted_bytes_max: Annotated[
-        Bytes, Meta(description="Writes computed and not yet committed; past it clients wait.")
+        Bytes, Meta(description="Maximum size of writes awaiting commit. Further writes wait.")
     ] = 64 * 1024 * 1024
     commit_timeout_ms: Annotated[
         Milliseconds,
         Meta(
-            description="A write that no majority has confirmed after so long is answered: its outcome is unknown."
+            description="How long a write waits for a quorum before its outcome is reported as unknown."
         ),
     ] = 5_000
 
@@ -414,8 +396,8 @@ class Shares(_Section, frozen=True):
     user_percent: Annotated[
         _Percent,
         Meta(
-            description="A user may take this part of what the other users leave of a node's connections, transactions,"
-            " threads, memory and spill space. Administrators (SERVER MANAGEMENT) have no such limit."
+            description="A user's share of the connections, transactions, threads, memory and spill space that other "
+            "users are not using. Administrators (SERVER MANAGEMENT) are exempt."
         ),
     ] = 75
     database_percent: Annotated[
@@ -427,25 +409,22 @@ class Shares(_Section, frozen=True):
     ] = 90
     processor_percent: Annotated[
         _Percent,
-        Meta(
-            description="While other users are active, the statements of one user get at most this part of the cores."
-        ),
+        Meta(description="A user's maximum share of the CPU cores while other users are active."),
     ] = 25
     percent_by_user: Annotated[
         dict[str, _Percent],
         Meta(
-            description="Replaces user_percent and processor_percent for single users: `{ reports = 10 }`."
+            description="Per-user overrides of user_percent and processor_percent: `{ reports = 10 }`."
         ),
     ] = {}
     percent_by_database: Annotated[
         dict[_DatabaseName, _Percent],
-        Meta(description="Replaces database_percent for single databases: `{ trial = 5 }`."),
+        Meta(description="Per-database overrides of database_percent: `{ trial = 5 }`."),
     ] = {}
     bytes_by_database: Annotated[
         dict[_DatabaseNameOrAll, Bytes],
         Meta(
-            description="A database of this size (metric samyama_graph_bytes) may not grow, which also bounds"
-            ' its snapshots: `{ trial = 50_000_000 }`. `"*"` stands for all other databases.'
+            description='Size quotas on samyama_graph_bytes: `{ trial = 50_000_000 }`. `"*"` sets the default.'
         ),
     ] = {}
 
@@ -453,21 +432,19 @@ class Shares(_Section, frozen=True):
 class Load(_Section, frozen=True):
     csv_directory: Annotated[
         str,
-        Meta(
-            description="LOAD CSV reads files below this directory, on the node that runs it. Empty: none."
-        ),
+        Meta(description="Directory from which LOAD CSV may read. Empty disables file access."),
     ] = ""
     csv_web_allowed: Annotated[
         tuple[str, ...],
         Meta(
-            description="LOAD CSV reads these http(s) addresses and below, from the node that runs it. Empty: none."
+            description="HTTP(S) URL prefixes from which LOAD CSV may read. Empty disables downloads."
         ),
     ] = ()
-    csv_web_bytes_max: Annotated[
-        Bytes, Meta(description="What LOAD CSV reads from one web address.")
-    ] = 1024 * 1024 * 1024
+    csv_web_bytes_max: Annotated[Bytes, Meta(description="Maximum size of a download.")] = (
+        1024 * 1024 * 1024
+    )
     csv_web_timeout_ms: Annotated[
-        Milliseconds, Meta(description="How long reading it may take, from the request to its end.")
+        Milliseconds, Meta(description="Timeout for a whole download.")
     ] = 60_000
 
 
@@ -475,14 +452,15 @@ class Procedures(_Section, frozen=True):
     file: Annotated[
         str,
         Meta(
-            description="A TOML file of procedures (docs/cypher/custom_procedures.md), equal on all nodes. Empty: none."
+            description="A TOML file of procedures (docs/cypher/custom_procedures.md), identical on all nodes."
+            " Empty: none."
         ),
     ] = ""
     modules: Annotated[
         tuple[str, ...],
         Meta(
-            description="Python modules with procedures and functions (docs/howto/python_procedures.md),"
-            " equal on all nodes: names of installed modules, or paths that end in .py."
+            description="Python modules with procedures and functions (docs/howto/python_procedures.md), "
+            "identical on all nodes: names of installed modules, or paths that end in .py."
         ),
     ] = ()
     workers_max: Annotated[
@@ -490,14 +468,14 @@ class Procedures(_Section, frozen=True):
         Meta(
             ge=1,
             le=1024,
-            description="The processes that run these modules. Each serves one session at a time.",
+            description="Maximum worker processes. Each serves one session at a time.",
         ),
     ] = 4
     worker_memory_bytes_max: Annotated[
         int,
         Meta(
             ge=64 * 1024 * 1024,
-            description="What the modules may allocate in one worker. It is not a part of limits.memory_bytes_max.",
+            description="Memory limit per worker, in addition to limits.memory_bytes_max.",
         ),
     ] = 2 * 1024 * 1024 * 1024
     timeout_ms: Annotated[
@@ -507,8 +485,8 @@ class Procedures(_Section, frozen=True):
     edition: Annotated[
         Literal["enterprise", "community"],
         Meta(
-            description="The edition of Neo4j that dbms.components() names. Tools use several databases, roles"
-            " and key constraints only with enterprise."
+            description="The Neo4j edition that dbms.components() reports. Tools use several databases, roles and key "
+            "constraints only with enterprise."
         ),
     ] = "enterprise"
 
@@ -518,23 +496,23 @@ class Log(_Section, frozen=True):
         str,
         Meta(
             pattern="^(off|error|warn|info|debug|trace)$",
-            description="The least important lines that are written; off: none.",
+            description="Minimum severity to log.",
         ),
     ] = "info"
     format: Annotated[
         str,
-        Meta(pattern="^(text|json)$", description="One line of text or of JSON each, on stderr."),
+        Meta(pattern="^(text|json)$", description="Format of the lines written to stderr."),
     ] = "text"
     slow_query_ms: Annotated[
         int,
         Meta(
             ge=0,
-            description="A statement of a client that takes this long here is written down, with its text; 0: none is.",
+            description="Log statements that take at least this long. 0 disables the slow query log.",
         ),
     ] = 1_000
     slow_query_parameters: Annotated[
         bool,
-        Meta(description="With the values of its parameters, which are your users' data."),
+        Meta(description="Include parameter values, which may be sensitive."),
     ] = False
 
 
@@ -543,28 +521,29 @@ class Security(_Section, frozen=True):
         str,
         Meta(
             pattern="^(auto|on|off)$",
-            description="Whether clients have to log on. auto: unless the node listens on loopback only and no user may"
-            " create users.",
+            description="Whether clients must authenticate. `auto` requires it unless the node listens only on"
+            " loopback and no user can create users.",
         ),
     ] = "auto"
     initial_password_file: Annotated[
         str,
         Meta(
-            description="A file with the password of the first user, neo4j. Read while there are no users. Empty: the"
-            " environment variable SAMYAMA_INITIAL_PASSWORD, or else a password is drawn and printed."
+            description="File with the password of the initial user, neo4j. Read only while there are no "
+            "users. Defaults to SAMYAMA_INITIAL_PASSWORD, or else a random password that is "
+            "printed."
         ),
     ] = ""
     audit_file: Annotated[
         str,
         Meta(
-            description="Logons, refusals and changes of users, privileges and the cluster are written here,"
-            " as lines of JSON. Empty: into the node's log."
+            description="JSON Lines audit log of logins, denials and administrative changes. Defaults to the "
+            "server log."
         ),
     ] = ""
     audit_file_bytes_max: Annotated[
         Bytes,
         Meta(
-            description="At this size the audit file is renamed to end in `.1`, in place of the last such file."
+            description="Size at which the audit log is rotated to `.1`, replacing the previous one."
         ),
     ] = 1024 * 1024 * 1024
     staleness_max_ms: Annotated[
@@ -579,8 +558,8 @@ class Security(_Section, frozen=True):
     web_origins: Annotated[
         list[str],
         Meta(
-            description="The sites whose web pages may connect to Bolt, such as `https://example.com`, besides pages"
-            " from the hosts of the cluster itself; `*`: all. Empty: all where clients have to log on, otherwise none."
+            description="Browser origins allowed besides the cluster's own hosts, such as "
+            "`https://example.com` or `*`. Empty allows all with authentication, and none without."
         ),
     ] = []
 
@@ -589,40 +568,37 @@ class Oidc(_Section, frozen=True):
     issuer: Annotated[
         str,
         Meta(
-            description="The identity provider, as its tokens name it in `iss`. Clients may then log on with a token"
-            " (bearer). Empty: no tokens."
+            description="Required `iss` claim of bearer tokens. Empty disables token authentication."
         ),
     ] = ""
-    audience: Annotated[
-        str, Meta(description="What tokens for this database have in `aud`. Others are refused.")
-    ] = ""
+    audience: Annotated[str, Meta(description="Required `aud` claim.")] = ""
     keys_file: Annotated[
         str,
         Meta(
-            description="The provider's public keys, as a JSON Web Key Set. Read again every few seconds."
+            description="The provider's public keys, as a JSON Web Key Set. Reloaded every few seconds."
         ),
     ] = ""
     keys_url: Annotated[
         str,
         Meta(
-            description="Or the https address where the provider has them (`jwks_uri`). Asked every ten minutes,"
-            " and when a token names a new key. Nothing else is asked."
+            description="HTTPS URL of the keys (`jwks_uri`), instead of keys_file. Fetched every ten minutes and on an "
+            "unknown key id."
         ),
     ] = ""
     user_claim: Annotated[
         str,
         Meta(
             min_length=1,
-            description="The claim with the user's name. Take one that people cannot change themselves.",
+            description="Claim that holds the user name. Choose one that users cannot edit.",
         ),
     ] = "sub"
     groups_claim: Annotated[
-        str, Meta(description="The claim with the user's groups. Empty: tokens give no roles.")
+        str, Meta(description="Claim that holds the user's groups. Empty disables group mapping.")
     ] = ""
     group_roles: Annotated[
         dict[str, list[str]],
         Meta(
-            description='The roles that each group gives: `{ "db-admins" = ["admin"], analysts = ["reader"] }`.'
+            description='Maps groups to roles: `{ "db-admins" = ["admin"], analysts = ["reader"] }`.'
         ),
     ] = {}
 
@@ -641,27 +617,23 @@ class Settings(_Section, frozen=True):
         [1]
     """
 
-    node: Annotated[Node, Meta(description="Who this node is.")] = Node()
-    listen: Annotated[Listen, Meta(description="Where it listens.")] = Listen()
-    tls: Annotated[Tls, Meta(description="How connections are encrypted.")] = Tls()
-    advertise: Annotated[Advertise, Meta(description="What it tells others to dial.")] = Advertise()
-    cluster: Annotated[Cluster, Meta(description="Whom it forms a cluster with.")] = Cluster()
+    node: Annotated[Node, Meta(description="Node identity and data directory.")] = Node()
+    listen: Annotated[Listen, Meta(description="Listen addresses.")] = Listen()
+    tls: Annotated[Tls, Meta(description="Encryption in transit.")] = Tls()
+    advertise: Annotated[
+        Advertise, Meta(description="Addresses advertised to clients and peers.")
+    ] = Advertise()
+    cluster: Annotated[Cluster, Meta(description="Membership and peer authentication.")] = Cluster()
     raft: Annotated[Raft, Meta(description="Elections and snapshots.")] = Raft()
-    storage: Annotated[Storage, Meta(description="The log on disk.")] = Storage()
-    history: Annotated[History, Meta(description="The newest transactions of each database.")] = (
-        History()
-    )
-    reads: Annotated[Reads, Meta(description="What reads promise.")] = Reads()
-    limits: Annotated[Limits, Meta(description="Bounds; reaching one is a named error.")] = Limits()
-    shares: Annotated[
-        Shares, Meta(description="How much of a node one user or database may take.")
-    ] = Shares()
-    load: Annotated[Load, Meta(description="What queries may read besides the graph.")] = Load()
+    storage: Annotated[Storage, Meta(description="The write-ahead log.")] = Storage()
+    history: Annotated[History, Meta(description="Transaction history retention.")] = History()
+    reads: Annotated[Reads, Meta(description="Read consistency.")] = Reads()
+    limits: Annotated[Limits, Meta(description="Resource limits and timeouts.")] = Limits()
+    shares: Annotated[Shares, Meta(description="Per-user and per-database limits.")] = Shares()
+    load: Annotated[Load, Meta(description="External data sources.")] = Load()
     procedures: Annotated[
-        Procedures, Meta(description="Procedures of one's own that queries may CALL.")
+        Procedures, Meta(description="User-defined procedures and functions.")
     ] = Procedures()
-    log: Annotated[Log, Meta(description="What the node writes about itself.")] = Log()
-    security: Annotated[Security, Meta(description="Who may use the database.")] = Security()
-    oidc: Annotated[
-        Oidc, Meta(description="The identity provider whose tokens are accepted (OpenID Connect).")
-    ] = Oidc()
+    log: Annotated[Log, Meta(description="Server logging.")] = Log()
+    security: Annotated[Security, Meta(description="Authentication and auditing.")] = Security()
+    oidc: Annotated[Oidc, Meta(description="Single sign-on with OpenID Connect.")] = Oidc()

@@ -52,7 +52,7 @@ def stream_arrays(
     keys: list[str],
     weight_key: str | None,
 ) -> Iterator[Map]:
-    """The arrays that a procedure in Python gets of a projection, in pieces. GDS does not have this procedure."""
+    """A projection's arrays, in chunks, for Python procedures. GDS does not have this procedure."""
     arrays, properties, are_stored = _arrays(
         caller, ReadProjection(name, labels, types, keys, weight_key)
     )

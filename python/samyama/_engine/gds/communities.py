@@ -237,7 +237,7 @@ class Leiden(_Hierarchical, kw_only=True):
 
 
 class TriangleCount(Algorithm, kw_only=True):
-    """Triangle count: in how many triangles each node is."""
+    """Triangle count: the number of triangles that contain each node."""
 
     NAME, STREAM, BYTES = "triangleCount", "nodeId :: INTEGER, triangleCount :: INTEGER", (40, 4, 9)
     STATISTICS = "globalTriangleCount :: INTEGER, nodeCount :: INTEGER"

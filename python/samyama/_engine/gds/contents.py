@@ -80,7 +80,7 @@ def stream_node_properties(
     " :: (nodeId :: INTEGER, propertyValue :: ANY, nodeLabels :: LIST<STRING>)"
 )
 def stream_node_property(caller: Caller, name: str, key: str, labels: object, given: Map) -> None:
-    """The same for one property."""
+    """One property of each node of a projection."""
     _stream_nodes(caller, name, [key], labels, given, has_key=False)
 
 
@@ -89,7 +89,7 @@ def stream_node_property(caller: Caller, name: str, key: str, labels: object, gi
     " :: (value :: ANY)"
 )
 def get_node_property(caller: Caller, name: str, node: object, key: str, label: str | None) -> None:
-    """The work of the function gds.util.nodeProperty."""
+    """Implements the function gds.util.nodeProperty."""
     if not isinstance(node, int) or isinstance(node, bool):
         raise ProcedureError("`nodeId` must be a node or its id")
     engine, projection = caller.engine, caller.get(name)
@@ -290,7 +290,7 @@ def write_relationship(
 def write_relationship_properties(
     caller: Caller, name: str, type_name: str, keys: object, given: Map
 ) -> Iterator[Map]:
-    """The same with several properties."""
+    """Write a projection's relationships with several properties."""
     names = names_in(keys, "`relationshipProperties`")
     yield _write_type(caller, name, type_name, names, given) | {"relationshipProperties": names}
 

@@ -106,7 +106,7 @@ class _RowKeys(Keys, kw_only=True):
     engine_arguments=("rows",),
 )
 def project_rows(caller: Caller, name: str, _: None, are_stored: bool, given: Map) -> Iterator[Map]:
-    """The work of the aggregating function gds.graph.project. A row is a list of two ids and a `dataConfig`."""
+    """Implements the aggregating function gds.graph.project. A row is a list of two ids and a `dataConfig`."""
     (job, keys), stopwatch = read_all(given, JobKeys, _RowKeys), Stopwatch()
     caller.check_new(name)
     undirected = keys.undirected_relationship_types

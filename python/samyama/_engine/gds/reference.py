@@ -25,9 +25,9 @@ The modes other than `stream` also return their times and the `configuration`.
 
 Two limits hold for all of them:
 
-- **A statement that writes and also projects or mutates can starve.** It runs again whenever others have changed
-  what it read, and [never makes them wait](../concepts/transactions.md), so under contention every attempt can fail.
-  Project and mutate in statements of their own, and store results with the mode `write`.
+- **A statement that writes and also projects or mutates can fail under contention**, because it is
+  [retried after a conflict](../concepts/transactions.md).
+  Project and mutate in separate statements, and store results with `write` mode.
 - **`gds.util.asNode` returns null outside the parts of a composite query**, because an id only has a meaning in one
   graph. Call it inside the `CALL {{ USE … }}` that runs the algorithm.
 """

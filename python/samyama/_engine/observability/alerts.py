@@ -43,8 +43,8 @@ class Alert(NamedTuple):
         )
 
 
-_STATUS = "`samyama cluster status NODE:7474` for any node that answers"
-_LOG = "The node's log (stderr, or wherever it is kept): the last lines say why."
+_STATUS = "`samyama cluster status NODE:7474`, on any reachable node."
+_LOG = "The last lines of the node's log."
 
 ALERTS = (
     Alert(
@@ -52,14 +52,14 @@ ALERTS = (
         "warning",
         60,
         'up{job=~"samyama.*"} == 0',
-        "Node {{ $labels.instance }} does not answer.",
-        "Prometheus cannot fetch `/metrics` of this node. The cluster goes on as long as a majority is up, but survives one"
-        " failure less.",
-        (_STATUS, "Does the process run? Does the machine?", _LOG),
+        "Node {{ $labels.instance }} is unreachable.",
+        "Prometheus cannot scrape this node. The cluster stays available while a majority is up, with "
+        "reduced fault tolerance.",
+        (_STATUS, "Whether the process and its machine are running.", _LOG),
         (
-            "Start the process again with its own data directory: it replays its log and catches up.",
-            "If its disk is lost, do not start it on an empty directory under its old id: see"
-            " [quorum lost](../disaster_recovery.md).",
+            "Restart the node with its data directory. It catches up automatically.",
+            "If its disk is lost, do not start it on an empty directory under its old id: see [disaster "
+            "recovery](../disaster_recovery.md).",
         ),
     ),
     Alert(
@@ -67,18 +67,18 @@ ALERTS = (
         "critical",
         10,
         'sum by (job) (up{job=~"samyama.*"}) <= count by (job) (up{job=~"samyama.*"}) / 2',
-        "No majority of the nodes of {{ $labels.job }} answers: no writes.",
-        "Half of the nodes or more do not answer. Nothing is acknowledged, linearizable reads fail, stale reads work on the"
-        " nodes that are left. Nothing that was acknowledged is lost.",
-        (_STATUS, "Is it the nodes, or Prometheus that cannot reach them?"),
-        ("Bring nodes back until a majority is up: [quorum lost](../disaster_recovery.md).",),
+        "{{ $labels.job }} has lost quorum and cannot accept writes.",
+        "At least half of the nodes are unreachable. Writes and linearizable reads fail, and stale reads "
+        "still work. Acknowledged writes are safe.",
+        (_STATUS, "Whether the nodes are down, or only unreachable from Prometheus."),
+        ("Bring nodes back until a majority is up: [disaster recovery](../disaster_recovery.md).",),
     ),
     Alert(
         "SamyamaNoTargets",
         "critical",
         60,
         'absent(up{job=~"samyama.*"})',
-        "Prometheus watches no node at all.",
+        "Prometheus has no Samyama targets.",
         "Prometheus has no target in any job whose name begins with `samyama`. The nodes were deleted, or Prometheus no"
         " longer finds them. No other alert can fire in this state, because there are no series to compare.",
         (
@@ -87,8 +87,9 @@ ALERTS = (
             "In Kubernetes: the pods, their labels, and the namespace in which Prometheus looks.",
         ),
         (
-            "If the nodes run, mend the configuration of Prometheus: the job's name has to begin with `samyama`.",
-            "If the nodes are gone, start them with their data directories: [quorum lost](../disaster_recovery.md).",
+            "If the nodes are running, fix the scrape configuration: the job name must start with `samyama`.",
+            "If the nodes are gone, start them with their data directories: [disaster "
+            "recovery](../disaster_recovery.md).",
         ),
     ),
     Alert(
@@ -96,9 +97,9 @@ ALERTS = (
         "critical",
         10,
         "max by (job, database) (samyama_raft_is_leader) == 0",
-        "Nobody leads {{ $labels.database }} in {{ $labels.job }}: no writes.",
-        "The nodes that answer have no leader among them for longer than an election takes. If the database is `system`,"
-        " users, databases and members cannot be changed.",
+        "{{ $labels.database }} in {{ $labels.job }} has no leader and cannot accept writes.",
+        "No reachable node has been leader for longer than an election takes. If the database is "
+        "`system`, users, databases and members cannot be changed.",
         (
             _STATUS,
             "Can the nodes reach each other's peer ports (7688 by default)?",
@@ -106,8 +107,7 @@ ALERTS = (
         ),
         (
             "Restore the network between the nodes, or bring nodes back until a majority is up.",
-            "If elections go on without a winner: a disk that takes longer than the election timeout to flush, or"
-            " starved CPUs; see the alerts for those.",
+            "If elections keep failing, check for CPU starvation or flushes slower than the election timeout.",
         ),
     ),
     Alert(
@@ -127,8 +127,8 @@ ALERTS = (
         30,
         "sum by (job, database) (samyama_raft_is_leader) > 1",
         "{{ $value }} nodes of {{ $labels.job }} believe that they lead {{ $labels.database }}.",
-        "One of them has the highest term and a majority; the other is cut off from it and has not noticed. It"
-        " acknowledges nothing, so nothing is lost and nothing is answered wrongly.",
+        "A former leader is partitioned and has not seen the new term. It cannot acknowledge writes, so "
+        "consistency is not at risk.",
         (
             "`samyama_raft_term`: the true leader's is the highest.",
             "`samyama_raft_quorum_acked_ms` of the other grows.",
@@ -141,15 +141,16 @@ ALERTS = (
         0,
         "sum by (job, database) (increase(samyama_raft_elections_started_total[10m])) > 3",
         "{{ $value }} elections for {{ $labels.database }} in {{ $labels.job }} within ten minutes.",
-        "Leadership moves, or somebody keeps trying to get it. Each election costs a few hundred milliseconds of writes.",
+        "Leadership is flapping, or a node keeps campaigning. Each election costs a few hundred "
+        "milliseconds of writes.",
         (
-            "`samyama_log_fsync_seconds`: a disk that flushes slowly delays heartbeats' answers.",
-            "CPU of the machines; other programs on them.",
-            "Loss and delay between the nodes.",
+            "`samyama_log_fsync_seconds`: slow flushes delay heartbeat responses.",
+            "CPU load on the machines.",
+            "Packet loss and latency between the nodes.",
         ),
         (
             "Remove the cause: a faster or less shared disk, CPU for the node, a better network.",
-            "If the network is slow by nature, raise `raft.election_timeout_ms_min` and `_max` on all nodes.",
+            "If the network has high latency, raise `raft.election_timeout_ms_min` and `_max` on all nodes.",
         ),
     ),
     Alert(
@@ -157,9 +158,10 @@ ALERTS = (
         "warning",
         0,
         "increase(samyama_raft_heartbeat_timeouts_total[10m]) > 3",
-        "Node {{ $labels.instance }} gave up on the leader of {{ $labels.database }} {{ $value }} times within ten minutes.",
-        "This node does not hear from the leader in time although there is one: its network, its CPU or its disk, rather"
-        " than the leader's if the others are quiet.",
+        "Node {{ $labels.instance }} timed out waiting for the leader of {{ $labels.database }} {{ $value"
+        " }} times within ten minutes.",
+        "Heartbeats are arriving late. If other nodes are unaffected, suspect this node's network, CPU or"
+        " disk.",
         (
             "The same metric of the other nodes.",
             "CPU and disk of this machine; loss on its network.",
@@ -172,13 +174,12 @@ ALERTS = (
         30,
         "samyama_raft_replication_lag_ms > 5000",
         "Follower {{ $labels.follower }} is {{ $value }} ms behind in {{ $labels.database }}.",
-        "The follower does not keep up, or is down. While it lags, the cluster survives one failure less, and its stale"
-        " reads are old.",
+        "The follower is slow or down. Fault tolerance is reduced, and its stale reads are out of date.",
         (
             "`samyama_raft_replication_lag_entries`: does it shrink?",
             "Disk and CPU of the follower; the network to it.",
         ),
-        ("If it shrinks, wait. If not: the follower's log says what it waits for.",),
+        ("Wait if the lag is shrinking. Otherwise check the follower's log.",),
     ),
     Alert(
         "SamyamaLeaderIsolated",
@@ -196,11 +197,13 @@ ALERTS = (
         5,
         "samyama_log_sync_pending_ms > 5000",
         "A sync of the log of {{ $labels.instance }} has not returned for {{ $value }} ms.",
-        "The disk does not answer. The node makes nothing durable, and cannot vote. Writes to the databases that it leads"
-        " may wait, although it still sends heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync only when it has ended.",
+        "The disk is unresponsive, so the node cannot flush or vote. Writes to the databases that it "
+        "leads may wait, although it still sends heartbeats. [SamyamaSlowDisk](slow_disk.md) sees a sync "
+        "only when it has ended.",
         (_STATUS, "`dmesg` and `iostat -x 1` on the machine; the state of a network volume."),
         (
-            "If the other nodes are well, kill this one: they elect new leaders at once, and nothing acknowledged is lost.",
+            "If the other nodes are healthy, kill this one: they elect new leaders at once, and nothing "
+            "acknowledged is lost.",
             "Repair the disk and start the node again, or replace the node.",
         ),
     ),
@@ -210,13 +213,13 @@ ALERTS = (
         300,
         "histogram_quantile(0.99, sum by (job, instance, le) (rate(samyama_log_fsync_seconds_bucket[5m]))) > 0.1",
         "fdatasync takes {{ $value }} s on {{ $labels.instance }} (99th percentile).",
-        "The disk of the log is slow. On the leader every write waits for it; on a follower writes wait only when it is"
-        " needed for the majority. Above the election timeout it costs leadership.",
+        "The log disk is slow. On the leader every write waits for it; on a follower writes wait only "
+        "when it is needed for the majority. Above the election timeout it costs leadership.",
         (
             "`iostat -x 1` on the machine; other writers on the same disk.",
             "Volume limits of a cloud disk.",
         ),
-        ("Give the log a disk of its own, or a faster one.",),
+        ("Move the log to a dedicated or faster disk.",),
     ),
     Alert(
         "SamyamaSlowCommits",
@@ -224,28 +227,32 @@ ALERTS = (
         300,
         "histogram_quantile(0.99, sum by (job, instance, database, le) (rate(samyama_commit_seconds_bucket[5m]))) > 0.5",
         "Commits to {{ $labels.database }} take {{ $value }} s on {{ $labels.instance }} (99th percentile).",
-        "From proposal to applied on the leader: its disk, the network, the disks of the fastest majority, applying.",
+        "Commit latency covers the leader's disk, the network, the fastest majority's disks, and applying"
+        " the entry.",
         (
             "`samyama_log_fsync_seconds` of all nodes; replication lags.",
-            "`samyama_writer_bytes_in_flight`: large transactions fill the way.",
+            "`samyama_writer_bytes_in_flight`: large transactions delay others.",
             "`/log/INDEX?database=NAME` of the leader shows where the time of one entry went.",
         ),
-        ("Remove the slowest station; split very large transactions.",),
+        ("Fix the slowest stage, or split very large transactions.",),
     ),
     Alert(
         "SamyamaUnknownOutcomes",
         "warning",
         0,
         "increase(samyama_writer_unknown_outcomes_total[10m]) > 0",
-        "The outcome of {{ $value }} entries of {{ $labels.database }} on {{ $labels.instance }} had to be found out.",
-        "Leadership was lost while entries were on their way, or no majority confirmed them within"
-        " `limits.commit_timeout_ms`. The node looked up what became of them. Where that took too long, clients were told `Neo.DatabaseError.Transaction.TransactionCommitFailed`, which no driver retries.",
+        "The outcome of {{ $value }} entries of {{ $labels.database }} on {{ $labels.instance }} was in "
+        "doubt.",
+        "Leadership was lost while entries were in flight, or no majority confirmed them within "
+        "`limits.commit_timeout_ms`. The node tried to resolve them. Where that took too long, clients "
+        "received `Neo.DatabaseError.Transaction.TransactionCommitFailed`, which no driver retries.",
         (
             "The alerts for elections: why did leadership move?",
             "Logs of applications for that code.",
         ),
         (
-            "Applications that got that code look before they repeat: see [errors](../../reference/errors.md).",
+            "Applications must check whether the write committed before retrying: see "
+            "[errors](../../reference/errors.md).",
         ),
     ),
     Alert(
@@ -253,10 +260,10 @@ ALERTS = (
         "critical",
         0,
         'sum by (job, instance) (increase(samyama_statement_failures_total{class="database"}[10m])) > 0',
-        "{{ $value }} statements failed on {{ $labels.instance }} for a reason of the node's.",
-        "Neither the request was wrong nor is it worth repeating: an unknown outcome, a failed disk, or a bug.",
-        (_LOG, "The code that the client was told, in [errors](../../reference/errors.md)."),
-        ("As the page of the code says. A bug is worth a report, with the query and the log.",),
+        "{{ $value }} statements failed on {{ $labels.instance }} with a server error.",
+        "The cause is an unknown outcome, a disk failure or a bug.",
+        (_LOG, "The code that the client received, in [errors](../../reference/errors.md)."),
+        ("Follow the advice for that code. Report bugs with the query and the log.",),
     ),
     Alert(
         "SamyamaTransientErrors",
@@ -264,12 +271,11 @@ ALERTS = (
         300,
         'sum by (job) (rate(samyama_statement_failures_total{class="transient"}[5m]))'
         " > 0.05 * sum by (job) (rate(samyama_statements_total[5m]))",
-        "More than 5 % of the statements of {{ $labels.job }} are to be sent again.",
-        "Drivers retry these, so users see delay, not errors: conflicts between transactions, leadership that moves, or a"
-        " limit that is reached.",
+        "More than 5 % of the statements of {{ $labels.job }} fail with retryable errors.",
+        "Conflicts, leader changes or resource limits are causing driver retries, which add latency.",
         ("The codes in the applications' logs, in [errors](../../reference/errors.md).",),
         (
-            "Conflicts: shorter transactions. Limits: raise them, or send less. Leadership: the alerts for elections.",
+            "Shorten conflicting transactions, raise limits or reduce load, and check the election alerts.",
         ),
     ),
     Alert(
@@ -280,9 +286,7 @@ ALERTS = (
         "{{ $labels.instance }} refused {{ $value }} connections.",
         "`limits.connections_max` is reached.",
         ("`samyama_bolt_connections_open`; `CALL dbms.listConnections()` says whose they are.",),
-        (
-            "Close what applications do not use (one driver a process is enough), or raise the limit.",
-        ),
+        ("Close unused connections and share one driver per process, or raise the limit.",),
     ),
     Alert(
         "SamyamaPlannerBusy",
@@ -290,8 +294,7 @@ ALERTS = (
         60,
         "samyama_planner_queue_length > 10",
         "{{ $value }} compilations wait on {{ $labels.instance }}.",
-        "Queries come faster than they are compiled: most likely the text of each is different, so that the plan cache"
-        " does not help.",
+        "Queries arrive faster than they compile, probably because each is unique and misses the plan cache.",
         (
             'The share of `samyama_plan_cache_lookups_total{outcome="miss"}`.',
             "`CALL dbms.listConnections()`, `SHOW TRANSACTIONS`: which application is it?",
@@ -304,11 +307,11 @@ ALERTS = (
         600,
         'sum by (job, instance) (rate(samyama_plan_cache_lookups_total{outcome="miss"}[5m])) > 5',
         "{{ $value }} plans a second are compiled on {{ $labels.instance }}.",
-        "A compilation costs about a millisecond of the one planner thread; a hit costs a microsecond.",
+        "A compilation takes about a millisecond, and a cache hit a microsecond.",
         (
             "`samyama_plan_cache_evictions_total`: is the cache too small, or are the texts all different?",
         ),
-        ("Parameters instead of values in the text; or raise `limits.plan_cache_bytes_max`.",),
+        ("Use parameters, or raise `limits.plan_cache_bytes_max`.",),
     ),
     Alert(
         "SamyamaLogGrows",
@@ -316,14 +319,14 @@ ALERTS = (
         600,
         "samyama_log_bytes > 1073741824 + samyama_raft_snapshot_bytes",
         "The log of {{ $labels.database }} on {{ $labels.instance }} is {{ $value }} bytes long.",
-        "Snapshots that would let the log be shortened are not built, or a follower is so far behind that what it needs is"
-        " kept. A long log makes the next start slow.",
+        "The log is not being compacted, because snapshots are failing or a follower is far behind. This "
+        "slows down startup.",
         (
             "`samyama_raft_snapshot_index` and `samyama_raft_purged_index`: do they move?",
             "`samyama_raft_replication_lag_entries` of the followers.",
             _LOG,
         ),
-        ("Space on the disk for the next snapshot; bring the follower back.",),
+        ("Free disk space for a snapshot, or restore the follower.",),
     ),
     Alert(
         "SamyamaLogNotReclaimed",
@@ -347,16 +350,16 @@ ALERTS = (
         "critical",
         5,
         "min by (job, instance) (samyama_log_has_room) == 0",
-        "The disk of {{ $labels.instance }} is full: it takes no writes.",
-        "There is no room for the next piece of the log. Reads are served; what was acknowledged is safe. A leader hands"
-        " over to a node that has room.",
+        "The disk of {{ $labels.instance }} is full: it rejects writes.",
+        "The next log segment cannot be allocated. Reads continue, and acknowledged writes are safe. A "
+        "leader transfers leadership to a node with free space.",
         (
-            "Free space where the data directory (`node.data_directory`) lies, and what takes it.",
-            "`samyama_raft_snapshot_index` and `samyama_raft_purged_index`: is the log shortened?",
+            "Disk usage on the volume of `node.data_directory`.",
+            "`samyama_raft_snapshot_index` and `samyama_raft_purged_index`: is the log compacted?",
             _LOG,
         ),
         (
-            "Free space or enlarge the volume. The node goes on by itself; no restart is needed.",
+            "Free space or enlarge the volume. Writes resume without a restart.",
             "`DROP DATABASE` is accepted although the disk is full, and frees the space of that database.",
         ),
     ),
@@ -365,13 +368,14 @@ ALERTS = (
         "critical",
         5,
         "samyama_database_is_quarantined == 1",
-        "The copy of {{ $labels.database }} on {{ $labels.instance }} is quarantined.",
-        "Its graph differs from that of a majority, or its files cannot be read. The node does not serve this database and"
-        " keeps its files. Its other databases go on.",
+        "The replica of {{ $labels.database }} on {{ $labels.instance }} is quarantined.",
+        "Its graph differs from that of a majority, or its files cannot be read. The node does not serve "
+        "this database and keeps its files. Its other databases are unaffected.",
         ("`samyama cluster status` names the database and the reason.", _LOG),
         (
             "Copy the node's data directory, and report it: graphs must never differ.",
-            "`samyama cluster rebuild DATABASE NODE` gets a new copy ([quarantine](../replicas.md#quarantine)).",
+            "`samyama cluster rebuild DATABASE NODE` replaces the replica "
+            "([quarantine](../replicas.md#quarantine)).",
             "If the database is `system`, [replace the node](../membership.md) instead.",
         ),
     ),
@@ -384,13 +388,13 @@ ALERTS = (
         "Clients that check certificates refuse to connect to this node once its certificate has expired. With"
         " tls.peers, the other nodes do the same. Open connections stay open.",
         (
-            "`samyama_certificate_expires_seconds` of all nodes: they may have been made together.",
+            "`samyama_certificate_expires_seconds` of all nodes: they may have been issued together.",
             "The node's log, if the certificate was renewed: a line says why the new one cannot be used.",
         ),
         (
             "Put a new certificate and its key in place of `tls.certificate_file` and `tls.key_file`. The node uses them"
             " within seconds; no restart is needed.",
-            "`samyama cluster renew DIRECTORY` makes them if `samyama cluster create` has made the old ones.",
+            "Use `samyama cluster renew DIRECTORY` for certificates from `samyama cluster create`.",
         ),
     ),
     Alert(
@@ -400,16 +404,16 @@ ALERTS = (
         "samyama_disk_free_bytes < 0.5 * samyama_disk_total_bytes"
         " and predict_linear(samyama_disk_free_bytes[1h], 14400) < 0",
         "The disk of {{ $labels.instance }} will be full within four hours.",
-        "More than half of the disk is in use, and if it goes on filling as in the last hour, nothing is free in four"
-        " hours. The node then refuses writes ([SamyamaLogFull](log_full.md)).",
+        "More than half of the disk is in use, and at the last hour's rate it will be full in four hours."
+        " The node then rejects writes ([SamyamaLogFull](log_full.md)).",
         (
             "`samyama_log_disk_bytes` and `samyama_raft_snapshot_bytes`: is it the database that grows, or something else on"
             " the same disk?",
-            "`samyama_raft_purged_index`: is the log shortened?",
+            "`samyama_raft_purged_index`: is the log compacted?",
         ),
         (
             "Enlarge the volume, or free space on it. The node needs no restart.",
-            "Keep room for one more snapshot: a new one is written before the old one is deleted.",
+            "Keep space for one more snapshot: a new one is written before the old one is deleted.",
         ),
     ),
     Alert(
@@ -426,7 +430,7 @@ ALERTS = (
         ),
         (
             "Plan for more memory, on all nodes: [memory](../memory.md) has the bytes per node and relationship.",
-            "If it is the queries: a lower `limits.query_memory_bytes_max`, or fewer at a time.",
+            "If queries are the cause, lower `limits.query_memory_bytes_max` or reduce concurrency.",
         ),
     ),
     Alert(
@@ -435,8 +439,9 @@ ALERTS = (
         30,
         "samyama_memory_used_bytes > 0.9 * samyama_memory_limit_bytes",
         "{{ $labels.instance }} uses {{ $value }} bytes of memory: the graph may not grow.",
-        "If this node leads, writes that make the graph grow fail with `Neo.TransientError.General.OutOfMemoryError`. Reads"
-        " and deletes go on. A follower applies everything, so one with less memory than the leader may be killed.",
+        "If this node leads, writes that make the graph grow fail with "
+        "`Neo.TransientError.General.OutOfMemoryError`. Reads and deletes continue. A follower applies "
+        "everything, so one with less memory than the leader may be killed.",
         (
             "`samyama_memory_refusals_total`: what is refused?",
             "`samyama_memory_limit_bytes` of all nodes: it should be the same everywhere.",
@@ -464,14 +469,14 @@ ALERTS = (
         "critical",
         0,
         "increase(samyama_panics_total[10m]) > 0",
-        "{{ $labels.instance }} has met {{ $value }} bugs of its own.",
-        "A thread panicked, which is a bug of Samyama. Where that is safe the statement ended with"
-        " `Neo.DatabaseError.General.UnknownError`, the graph is unchanged, and the node goes on.",
+        "{{ $labels.instance }} had {{ $value }} panics.",
+        "A thread hit a bug. Where it is safe, only the statement fails, with "
+        "`Neo.DatabaseError.General.UnknownError`, and the node continues.",
         (
-            "The node's log: the lines with `panicked`, their place, and the backtrace under the same `panic-` number.",
-            "Which statement it was: its client was told the same number.",
+            "Log lines containing `panicked`, and the backtrace with the same `panic-` id.",
+            "Application logs: the client's error has the same id.",
         ),
-        ("Report it, and keep that statement away until it is mended: [panics](../panics.md).",),
+        ("Report it, and avoid the statement until it is fixed: see [panics](../panics.md).",),
     ),
     Alert(
         "SamyamaLogLinesDropped",
@@ -491,15 +496,13 @@ ALERTS = (
         0,
         "changes(samyama_process_start_time_seconds[15m]) > 2",
         "{{ $labels.instance }} started {{ $value }} times within fifteen minutes.",
-        "The process ends and is started again, over and over: a failed disk, a damaged log, a lack of memory.",
+        "The node is in a crash loop. Likely causes are a failed disk, a corrupt log or insufficient memory.",
         (
             _LOG,
             "The exit code (4: it could not start; 6: its disk failed; 70: [a bug](../panics.md)); the kernel's log for the"
             " out-of-memory killer.",
         ),
-        (
-            "As the last line of the log says: every refusal to start names the file and the way out.",
-        ),
+        ("Follow the instructions in the last log line.",),
     ),
     Alert(
         "SamyamaArchiveBehind",
@@ -507,15 +510,15 @@ ALERTS = (
         60,
         "min by (job, database) (samyama_archive_lag_ms) > 60000",
         "The archive of {{ $labels.database }} in {{ $labels.job }} is more than a minute behind.",
-        "Transactions were committed that `samyama archive` has not stored. They would be lost with all disks. If they leave"
-        " the history first, their moments cannot be restored.",
+        "Transactions were committed that `samyama archive` has not stored. They are not protected "
+        "against losing all disks. If they expire from the history first, the archive will have a gap.",
         (
             "Does `samyama archive` run? Its log names the member or the store that fails.",
             "`samyama_history_bytes`: near its limit, old transactions are being dropped.",
         ),
         (
-            "Start the archiver again, or mend the store. It goes on by itself:"
-            " [go back to a moment](../../howto/point_in_time_recovery.md).",
+            "Restart the archiver or fix the store. [Archiving](../../howto/point_in_time_recovery.md) "
+            "resumes automatically.",
         ),
     ),
     Alert(
@@ -526,7 +529,7 @@ ALERTS = (
         "No archiver reports to {{ $labels.job }} any more.",
         "The cluster had an archive within the last day, and no archiver has reported since the nodes were started.",
         ("Does `samyama archive` run, and can it reach the HTTP ports of the members?",),
-        ("Start it again: [go back to a moment](../../howto/point_in_time_recovery.md).",),
+        ("Restart the [archiver](../../howto/point_in_time_recovery.md).",),
     ),
     Alert(
         "SamyamaVersionsDiffer",
@@ -534,7 +537,7 @@ ALERTS = (
         3600,
         "count by (job) (count by (job, version) (samyama_build_info)) > 1",
         "The nodes of {{ $labels.job }} run {{ $value }} versions.",
-        "An upgrade was begun and not ended.",
+        "A rolling upgrade is incomplete.",
         ("`samyama cluster members NODE:7474` shows each node's version.",),
         ("Finish it: [upgrading](../upgrading.md).",),
     ),
@@ -571,12 +574,12 @@ def _rule(alert: Alert) -> dict[str, Any]:
 
 def render_page(alert: Alert) -> str:
     """Return the page that explains an alert, as Markdown."""
-    lists = {"What to look at": alert.look, "What to do": alert.do}
+    lists = {"Diagnosis": alert.look, "Resolution": alert.do}
     return (
         f"# {alert.name}\n\n"
-        f"{alert.severity}, when this holds for {alert.for_s} s:\n\n"
+        f"Severity: {alert.severity}. Fires when this holds for {alert.for_s} s:\n\n"
         f"```text\n{alert.expression}\n```\n\n"
-        f"**What it means.** {alert.meaning}\n"
+        f"{alert.meaning}\n"
         + "".join(
             f"\n**{title}.**\n\n" + "".join(f"- {item}\n" for item in items)
             for title, items in lists.items()

@@ -67,19 +67,19 @@ PANELS = (
             ),
             Query(
                 f"increase(samyama_raft_heartbeat_timeouts_total{_OF}[$__rate_interval])",
-                f"{_NODE} gave up on its leader",
+                f"{_NODE} heartbeat timeouts",
             ),
         ),
     ),
     Panel(
         "Consensus",
-        "Lag of followers, entries",
+        "Replication lag, entries",
         "none",
         (_now("samyama_raft_replication_lag_entries", "node {{follower}} {{database}}"),),
     ),
     Panel(
         "Consensus",
-        "Lag of followers, time",
+        "Replication lag, time",
         "ms",
         (_now("samyama_raft_replication_lag_ms", "node {{follower}} {{database}}"),),
     ),
@@ -95,7 +95,7 @@ PANELS = (
     ),
     Panel(
         "Consensus",
-        "Since a quorum acknowledged the leader",
+        "Time since quorum acknowledgement",
         "ms",
         (_now("samyama_raft_quorum_acked_ms"),),
     ),
@@ -105,16 +105,14 @@ PANELS = (
     Panel("Writes", "fdatasync calls", "ops", (_rate("samyama_log_fsyncs_total"),)),
     Panel(
         "Writes",
-        "On the way to the log",
+        "Entries in flight",
         "none",
         (_now("samyama_writer_entries_in_flight", f"{_NODE} entries"),),
     ),
-    Panel(
-        "Writes", "Bytes on the way to the log", "bytes", (_now("samyama_writer_bytes_in_flight"),)
-    ),
+    Panel("Writes", "Bytes in flight", "bytes", (_now("samyama_writer_bytes_in_flight"),)),
     Panel(
         "Writes",
-        "Transactions in one entry",
+        "Transactions per entry",
         "none",
         (
             Query(
@@ -139,22 +137,22 @@ PANELS = (
             ),
         ),
     ),
-    Panel("Writes", "Length of the log", "bytes", (_now("samyama_log_bytes"),)),
-    Panel("Writes", "Files of the log", "bytes", (_now("samyama_log_disk_bytes"),)),
+    Panel("Writes", "Log size", "bytes", (_now("samyama_log_bytes"),)),
+    Panel("Writes", "Log size on disk", "bytes", (_now("samyama_log_disk_bytes"),)),
     Panel(
         "Queries",
         "Statements",
         "ops",
         (_rate("samyama_statements_total", "{{instance}} {{kind}}", "instance, kind"),),
     ),
-    Panel("Queries", "Time of statements", "s", _quantiles("samyama_statement_seconds")),
+    Panel("Queries", "Statement latency", "s", _quantiles("samyama_statement_seconds")),
     Panel(
         "Queries",
         "Failures",
         "ops",
         (_rate("samyama_statement_failures_total", "{{instance}} {{class}}", "instance, class"),),
     ),
-    Panel("Queries", "Statements that run", "none", (_now("samyama_statements_running"),)),
+    Panel("Queries", "Running statements", "none", (_now("samyama_statements_running"),)),
     Panel("Queries", "Slow statements", "ops", (_rate("samyama_slow_statements_total"),)),
     Panel(
         "Queries",

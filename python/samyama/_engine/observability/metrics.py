@@ -67,19 +67,19 @@ METRICS = (
         "Consensus",
         "raft_heartbeat_timeouts_total",
         "timeouts",
-        "Times that this node gave up on its leader.",
+        "Timeouts waiting for the leader's heartbeat.",
     ),
     _gauge(
         "Consensus",
         "raft_is_idle",
         "0 or 1",
-        "1 while a database that is not used costs no heartbeats.",
+        "1 while the database is idle and its heartbeats are suspended.",
     ),
     _gauge(
         "Consensus",
         "database_is_quarantined",
         "0 or 1",
-        "1 while this node's copy of a database differs or is damaged, and is not served.",
+        "1 while this replica is quarantined as divergent or corrupt.",
     ),
     _gauge("Consensus", "raft_last_log_index", "log index", "Last index in the log."),
     _gauge("Consensus", "raft_flushed_index", "log index", "Last index that is on this disk."),
@@ -114,7 +114,7 @@ METRICS = (
         follower="the follower's id",
     ),
     _counter("Log", "log_fsyncs_total", "calls", "fdatasync calls of the log."),
-    _histogram("Log", "log_fsync_seconds", "How long fdatasync of the log's files takes."),
+    _histogram("Log", "log_fsync_seconds", "Latency of log fdatasync calls."),
     _gauge("Log", "log_bytes", "bytes", "Bytes of the entries that no snapshot has replaced yet."),
     _gauge("Log", "log_disk_bytes", "bytes", "Size of the log's files, which all databases share."),
     _gauge(
@@ -168,19 +168,19 @@ METRICS = (
         "Writes",
         "writer_pool_runs_total",
         "statements",
-        "Writes that were too long for the writer.",
+        "Long writes moved from the writer to the thread pool.",
     ),
     _counter(
         "Writes",
         "writer_refused_entries_total",
         "entries",
-        "Entries that certainly took no effect.",
+        "Proposed entries that were rejected.",
     ),
     _counter(
         "Writes",
         "writer_unknown_outcomes_total",
         "entries",
-        "Entries whose outcome had to be found out.",
+        "Entries whose outcome was in doubt.",
     ),
     _gauge(
         "Writes", "writer_entries_in_flight", "entries", "Entries proposed and not applied yet."
@@ -195,7 +195,7 @@ METRICS = (
         "Writes",
         "keys_kept",
         "keys",
-        "Keys of applied transactions that are remembered.",
+        "Retained idempotency keys.",
         of="`members` (that forward), `clients`",
     ),
     _gauge(
@@ -229,17 +229,15 @@ METRICS = (
         "plan_cache_lookups_total",
         "look-ups",
         "Look-ups of plans by outcome.",
-        outcome="`hit_raw` (the very text), `hit_stripped` (the text but for its literals), `miss`",
+        outcome="`hit_raw` (exact match), `hit_stripped` (match ignoring literals), `miss`",
     ),
     _counter(
         "Queries",
         "plan_compilations_total",
         "compilations",
-        "Times that Python was entered for a query.",
+        "Query compilations.",
     ),
-    _counter(
-        "Queries", "plan_compile_errors_total", "compilations", "Queries that do not compile."
-    ),
+    _counter("Queries", "plan_compile_errors_total", "compilations", "Failed compilations."),
     _counter(
         "Queries",
         "plan_compile_us_total",
@@ -271,40 +269,36 @@ METRICS = (
         "Clients",
         "results_unsent_bytes",
         "bytes",
-        "Rows that are made and wait for their clients to read.",
+        "Buffered result rows that clients have not read.",
         "A few megabytes for each client that reads slowly.",
     ),
     _gauge(
         "Clients",
         "results_waiting",
         "statements",
-        "Statements that make no more rows until their clients read.",
-        "They use no processor. At 1,024 further ones are refused: `SHOW TRANSACTIONS` says whose they are.",
+        "Statements blocked on a slow client.",
+        "They use no CPU, and are limited to 1,024. See `SHOW TRANSACTIONS`.",
     ),
     _counter(
         "Clients",
         "statements_total",
         "statements",
-        "Statements of clients that came to their end, by what they do.",
+        "Completed statements, by type.",
         kind="`read`, `write`, `read_write`, `schema`",
     ),
     _counter(
         "Clients",
         "statement_failures_total",
         "failures",
-        "Failures that clients were told, by who is to do something.",
-        **{
-            "class": "`client` (change the request), `transient` (send it again), `database` (look at the node)"
-        },
+        "Failed statements, by error class.",
+        **{"class": "`client`, `transient`, `database`"},
     ),
     _histogram(
         "Clients",
         "statement_seconds",
-        "Time that statements of clients take here, without waiting for slow readers.",
+        "Statement latency, excluding waits for slow clients.",
     ),
-    _gauge(
-        "Clients", "statements_running", "statements", "Statements that have begun and not ended."
-    ),
+    _gauge("Clients", "statements_running", "statements", "Running statements."),
     _counter("Clients", "statement_rows_total", "rows", "Rows sent to clients."),
     _counter(
         "Clients",
@@ -316,7 +310,7 @@ METRICS = (
         "Clients",
         "transactions_total",
         "transactions",
-        "Explicit transactions of clients, by how they ended.",
+        "Explicit transactions, by outcome.",
         outcome="`committed`, `rolled_back`, `commit_failed`",
     ),
     _gauge("Clients", "bolt_connections_open", "connections", "Bolt connections open."),
@@ -346,7 +340,7 @@ METRICS = (
         "Process",
         "process_resident_memory_bytes",
         "bytes",
-        "Memory of the process that is in RAM.",
+        "Resident memory.",
     ),
     _gauge("Process", "process_open_fds", "files", "Open files and sockets."),
     _gauge(
@@ -372,34 +366,34 @@ METRICS = (
         "Process",
         "start_percent",
         "per cent",
-        "How much of the present step of the start is done; 100 once the node runs.",
+        "Progress of the current startup step; 100 once running.",
         "While a node starts, it shows only the metrics of this group.",
     ),
     _gauge(
         "Process",
         "memory_limit_bytes",
         "bytes",
-        "The limit of memory that holds for this node.",
+        "Effective memory limit.",
         "`limits.memory_bytes_max`, or 80 % of what the machine or its container has.",
     ),
     _gauge(
         "Process",
         "memory_used_bytes",
         "bytes",
-        "Memory that is used or promised, as the limit counts it.",
+        "Used and reserved memory, as counted against the limit.",
         "Above nine tenths of the limit the graph may not grow: [memory](memory.md).",
     ),
     _gauge(
         "Process",
         "memory_taken_bytes",
         "bytes",
-        "The part of it that statements, unread results and half-received messages have taken.",
+        "Memory held by statements, unread results and incoming messages.",
     ),
     _counter(
         "Process",
         "memory_refusals_total",
         "refusals",
-        "Times that memory was refused, by what wanted it.",
+        "Rejected memory requests, by consumer.",
         wanted_by="`statements` (with their results and messages), `graph` (writes that would make it grow)",
     ),
     _gauge(
@@ -416,8 +410,14 @@ METRICS = (
         "Log lines that were dropped because their destination was stalled or failed.",
         log="`server`, `audit`",
     ),
-    _counter("Process", "panics_total", "panics", "Panics: each is a bug of Samyama."),
-    _gauge("Process", "build_info", "1", "1; the labels say what runs.", version="of the program"),
+    _counter("Process", "panics_total", "panics", "Panics (internal errors)."),
+    _gauge(
+        "Process",
+        "build_info",
+        "1",
+        "Always 1; the labels identify the build.",
+        version="the Samyama version",
+    ),
 )
 
 #: The help texts by name. The engine writes them into ``/metrics``.

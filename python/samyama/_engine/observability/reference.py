@@ -11,10 +11,10 @@ __all__ = ["render"]
 
 HEAD = """# Metrics and alerts
 
-Prometheus text at `http://NODE:7474/metrics`, made anew for each request. All counters exist from the start, at 0. This page
-is generated from `python/samyama/_engine/observability/`; a test holds it against a live node.
+Each node exposes Prometheus metrics at `http://NODE:7474/metrics`. All counters start at 0. This page
+is generated from `python/samyama/_engine/observability/`; a test checks it against a live node.
 
-A metric with the label `database` has a series for each database of the node, also for `system`.
+A metric with the label `database` has a series for each database of the node, including `system`.
 
 ```yaml
 # prometheus.yml: one job for each cluster, its name beginning with samyama
@@ -31,11 +31,11 @@ $ samyama metrics alerts > samyama-alerts.yml
 $ samyama metrics dashboard > samyama-dashboard.json
 ```
 
-The second is imported into Grafana. Both are also in [`deploy/`](../../deploy).
+Import the dashboard into Grafana. Both are also in [`deploy/`](../../deploy).
 
 ## Alerts
 
-| alert | severity | it means |
+| alert | severity | summary |
 | --- | --- | --- |
 """
 

@@ -10,12 +10,11 @@ from samyama._engine.procedures.defined import built_in
 
 __all__ = ["render"]
 
-HEAD = """# Procedures
+HEAD = """# Built-in procedures
 
-What `CALL` finds, with signatures as `SHOW PROCEDURES` tells them. Those of APOC answer as APOC 5.26 does, except
-where they say otherwise; what they cannot do is refused by name. [Procedures of one's own](custom_procedures.md)
-stand beside them, and so do [the graph algorithms](algorithms.md).
-This page is generated from the declarations of the procedures.
+These are the signatures that `SHOW PROCEDURES` reports. APOC procedures match APOC 5.26 unless noted, and reject
+unsupported options. See also [custom procedures](custom_procedures.md) and [graph algorithms](algorithms.md).
+This page is generated from the procedure declarations.
 """
 _OF_ALGORITHM = re.compile(
     r"gds\.(?!graph\.|allShortestPaths\.stream).*\.(stream|stats|mutate|write|estimate)"

@@ -1,4 +1,6 @@
-"""Compiles long and slow queries in worker processes (``docs/architecture/resource_limits.md``). Run as a program, this module is the worker.
+"""Compiles long and slow queries in worker processes (``docs/architecture/resource_limits.md``).
+
+Run as a program, this module is the worker.
 
 The planner (``crates/session/src/compile/planner.rs``) decides how many compilations run at a time, for how long, and
 with how much memory.

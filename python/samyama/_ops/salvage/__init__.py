@@ -1,6 +1,6 @@
 """Copies what can be saved of a damaged data directory into a new one: ``samyama log salvage``.
 
-The source is only read. ``docs/operations/corruption.md`` says when to use this, and ``docs/architecture/storage.md`` why a member
+The source is only read. ``docs/operations/corruption.md`` says when to use this, and why a member
 of a cluster can only be salvaged as a node of its own.
 
 - ``scan``: finds every readable record, and which entries of each Raft group follow each other.

@@ -1,4 +1,4 @@
-"""The continuous archive: snapshots and transactions of all databases, in a directory or in S3 (``docs/architecture/tools.md``).
+"""The continuous archive: snapshots and transactions of all databases, in a directory or in S3.
 
 - ``store`` reads and writes objects.
 - ``layout`` names them, and tells from the names what can be restored (``docs/format/archive.md``).

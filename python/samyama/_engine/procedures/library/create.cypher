@@ -1,12 +1,12 @@
-// CREATE of a node whose labels are values.
+// Create a node with dynamic labels.
 apoc.create.node(labels :: LIST<STRING>, props :: MAP) :: (node :: NODE) -- WRITE
     CREATE (node:$(coalesce($labels, []))) SET node = coalesce($props, {}) RETURN node
 
-// The same for each map of properties.
+// Create a node with dynamic labels for each property map.
 apoc.create.nodes(labels :: LIST<STRING>, props :: LIST<MAP>) :: (node :: NODE) -- WRITE
     UNWIND $props AS props CREATE (node:$(coalesce($labels, []))) SET node = coalesce(props, {}) RETURN node
 
-// CREATE of a relationship whose type is a value.
+// Create a relationship with a dynamic type.
 apoc.create.relationship(from :: NODE, relType :: STRING, props :: MAP, to :: NODE) :: (rel :: RELATIONSHIP) -- WRITE
     WITH $from AS from, $to AS to CREATE (from)-[rel:$($relType)]->(to) SET rel = coalesce($props, {}) RETURN rel
 
@@ -15,35 +15,35 @@ apoc.create.setLabels(nodes :: ANY, labels :: LIST<STRING>) :: (node :: NODE) --
     CALL apoc.nodes.get($nodes) YIELD node
     REMOVE node:$([label IN labels(node) WHERE NOT label IN $labels]) SET node:$($labels) RETURN node
 
-// Remove labels that are values.
+// Remove dynamic labels.
 apoc.create.removeLabels(nodes :: ANY, labels :: LIST<STRING>) :: (node :: NODE) -- WRITE
     CALL apoc.nodes.get($nodes) YIELD node REMOVE node:$($labels) RETURN node
 
-// Set a property of nodes whose key is a value.
+// Set a node property by key.
 apoc.create.setProperty(nodes :: ANY, key :: STRING, value :: ANY) :: (node :: NODE) -- WRITE
     CALL apoc.nodes.get($nodes) YIELD node SET node[$key] = $value RETURN node
 
-// The same for several properties.
+// Set several properties by key.
 apoc.create.setProperties(nodes :: ANY, keys :: LIST<STRING>, values :: LIST<ANY>) :: (node :: NODE) -- WRITE
     CALL apoc.nodes.get($nodes) YIELD node
     CALL apoc.util.validate(size($keys) > size($values), 'each key needs a value', [])
     FOREACH (i IN range(0, size($keys) - 1) | SET node[$keys[i]] = $values[i]) RETURN node
 
-// Remove properties of nodes whose keys are values.
+// Remove node properties by key.
 apoc.create.removeProperties(nodes :: ANY, keys :: LIST<STRING>) :: (node :: NODE) -- WRITE
     CALL apoc.nodes.get($nodes) YIELD node FOREACH (key IN $keys | REMOVE node[key]) RETURN node
 
-// Set a property of relationships whose key is a value.
+// Set a relationship property by key.
 apoc.create.setRelProperty(rels :: ANY, key :: STRING, value :: ANY) :: (rel :: RELATIONSHIP) -- WRITE
     CALL apoc.nodes.rels($rels) YIELD rel SET rel[$key] = $value RETURN rel
 
-// The same for several properties.
+// Set several properties by key.
 apoc.create.setRelProperties(rels :: ANY, keys :: LIST<STRING>, values :: LIST<ANY>) :: (rel :: RELATIONSHIP) -- WRITE
     CALL apoc.nodes.rels($rels) YIELD rel
     CALL apoc.util.validate(size($keys) > size($values), 'each key needs a value', [])
     FOREACH (i IN range(0, size($keys) - 1) | SET rel[$keys[i]] = $values[i]) RETURN rel
 
-// Remove properties of relationships whose keys are values.
+// Remove relationship properties by key.
 apoc.create.removeRelProperties(rels :: ANY, keys :: LIST<STRING>) :: (rel :: RELATIONSHIP) -- WRITE
     CALL apoc.nodes.rels($rels) YIELD rel FOREACH (key IN $keys | REMOVE rel[key]) RETURN rel
 

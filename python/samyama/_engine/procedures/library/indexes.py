@@ -10,17 +10,17 @@ from samyama._engine.procedures.library.options import Options, read_options
 
 @procedure("db.index.fulltext.awaitEventuallyConsistentIndexRefresh")
 def await_refresh(context: Context) -> None:
-    """Full-text indexes are never behind: returns."""
+    """No-op: full-text indexes are updated synchronously."""
 
 
 @procedure("db.resampleIndex")
 def resample_index(context: Context, index_name: str) -> None:
-    """Statistics of indexes are exact: returns."""
+    """No-op: index statistics are exact."""
 
 
 @procedure("db.resampleOutdatedIndexes")
 def resample_outdated_indexes(context: Context) -> None:
-    """Statistics of indexes are exact: returns."""
+    """No-op: index statistics are exact."""
 
 
 @procedure("db.index.vector.createNodeIndex", mode="SCHEMA", privileges=["create_index"])
@@ -32,7 +32,7 @@ def create_vector_index(
     vector_dimension: int,
     vector_similarity_function: str,
 ) -> None:
-    """Make a vector index on nodes; CREATE VECTOR INDEX says the same."""
+    """Create a node vector index, like CREATE VECTOR INDEX."""
     pattern, properties = _Rule(label, (property_key,), is_unique=False).target()
     config = {
         "vector.dimensions": vector_dimension,

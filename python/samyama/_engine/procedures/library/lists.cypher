@@ -1,4 +1,4 @@
-// A row for each piece of the function with this name.
+// Split a list into batches, one per row.
 apoc.coll.partition(coll :: LIST<ANY>, batchSize :: INTEGER) :: (value :: LIST<ANY>)
     UNWIND apoc.coll.partition($coll, $batchSize) AS value RETURN value
 

@@ -128,7 +128,7 @@ class MetaSchema(Row):
 
 @procedure("apoc.meta.schema")
 def schema(context: Context, config: Map = EMPTY) -> Iterator[MetaSchema]:
-    """The same as one map."""
+    """The schema from apoc.meta.data, as one map."""
     survey = _Survey(context, config)
     nodes: dict[str, Any] = {
         label: {"type": "node", "count": count, "labels": [], "properties": {}, "relationships": {}}

@@ -1,10 +1,10 @@
-// The other nodes that are at most so many steps away.
+// Other nodes within the given distance.
 apoc.neighbors.tohop(node :: NODE, relTypes = '' :: STRING, distance = 1 :: INTEGER) :: (node :: NODE)
     WITH 1 AS one WHERE $relTypes <> '' AND $distance > 0
     CALL apoc.path.subgraphNodes($node, {relationshipFilter: $relTypes, minLevel: 1, maxLevel: $distance}) YIELD node
     RETURN node
 
-// Their number.
+// The number of other nodes within the given distance.
 apoc.neighbors.tohop.count(node :: NODE, relTypes = '' :: STRING, distance = 1 :: INTEGER) :: (value :: INTEGER)
     WITH 1 AS one WHERE $relTypes <> '' AND $distance > 0
     CALL () {
@@ -13,7 +13,7 @@ apoc.neighbors.tohop.count(node :: NODE, relTypes = '' :: STRING, distance = 1 :
     }
     RETURN value
 
-// The nodes that are so many steps away, and no fewer.
+// Nodes at exactly the given distance.
 apoc.neighbors.athop(node :: NODE, relTypes = '' :: STRING, distance = 1 :: INTEGER) :: (node :: NODE)
     WITH 1 AS one WHERE $relTypes <> '' AND $distance > 0
     CALL apoc.path.spanningTree($node, {relationshipFilter: $relTypes, minLevel: 1, maxLevel: $distance}) YIELD path

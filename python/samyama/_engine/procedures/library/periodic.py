@@ -124,7 +124,7 @@ def iterate(
 ) -> Iterator[Iterated]:
     """Run the second query for each batch of rows of the first, as a transaction of its own. As in APOC, it runs behind
     `UNWIND $_batch`, with the columns as variables; with `batchMode: 'SINGLE'`, or if it uses a column as a parameter,
-    it runs for each row alone. Stands first in its statement, outside of explicit transactions. `config`: `batchSize`,
+    it runs for each row alone. Must be the first clause of an auto-commit statement. `config`: `batchSize`,
     `batchMode`, `params`, `retries` (at most 100), `failedParams`.
     """
     began_s, options = time.monotonic(), read_options(config, _Options)
@@ -195,7 +195,7 @@ class Committed(Row):
 @procedure("apoc.periodic.commit", mode="WRITE", commits=True)
 def commit(context: Context, statement: str, params: Map = EMPTY) -> Iterator[Committed]:
     """Run a query with LIMIT again and again, each time as a transaction of its own, until it returns 0 or fails.
-    Stands first in its statement, outside of explicit transactions.
+    Must be the first clause of an auto-commit statement.
     """
     if "limit" not in statement.lower():
         raise ProcedureError("the query must have a LIMIT")

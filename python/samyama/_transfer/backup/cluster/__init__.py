@@ -1,4 +1,4 @@
-"""Backups of a whole cluster: a directory with a snapshot of each database, and one of ``system`` (``docs/architecture/tools.md``).
+"""Backups of a whole cluster: a directory with a snapshot of each database, and one of ``system``.
 
 - ``graphs`` lets the engine check, load and replay single files.
 - ``directory`` writes, reads and verifies such a directory (``docs/format/cluster_backup.md``).
