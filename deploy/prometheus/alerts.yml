@@ -42,7 +42,7 @@ groups:
     annotations:
       summary: '{{ $labels.database }} in {{ $labels.job }} has no leader and cannot
         accept writes.'
-      description: No reachable node has been leader for longer than an election takes.
+      description: The database has had no leader for longer than an election takes.
         If the database is `system`, users, databases and members cannot be changed.
       runbook: docs/operations/alerts/no_leader.md
   - alert: SamyamaLeaderUnknown
@@ -170,7 +170,8 @@ groups:
     annotations:
       summary: '{{ $value }} statements failed on {{ $labels.instance }} with a server
         error.'
-      description: The cause is an unknown outcome, a disk failure or a bug.
+      description: Statements failed because of an unknown outcome, a disk failure
+        or a bug.
       runbook: docs/operations/alerts/database_errors.md
   - alert: SamyamaTransientErrors
     expr: sum by (job) (rate(samyama_statement_failures_total{class="transient"}[5m]))

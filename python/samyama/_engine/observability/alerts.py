@@ -98,7 +98,7 @@ ALERTS = (
         10,
         "max by (job, database) (samyama_raft_is_leader) == 0",
         "{{ $labels.database }} in {{ $labels.job }} has no leader and cannot accept writes.",
-        "No reachable node has been leader for longer than an election takes. If the database is "
+        "The database has had no leader for longer than an election takes. If the database is "
         "`system`, users, databases and members cannot be changed.",
         (
             _STATUS,
@@ -261,7 +261,7 @@ ALERTS = (
         0,
         'sum by (job, instance) (increase(samyama_statement_failures_total{class="database"}[10m])) > 0',
         "{{ $value }} statements failed on {{ $labels.instance }} with a server error.",
-        "The cause is an unknown outcome, a disk failure or a bug.",
+        "Statements failed because of an unknown outcome, a disk failure or a bug.",
         (_LOG, "The code that the client received, in [errors](../../reference/errors.md)."),
         ("Follow the advice for that code. Report bugs with the query and the log.",),
     ),
