@@ -7,7 +7,7 @@ import re
 import threading
 from collections.abc import Generator, Sequence
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from msgspec.structs import astuple
 
@@ -88,7 +88,7 @@ def checked_rows(
 def serve(context: Context, request: Request[Any]) -> Any:
     """Answers a request of a :class:`ProcedureContext`, in the process of the engine."""
     if isinstance(request, Run | Columns | Commit):
-        return context.send(request)
+        return context.send(cast(Request[Any], request))
     if not isinstance(request, ReadProjection):
         raise ProcedureError(f"user code cannot send {type(request).__name__}")
     return importlib.import_module("samyama._engine.gds.buffers").lend(context, request)
