@@ -46,6 +46,7 @@ pub use interface::{Access, Caller, CancelFlag, ClockAndSeed, Counters, Limits, 
 pub use operators::csv::Reader as CsvReader;
 pub use operators::schema::{analyzer_named, names as schema_names};
 pub use operators::writes::builds::recheck_index_memory;
+pub use operators::writes::effects::make_storable;
 pub use parameters::Parameters;
 pub use plan::{Batched, NameKind, NamePiece, Notification, OnError, Plan, PlanKind, PlanMode};
 pub use reads::{

@@ -3,6 +3,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use samyama_exec::make_storable;
 use samyama_graph::{
     CoordinateType, Date, DateTime, Duration, LocalDateTime, LocalTime, TypedVector, Value, Zone,
 };
@@ -15,7 +16,7 @@ const NS_PER_SECOND: i64 = 1_000_000_000;
 /// Cypher's years have nine digits. This is a little less.
 const SECONDS_MAX: u64 = 31_000_000_000_000_000;
 
-/// The three layouts to which Python converts all arrays.
+/// The layouts in which Python passes a column.
 pub enum Cells<'a> {
     /// Floats for [`ColumnType::Float`], otherwise integers.
     Numbers(&'a [[u8; 8]]),
@@ -31,6 +32,8 @@ pub enum Cells<'a> {
         /// The number of items that each list must have.
         dimensions: Option<usize>,
     },
+    /// Values of any type, from a backup or another database. They are stored as `SET` would store them.
+    Values(Vec<Value>),
 }
 
 pub struct Column<'a> {
@@ -103,6 +106,11 @@ impl<'a> Column<'a> {
                     return values.iter().map(byte).collect::<Result<_, _>>().map(Value::Bytes);
                 }
                 Ok(values.into())
+            }
+            Cells::Values(values) => {
+                let mut value = values[row].clone();
+                make_storable(&mut value).map_err(|error| error.to_string())?;
+                Ok(value)
             }
         }
     }

@@ -46,6 +46,11 @@ pub fn map_to_rust(dict: &Bound<'_, PyDict>) -> PyResult<Map> {
     converted(dict.py(), || map_at(dict, 0, other_to_rust))
 }
 
+/// Converts each object as a query parameter is converted.
+pub fn values_to_rust(py: Python<'_>, objects: &[Py<PyAny>]) -> PyResult<Vec<Value>> {
+    converted(py, || objects.iter().map(|object| to_rust(object.bind(py), 0, other_to_rust)).collect())
+}
+
 /// A value that a Python procedure can only pass on. It loses nothing on the way, and costs no conversion.
 #[pyclass(frozen, module = "samyama._core")]
 pub struct Opaque {

@@ -1,4 +1,4 @@
-//! The Python class for the encoder of `samyama import`. Its arguments are defined in `samyama._transfer.importer.columns`.
+//! The Python class for the encoder of `samyama import`. Its arguments are defined in `samyama._transfer.encoder`.
 
 use parking_lot::Mutex;
 use pyo3::exceptions::PyValueError;
@@ -7,6 +7,7 @@ use pyo3::pybacked::PyBackedBytes;
 use samyama_graph::{CoordinateType, KeyId, SnapshotBuilder};
 use samyama_import::{Cells, Column, ColumnType, EncodedRows, Encoder, KeyColumn, RejectReason};
 
+use crate::convert::values_to_rust;
 use crate::panics::detached;
 
 #[derive(FromPyObject)]
@@ -21,12 +22,14 @@ struct Buffers {
     items: Vec<Buffers>,
     coordinate_type: Option<String>,
     dimensions: Option<usize>,
+    values: Vec<Py<PyAny>>,
 }
 
 impl Buffers {
-    fn column(&self) -> PyResult<Column<'_>> {
+    fn column(&self, py: Python<'_>) -> PyResult<Column<'_>> {
         let no_type = |name: &str| PyValueError::new_err(format!("no type {name}"));
         let cells = match (self.offsets.as_ref().map(|offsets| offsets.as_chunks().0), self.items.first()) {
+            _ if !self.values.is_empty() => Cells::Values(values_to_rust(py, &self.values)?),
             (None, _) => Cells::Numbers(self.data.as_chunks().0),
             (Some(offsets), None) => Cells::Texts { offsets, bytes: &self.data },
             (Some(offsets), Some(items)) => {
@@ -34,7 +37,7 @@ impl Buffers {
                 let coordinate_type = self.coordinate_type.as_deref().map(named).transpose()?;
                 Cells::Lists {
                     offsets,
-                    items: Box::new(items.column()?),
+                    items: Box::new(items.column(py)?),
                     coordinate_type,
                     dimensions: self.dimensions,
                 }
@@ -78,13 +81,13 @@ impl GraphEncoder {
     /// Returns the encoded rows, and the rejected ones.
     fn add(&self, py: Python<'_>, batch: ArrowBatch) -> PyResult<(Vec<u8>, Vec<RejectedRow>)> {
         let keys = batch.keys.iter().map(|(space, is_id, buffers)| {
-            Ok(KeyColumn { space: *space, is_id: *is_id, column: buffers.column()? })
+            Ok(KeyColumn { space: *space, is_id: *is_id, column: buffers.column(py)? })
         });
-        let properties = batch.properties.iter().map(|(key, buffers)| Ok((KeyId(*key), buffers.column()?)));
+        let properties = batch.properties.iter().map(|(key, buffers)| Ok((KeyId(*key), buffers.column(py)?)));
         let rows = EncodedRows {
             count: batch.count,
             names: batch.names,
-            name_positions: batch.name_positions.as_ref().map(Buffers::column).transpose()?,
+            name_positions: batch.name_positions.as_ref().map(|buffers| buffers.column(py)).transpose()?,
             keys: keys.collect::<PyResult<_>>()?,
             properties: properties.collect::<PyResult<_>>()?,
         };

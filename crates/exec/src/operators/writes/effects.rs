@@ -226,7 +226,7 @@ impl Context<'_> {
 
 /// Returns an error if the value cannot be stored as a property. Null is accepted,
 /// because it removes a property. A stored list has one type, so integers among floats are converted.
-pub(crate) fn make_storable(value: &mut Value) -> Result<(), ExecError> {
+pub fn make_storable(value: &mut Value) -> Result<(), ExecError> {
     let refuse = |what: String| Err(ExecError::type_error("InvalidPropertyType", what));
     match value {
         Value::Null => Ok(()),
