@@ -1,4 +1,4 @@
-//! Converts rows to the stream format of Apache Arrow, and back. `docs/howto/take_results_elsewhere.md` lists the types.
+//! Converts rows to the stream format of Apache Arrow, and back. `docs/howto/dataframes.md` lists the types.
 //!
 //! A column of Arrow has one type, and a column of Cypher has none. So the encoder derives each type from the rows that it has when
 //! it writes for the first time, unless the caller has declared it. A value that does not fit exactly is an error.

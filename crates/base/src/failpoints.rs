@@ -4,7 +4,7 @@
 //! relaxed load of a value that never changes in production. No place panics unless the environment of the
 //! process has the variable `SAMYAMA_FAILPOINTS`. The names in it, separated by commas, are armed when the
 //! node starts, and `POST /failpoints/NAME` arms others later. An armed place panics once
-//! (`docs/decisions/0355-a-panic-is-contained-or-ends-the-node.md`).
+//! (`docs/architecture/resource_limits.md`).
 
 use std::sync::atomic::{AtomicU32, Ordering};
 

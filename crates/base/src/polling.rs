@@ -2,7 +2,7 @@
 //!
 //! Waking a sleeping thread takes up to 50 µs on a virtual machine, and a write passes between threads several times.
 //! That is more than the work itself. A thread polls only while its recent waits were short and nobody else wants its
-//! core, so an idle node and a busy machine do not pay for it (`docs/decisions/0361-threads-poll-before-they-sleep.md`).
+//! core, so an idle node and a busy machine do not pay for it (`docs/architecture/replication.md`).
 
 use std::cell::RefCell;
 use std::io;

@@ -1,4 +1,5 @@
-//! A coarse clock that costs one load to read, so that inner loops can tell when to check their limits (decision 0911).
+//! A coarse clock that costs one load to read, so that inner loops can tell when to check their limits
+//! (`docs/architecture/resource_limits.md`).
 
 use std::io;
 use std::sync::atomic::{AtomicU32, Ordering};

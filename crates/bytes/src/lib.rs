@@ -6,7 +6,7 @@
 //! the whole. What the fields mean is the business of the crates that use this one.
 //!
 //! Most structs and enums derive their encoding with [Borsh](https://borsh.io), so the order of their fields and variants is
-//! part of a format. What is written for each node, relationship or value uses varints instead (decision 0536).
+//! part of a format. What is written for each node, relationship or value uses varints instead (`docs/architecture/storage.md`).
 
 mod block;
 mod read;

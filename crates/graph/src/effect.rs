@@ -20,7 +20,7 @@ pub enum Effect {
     /// `id` must never have been used, which the writer ensures: a graph knows only the ids that exist.
     /// It can be the next free node id, a higher one, or a lower one that was
     /// skipped: open transactions reserve ids and may use them late or never
-    /// (`docs/decisions/0502-reserved-ids.md`). Afterwards the next free id is at least `id` + 1. The labels
+    /// (`docs/architecture/transactions.md`). Afterwards the next free id is at least `id` + 1. The labels
     /// must be sorted and unique, and no property may be null.
     CreateNode {
         id: NodeId,

@@ -149,7 +149,8 @@ impl RowCursor for RowsAsMaps {
     }
 }
 
-/// A procedure that is defined by a query: by a user (`docs/cypher/own_procedures.md`), or in `python/samyama/_engine/procedures/library`.
+/// A procedure that is defined by a query: by a user (`docs/cypher/custom_procedures.md`), or in
+/// `python/samyama/_engine/procedures/library`.
 #[derive(serde::Deserialize)]
 pub struct NamedQuery {
     declaration: Declaration,

@@ -1,4 +1,5 @@
-//! Charges a statement for the values that pass between it and a Python procedure, before they are converted (decision 0905).
+//! Charges a statement for the values that pass between it and a Python procedure, before they are converted
+//! (`docs/architecture/resource_limits.md`).
 //!
 //! A conversion copies every reference to a shared value, so the copy can be many times as large as the original.
 

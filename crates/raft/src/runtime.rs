@@ -6,7 +6,7 @@
 //! virtual time, in which the same seed gives the same run. For this reason, code that a simulation runs must
 //! not use `tokio::time`, `tokio::spawn`, `tokio::fs`, `Instant::now`, an unbiased `select!` or
 //! `tokio::sync::watch`, and must not depend on the order of a `HashMap`
-//! (`docs/decisions/0352-the-runtime-seam.md`).
+//! (`docs/architecture/simulation.md`).
 
 use std::fmt::Debug;
 use std::io;

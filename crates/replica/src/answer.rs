@@ -1,5 +1,5 @@
 //! The answers that the client of a transaction with a key was given. They are kept so that they can be given
-//! again (`docs/format/answers.md`).
+//! again (`docs/format/stored_results.md`).
 //!
 //! Rows refer to nodes and relationships by id, so what those looked like is kept as well. If a result is too
 //! large for the space that the transaction has left, only its counters are kept, and its rows cannot be

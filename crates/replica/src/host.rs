@@ -3,7 +3,7 @@
 //!
 //! [`Tokio`] is the host in production. `crates/sim` has its own host, with virtual time, on which the same
 //! seed always gives the same run. So nothing below the sessions may use tokio or the system's clock directly
-//! (`docs/decisions/0506-the-writer-has-a-host.md`).
+//! (`docs/architecture/simulation.md`).
 
 use std::cell::Cell;
 use std::pin::Pin;

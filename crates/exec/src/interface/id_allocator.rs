@@ -1,4 +1,4 @@
-//! Allocates the ids of new entities to statements that run concurrently (decision 0502).
+//! Allocates the ids of new entities to statements that run concurrently (`docs/architecture/transactions.md`).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -141,7 +141,7 @@ pub struct Counters {
 }
 
 impl Counters {
-    /// Returns each counter with its name in Bolt. The order is part of `docs/format/answers.md`.
+    /// Returns each counter with its name in Bolt. The order is part of `docs/format/stored_results.md`.
     pub fn by_name(&mut self) -> [(&'static str, &mut u64); 12] {
         [
             ("nodes-created", &mut self.nodes_created),

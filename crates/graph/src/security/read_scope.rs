@@ -15,7 +15,7 @@ use crate::tokens::Tokens;
 pub enum ReadScope {
     #[default]
     Everything,
-    /// A hash of the set of privileges to read. It is stored with answers (`docs/format/answers.md`).
+    /// A hash of the set of privileges to read. It is stored with answers (`docs/format/stored_results.md`).
     Restricted(u128),
     /// A hash of all privileges, for a result that may depend on any of them.
     Exact(u128),

@@ -2,7 +2,7 @@
 //! them as one batch, and then answers their proposers.
 //!
 //! This task shares its thread with the heartbeats of all groups. So it applies only quick batches itself. All else that
-//! grows with the data runs on another thread, also the freeing of memory (`docs/decisions/0309-applying-leaves-the-thread-of-the-heartbeats.md`).
+//! grows with the data runs on another thread, also the freeing of memory (`docs/architecture/replication.md`).
 
 use std::io;
 use std::marker::PhantomData;

@@ -1,6 +1,6 @@
 //! Measures when the thread of consensus did not run, because the process was stopped, the host was overloaded, or the thread
 //! had other work. In that time the node has neither read nor sent heartbeats, so it says nothing about other nodes
-//! (`docs/decisions/0363-elections-on-an-overloaded-host.md`).
+//! (`docs/architecture/replication.md`).
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

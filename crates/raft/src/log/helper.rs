@@ -1,7 +1,7 @@
 //! The second thread of the log. It makes the spare file, writes zeros after the write position, and removes old
 //! segments, so that the writer does not wait for these.
 //!
-//! Each file has one owner at a time (`docs/decisions/0307-one-owner-for-each-file.md`). The writer hands a file over with a
+//! Each file has one owner at a time (`docs/architecture/storage.md`). The writer hands a file over with a
 //! [`HelperJob`], and does not touch it until the answer has come, if ever. Only the current segment is shared, and its
 //! [`Frontier`] gives each byte one owner.
 

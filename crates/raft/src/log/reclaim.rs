@@ -1,4 +1,4 @@
-//! Keeps groups that write little or nothing from keeping many segments (`docs/decisions/0308-no-group-pins-the-log.md`).
+//! Keeps groups that write little or nothing from keeping many segments (`docs/architecture/storage.md`).
 //!
 //! A segment is removed as soon as no group needs its entries, whether older segments stay or not. So a group that is
 //! closed keeps at most the segments that it has written to. If its entries are few, they are written once more at the

@@ -5,7 +5,7 @@
 //! does not wait for them: zeros after the write position, and the spare file for the next segment, once half
 //! of the current segment is used. If there is no room for a spare file, new writes should be refused
 //! ([`Gauges::shortage`]). What was accepted until then goes into the other half of the current segment
-//! (`docs/decisions/0302-room-for-the-log.md`).
+//! (`docs/architecture/storage.md`).
 //!
 //! The records of all groups are mixed in the segments. `reclaim.rs` keeps a group that writes little from keeping many of
 //! them.

@@ -2,7 +2,7 @@
 //!
 //! A database without a data directory is a single process that keeps nothing on disk. For such a database a
 //! log, its writer thread and elections would cost time and promise nothing. So [`InMemoryLog`] applies each
-//! proposal at once, on the thread that proposes it (`docs/decisions/0505-in-memory-needs-no-log.md`).
+//! proposal at once, on the thread that proposes it (`docs/architecture/storage.md`).
 
 pub mod commit_metrics;
 

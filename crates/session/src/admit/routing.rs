@@ -15,7 +15,7 @@ use crate::node::own_address::can_be_dialled;
 /// This node answers from what it knows, without asking other members. `context` is the client's routing
 /// context.
 ///
-/// `docs/decisions/0508-every-voter-takes-writes.md` says why writes do not go to the leader alone.
+/// `docs/architecture/transactions.md` says why writes do not go to the leader alone.
 pub fn table(node_context: &NodeContext, context: &Map, name: &str) -> Result<RoutingTable, Failure> {
     let cluster = node_context.system().raft.status();
     let reports = node_context.reports();

@@ -2,7 +2,7 @@
 //!
 //! A text is treated as *quick*, and compiled in the interpreter of this process, until it has used `QUICK_CPU_MAX` of
 //! processor time. Then it is interrupted, and compiled again among the *slow* ones, where long texts go from the start.
-//! Those have threads of their own, which on a server only wait for worker processes (decision 0904). One user gets only
+//! Those have threads of their own, which on a server only wait for worker processes. One user gets only
 //! one of these threads. One thread of each kind is reserved for the short statements of administrators.
 //!
 //! A compilation is also interrupted when nobody waits for it any more, or when it has taken longer than

@@ -3,7 +3,7 @@
 //! Nobody can count every allocation of a process that also runs Python, so the memory manager measures what the
 //! process uses (`machine`) and adds what was promised: statements, results that wait for their readers and
 //! half-received messages take memory before they use it. If too little is left, the taker is refused by
-//! name. `docs/decisions/0530-one-budget-of-memory.md` has the reasons.
+//! name. `docs/architecture/resource_limits.md` has the reasons.
 //!
 //! The log is applied whatever is left: a follower that refused an entry would no longer equal the others.
 

@@ -1,4 +1,5 @@
-//! Keeps the tasks of ordinary users from starving administrators, logons and the node's own tasks (decision 0912).
+//! Keeps the tasks of ordinary users from starving administrators, logons and the node's own tasks
+//! (`docs/architecture/resource_limits.md`).
 //!
 //! A watchdog detects stalls of the serving runtime. For a while after one, those tasks run on a second runtime.
 

@@ -5,7 +5,7 @@
 //! the shared buffers of switches. It needs no list of tenants, and takes nothing back.
 //!
 //! `quota.rs` applies the rule to things that are counted, `memory.rs` to memory, and `connections.rs` to clients. Processor
-//! time cannot be held, so `processor.rs` limits its rate. Decision 0538 has the reasons.
+//! time cannot be held, so `processor.rs` limits its rate. `docs/architecture/resource_limits.md` has the reasons.
 
 pub mod address_slots;
 pub mod connections;

@@ -1,5 +1,5 @@
 //! Parses Lucene's classic query syntax, and analyzes the words of the query.
-//! `docs/howto/search_vectors_and_texts.md` describes the language.
+//! `docs/howto/vector_and_full_text_search.md` describes the language.
 
 use std::ops::Bound;
 use std::sync::Arc;

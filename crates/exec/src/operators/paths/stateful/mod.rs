@@ -1,4 +1,4 @@
-//! Path selectors such as `SHORTEST 3` and `ALL SHORTEST`, for any pattern (decision 0209).
+//! Path selectors such as `SHORTEST 3` and `ALL SHORTEST`, for any pattern (`docs/architecture/planner.md`).
 //!
 //! The pattern is a finite automaton (`automaton.rs`). A breadth-first search explores the product of the graph and the automaton
 //! (`product.rs`) up to a *horizon*, so that all paths up to that length are known. `ranking.rs` lists those to one end node, the
