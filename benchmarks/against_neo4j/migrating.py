@@ -125,8 +125,8 @@ def _samyama(*arguments: str) -> Any:
 def _read_only_s(uri: str) -> float:
     """Return how long the rows take to arrive as Python objects."""
     source, started = Endpoint(SOURCE, connect(uri)), time.monotonic()
-    for what in ("nodes", "relationships"):
-        for _ in source.scan(what, "reading", lambda _: None):
+    with source.graph() as graph:
+        for _ in graph.batches(lambda _: None):
             pass
     return time.monotonic() - started
 

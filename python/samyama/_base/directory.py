@@ -5,12 +5,19 @@ from __future__ import annotations
 import os
 import stat
 import struct
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
 __all__ = [
     "check_not_foreign",
     "create_private",
+    "check_new_path",
+    "create_durable",
+    "staged_directory",
+    "staged_file",
     "make_private_directory",
     "node_id_of",
     "sync_directory",
@@ -48,6 +55,49 @@ def sync_directory(directory: Path) -> None:
         os.fsync(descriptor)
     finally:
         os.close(descriptor)
+
+
+@contextmanager
+def create_durable(path: Path, *, may_exist: bool = False) -> Iterator[BinaryIO]:
+    """Like :func:`create_private`, and sync the file at the end of the block."""
+    with create_private(path, may_exist=may_exist) as file:
+        yield file
+        file.flush()
+        os.fsync(file.fileno())
+
+
+def check_new_path(path: Path) -> None:
+    """Raises: FileExistsError: the path exists. FileNotFoundError: its parent does not."""
+    if os.path.lexists(path):
+        raise FileExistsError(f"{path} already exists; specify a new path")
+    if not path.parent.is_dir():
+        raise FileNotFoundError(f"no such directory: {path.parent}")
+
+
+@contextmanager
+def _staged(target: Path) -> Iterator[Path]:
+    check_new_path(target)
+    with tempfile.TemporaryDirectory(".part", f"{target.name}.", target.parent) as parent:
+        yield (path := Path(parent, target.name))
+        check_new_path(target)
+        path.rename(target)
+    sync_directory(target.parent)
+
+
+@contextmanager
+def staged_file(target: Path) -> Iterator[BinaryIO]:
+    """Yield a private file that becomes the new file ``target``, atomically and durably, if the block succeeds."""
+    with _staged(target) as path, create_durable(path) as file:
+        yield file
+
+
+@contextmanager
+def staged_directory(target: Path) -> Iterator[Path]:
+    """Like :func:`staged_file` for a directory. The caller syncs the files that it writes."""
+    with _staged(target) as path:
+        path.mkdir(0o700)
+        yield path
+        sync_directory(path)
 
 
 def check_not_foreign(directory: Path) -> None:

@@ -19,7 +19,7 @@ from samyama._cli.connection import (
 )
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
-from samyama._transfer.backup import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
 
 # The package for cluster backups is imported where it is used, because that takes as long as a small logical backup.
 if TYPE_CHECKING:
@@ -201,7 +201,7 @@ def _verify_archive(location: str) -> None:
 )
 @click.option(
     "--database",
-    help="Restore only this database of a cluster backup. For a logical backup: the empty database to fill.",
+    help="Restore only this database of a cluster backup. For a logical backup: a new or empty database.",
 )
 @click.option(
     "--as", "name", help="The name that this database gets, to have it beside the present one."
@@ -228,7 +228,8 @@ def restore(
 
     A whole cluster needs a new one, of any size, which gets the databases, aliases, users and privileges
     of the backup. With --database, a cluster that is in use gets one more database. If either is
-    interrupted, the same command goes on. A logical backup needs a database that exists and is empty.
+    interrupted, the same command goes on. A logical backup is restored atomically into a new
+    directory or database, or in many transactions into an existing empty database.
     Exit code 1: the backup is damaged. 4: nothing was changed. 5: the restore is incomplete.
 
     \b
@@ -250,10 +251,10 @@ def restore(
         raise click.UsageError(
             "each database numbers its own transactions: give --database, or --until a time"
         )
-    if not is_online and (name is not None or timeout_s is not None):
-        raise click.UsageError(
-            "--as and --timeout-s are for a cluster backup that is restored into a URI"
-        )
+    if "://" not in target and timeout_s is not None:
+        raise click.UsageError("--timeout-s requires a URI")
+    if not is_online and name is not None:
+        raise click.UsageError("--as applies only to a cluster backup that is restored to a URI")
     if name is not None and database is None:
         raise click.UsageError("--as renames one database: give --database")
     with ExitStack() as stack:
@@ -263,7 +264,7 @@ def restore(
         elif source.is_dir():
             saved = _directory(source)
         else:
-            logical_backup.restore_file(source, target, database)
+            logical_backup.restore_file(source, target, database, timeout_s or RESTORE_TIMEOUT_S)
             return
         if is_online:
             _restore_into_cluster(saved, target, database, name, timeout_s or RESTORE_TIMEOUT_S)
@@ -311,7 +312,7 @@ def _restore_into_cluster(
 
 
 def _restore_into_directory(saved: BackupDirectory, target: Path, database: str | None) -> None:
-    from samyama._transfer.importer.targets import NewDirectory
+    from samyama._transfer.snapshot_sink import NewDirectory
 
     if database is None:
         raise click.UsageError(
@@ -319,7 +320,7 @@ def _restore_into_directory(saved: BackupDirectory, target: Path, database: str 
         )
     source, directory = _saved_database(saved, database), NewDirectory(target)
     with status_line("checking the file") as progress:
-        directory.fill(saved.seed(source), progress)
+        directory.load(saved.seed(source), (), progress)
     echo(
         f"{target}: {_words(saved.graphs[source])}, as the database neo4j, without users and privileges"
     )

@@ -54,7 +54,7 @@ def _options(_: click.Context, __: click.Parameter, file: Path | None) -> dict[s
     default="now",
     show_default=True,
     help="Where to begin if no position is stored: now, earliest, the id of a change,"
-    " or copy (all that exists, and then its changes).",
+    " or snapshot (all that exists, and then its changes).",
 )
 @click.option(
     "--select",
@@ -103,7 +103,7 @@ def command(
     \b
     Examples:
       samyama changes --database films --position-file films.position
-      samyama changes neo4j://127.0.0.1:7687 --database films --from copy --kafka 127.0.0.1:9092
+      samyama changes neo4j://127.0.0.1:7687 --database films --from snapshot --kafka 127.0.0.1:9092
     """
     if (brokers is None and (topic or options)) or (brokers and position_file):
         raise click.UsageError(
@@ -134,7 +134,7 @@ def command(
         except ValueError as error:
             raise click.UsageError(str(error)) from None
         try:
-            if start in ("now", "earliest", "copy"):
+            if start in ("now", "earliest", "snapshot"):
                 sink.write([], feed.position)
             for batch in feed.batches():
                 sink.write(batch, feed.position)

@@ -10,15 +10,11 @@ import click
 from samyama._cli.connection import (
     server_options,
 )
-from samyama._cli.logical_backup import (
-    open_session,
-    path_option,
-    program_name,
-    writing_to,
-)
+from samyama._cli.logical_backup import path_option
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._cli.requirements import require_pyarrow
+from samyama._cli.transfer import open_graph, writing_to
 
 __all__ = ["command"]
 
@@ -42,14 +38,14 @@ def command(
     Example: samyama export neo4j://127.0.0.1:7687 --database people --to people-tables
     """
     require_pyarrow()
-    from samyama.tables.parquet import export_tables
+    from samyama._transfer.parquet.sink import ParquetSink
 
     with (
-        open_session(uri, path, database, read_only=True) as session,
+        open_graph(uri, path, database) as source,
         writing_to(target),
         status_line("counting") as progress,
     ):
-        manifest = export_tables(session, target, program_name(), progress)
+        manifest = ParquetSink(target).write(source, progress)
     nodes, relationships = manifest.count("nodes"), manifest.count("relationships")
     if as_json:
         about = {"transaction": manifest.transaction, "files": len(manifest.files)}

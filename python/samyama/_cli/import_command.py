@@ -14,16 +14,14 @@ import click
 from click.core import ParameterSource
 
 from samyama._cli.connection import (
-    check_local,
-    connect,
     login_options,
 )
 from samyama._cli.failures import on_failure
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._cli.requirements import require_pyarrow
+from samyama._cli.transfer import interruptible, snapshot_sink
 from samyama._transfer.importer.rejects import Rejects
-from samyama._transfer.importer.targets import NewDatabase, NewDirectory
 
 __all__ = ["command"]
 
@@ -119,40 +117,36 @@ def command(
 ) -> None:
     """Make a new database from CSV in neo4j-admin's form, Parquet or Arrow files, or from an export.
 
-    Exit code 1: the files have mistakes, and nothing was made. 5: the database is not on all members yet.
+    Exit code 1: invalid input or a timeout; nothing was imported. 5: an incomplete database may remain.
 
     \b
     Example: samyama import --nodes Person=people.csv --relationships KNOWS=knows.parquet --to data
     """
     require_pyarrow()
     from samyama._transfer.importer.files import Dialect
-    from samyama._transfer.importer.seed import build_seed
-    from samyama._transfer.importer.sources import parse_source
-    from samyama.tables.loading import check_counts, sources_of
-    from samyama.tables.manifest import read_manifest
+    from samyama._transfer.importer.groups import parse_group
+    from samyama._transfer.importer.source import FileSource
+    from samyama._transfer.parquet.source import ParquetSource
 
     _check_origin(nodes, export)
     skips = {"duplicate node": skip_duplicate_nodes, "missing node": skip_bad_relationships}
     rejects = Rejects(rejects_file, bad_tolerance, [kind for kind, is_on in skips.items() if is_on])
     dialect = Dialect(**csv)
     with (
+        interruptible(),
         on_failure("Nothing was imported."),
         status_line("reading the headers") as progress,
         closing(rejects),
-        tempfile.TemporaryFile() as records,
+        tempfile.TemporaryFile() as spool,
     ):
-        target = _target(to, database, timeout_s)
+        sink = snapshot_sink(to, database, timeout_s)
         started, started_processor = time.monotonic(), time.process_time()
-        sources = [parse_source(text, dialect, of_nodes=True) for text in nodes]
-        sources += [parse_source(text, dialect, of_nodes=False) for text in relationships]
-        manifest = read_manifest(export) if export else None
-        if export and manifest:
-            sources = sources_of(export, manifest, progress)
-        seed = build_seed(sources, dialect, rejects, records, progress)
-        if manifest:
-            check_counts(manifest, seed)
+        groups = [parse_group(text, dialect, of_nodes=True) for text in nodes]
+        groups += [parse_group(text, dialect, of_nodes=False) for text in relationships]
+        source = ParquetSource(export, rejects) if export else FileSource(groups, dialect, rejects)
+        seed = source.encode(spool, progress)
         build_s, processor_s = time.monotonic() - started, time.process_time() - started_processor
-        place = target.fill(seed, progress, manifest.statements() if manifest else ())
+        sink.load(seed, source.schema, progress)
     total_s = time.monotonic() - started
     if as_json:
         about = {
@@ -163,7 +157,7 @@ def command(
         echo(json.dumps(about | {"rejected": rejects.count} | times))
         return
     echo(
-        f"Imported into {place} in {total_s:.1f} s. Nodes: {seed.nodes:,}, relationships: {seed.relationships:,}"
+        f"Imported into {sink} in {total_s:.1f} s. Nodes: {seed.nodes:,}, relationships: {seed.relationships:,}"
     )
     if rejects.count:
         echo(f"Rejected rows: {rejects.count:,}, listed in {rejects_file}")
@@ -178,14 +172,3 @@ def _check_origin(nodes: tuple[str, ...], export: Path | None) -> None:
         is_given = context.get_parameter_source(option.name or "") == ParameterSource.COMMANDLINE
         if is_given and option.expose_value and option.name not in _WITH_AN_EXPORT:
             raise click.UsageError(f"{option.opts[0]} does not apply to --from")
-
-
-def _target(to: str, database: str | None, timeout_s: int) -> NewDatabase | NewDirectory:
-    if ("://" in to) != (database is not None):
-        raise click.UsageError(
-            "give --to a URI together with --database, or a directory without it"
-        )
-    if database is None:
-        check_local()
-        return NewDirectory(Path(to))
-    return NewDatabase(connect(to, timeout_s), database, timeout_s)

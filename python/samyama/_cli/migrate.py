@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import json
-import signal
 import sys
-from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dataclasses import asdict
 from pathlib import Path
 from typing import Any
@@ -20,7 +18,6 @@ from samyama._cli.connection import (
 )
 from samyama._cli.failures import on_failure
 from samyama._cli.migrate_options import (
-    check_target,
     choice_options,
     choices_of,
     source_of,
@@ -29,6 +26,7 @@ from samyama._cli.migrate_options import (
 )
 from samyama._cli.output import echo
 from samyama._cli.progress import status_line
+from samyama._cli.transfer import check_target, interruptible, snapshot_sink
 from samyama._client.database import Database
 from samyama._transfer.migrate.check import check_files, check_source, compare
 from samyama._transfer.migrate.comparison import Digest, Sum
@@ -93,7 +91,7 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
     except (ValueError, OSError) as error:
         raise click.UsageError(str(error)) from None
     if source is not None:
-        with _interruptible(), status_line("reading the schema") as progress:
+        with interruptible(), status_line("reading the schema") as progress:
             recent, found = check_source(source, choices, progress, reads_graph=not skip_graph)
         queries, findings = queries + recent, findings + found
     if as_json:
@@ -127,11 +125,10 @@ def copy_command(
     \b
     Example: samyama migrate copy neo4j://old.example.org --source-user neo4j --to data
     """
-    check_target(to, database)
     source, choices = source_of(uri, options), choices_of(options)
-    with _interruptible(), on_failure("Nothing was migrated."):
-        target = Path(to) if database is None else connect(to, timeout_s)
-        migration = Migration(source, target, database, choices, timeout_s)
+    with interruptible(), on_failure("Nothing was migrated."):
+        sink = snapshot_sink(to, database, timeout_s)
+        migration = Migration(source, sink, choices)
         plan = migration.plan
         for finding in sorted(plan.findings, key=lambda one: one.is_problem):
             echo(str(finding), err=True)
@@ -151,7 +148,7 @@ def copy_command(
         echo(json.dumps(about | _comparison_json(outcome.digest, [])))
         return
     echo(
-        f"Migrated into {outcome.place} in {total_s:.1f} s. Indexes and constraints: {len(plan.schema)},"
+        f"Migrated into {sink} in {total_s:.1f} s. Indexes and constraints: {len(plan.schema)},"
         f" new roles: {', '.join(plan.roles.roles) or 'none'}"
     )
     echo(_equal(outcome.digest))
@@ -174,7 +171,7 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
     if database is None and not Path(to, "IDENTITY").is_file():
         raise click.UsageError(f"{to} is no data directory")
     source = source_of(uri, options)
-    with _interruptible(), status_line("comparing") as progress, ExitStack() as stack:
+    with interruptible(), status_line("comparing") as progress, ExitStack() as stack:
         if database is None:
             target = Endpoint(TARGET, stack.enter_context(Database(to)))
         else:
@@ -204,18 +201,3 @@ def _comparison_json(digest: Digest, found: list[str]) -> dict[str, Any]:
         for pattern, one in sorted(digest.items())
     }
     return {"equal": not found, "differences": found, "sums": sums}
-
-
-@contextmanager
-def _interruptible() -> Iterator[None]:
-    """Treat SIGTERM and SIGHUP like Ctrl-C, so that cleanup runs. Under ``nohup``, SIGHUP stays ignored."""
-    handlers = {
-        number: signal.signal(number, signal.default_int_handler)
-        for number in (signal.SIGTERM, signal.SIGHUP)
-        if signal.getsignal(number) is not signal.SIG_IGN
-    }
-    try:
-        yield
-    finally:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)

@@ -21,7 +21,6 @@ from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
 from samyama._transfer.migrate.plan import Choices
 
 __all__ = [
-    "check_target",
     "choice_options",
     "choices_of",
     "source_of",
@@ -86,17 +85,6 @@ def _address(uri: str) -> Address:
         return Address.parse(uri)
     except ValueError as error:
         raise click.UsageError(str(error)) from None
-
-
-def check_target(to: str, database: str | None) -> None:
-    if ("://" in to) != (database is not None):
-        raise click.UsageError(
-            "give --to a URI together with --database, or a directory without it"
-        )
-    if database is None:
-        reject_options(("user", "password_file", "ca", "timeout_s"), "needs a URI behind --to")
-    elif not _address(to).verify:
-        reject_options(("ca",), "needs neo4j+s:// or bolt+s:// behind --to")
 
 
 def choices_of(options: dict[str, Any]) -> Choices:

@@ -11,11 +11,11 @@ class Change(NamedTuple):
     """The net change of one node or relationship in one transaction, as ``db.cdc.query`` returns it.
 
     Attributes:
-        id: A feed that begins ``after`` it goes on with the next change.
-        tx_id: The number of the transaction.
-        seq: The place of the change in its transaction, from 0.
-        metadata: ``executingUser``, ``txCommitTime``, ``txMetadata`` and more. It is empty in a first copy.
-        event: ``eventType``, ``operation``, ``elementId``, ``state`` and more. A first copy has the operation ``r``.
+        id: Pass it as ``after`` to resume with the next change.
+        tx_id: The transaction number.
+        seq: The position of the change in its transaction, from 0.
+        metadata: ``executingUser``, ``txCommitTime``, ``txMetadata`` and more. Empty in the initial snapshot.
+        event: ``eventType``, ``operation``, ``elementId``, ``state`` and more. A snapshot has the operation ``r``.
 
     Examples:
         >>> _ = db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")

@@ -1,4 +1,4 @@
-"""A change in the envelope of Debezium's JSON messages, without schemas."""
+"""Formats a change as a Debezium JSON envelope, without schemas."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ __all__ = ["envelope"]
 
 
 def envelope(change: Change, topic: str, database: str) -> dict[str, Any]:
-    """Raises: ValueError: an update lists only differences, which a consumer would take for the whole."""
+    """Raises: ValueError: the update is a diff, which a consumer would mistake for the full state."""
     event, metadata, now_ms = change.event, change.metadata, time.time_ns() // 1_000_000
     if event["operation"] == "u" and metadata["captureMode"] != "FULL":
         raise ValueError(
-            f"transaction {change.tx_id} was captured with txLogEnrichment 'DIFF', and Debezium's messages need 'FULL'"
+            f"transaction {change.tx_id} was captured with txLogEnrichment 'DIFF', but Debezium requires 'FULL'"
         )
     identity = {"elementId": event["elementId"]}
     if event["eventType"] == "r":
@@ -25,13 +25,13 @@ def envelope(change: Change, topic: str, database: str) -> dict[str, Any]:
         None if state is None else identity | state
         for state in map(event["state"].get, ("before", "after"))
     )
-    is_copy = event["operation"] == "r"
+    is_snapshot = event["operation"] == "r"
     source = {
         "version": __version__,
         "connector": "samyama",
         "name": topic,
-        "ts_ms": now_ms if is_copy else int(metadata["txCommitTime"].timestamp() * 1_000),
-        "snapshot": "true" if is_copy else "false",
+        "ts_ms": now_ms if is_snapshot else int(metadata["txCommitTime"].timestamp() * 1_000),
+        "snapshot": "true" if is_snapshot else "false",
         "db": database,
         "entity": "node" if event["eventType"] == "n" else "relationship",
         "txId": change.tx_id,
@@ -41,7 +41,7 @@ def envelope(change: Change, topic: str, database: str) -> dict[str, Any]:
         "txMetadata": metadata.get("txMetadata"),
     }
     order = {"total_order": change.seq + 1, "data_collection_order": change.seq + 1}
-    transaction = None if is_copy else {"id": str(change.tx_id)} | order
+    transaction = None if is_snapshot else {"id": str(change.tx_id)} | order
     return {
         "before": before,
         "after": after,

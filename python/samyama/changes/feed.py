@@ -8,8 +8,9 @@ from contextlib import contextmanager, suppress
 from typing import Any, Protocol, TypeVar
 
 from samyama._client.retry import Backoff, RetryPolicy
+from samyama._transfer.graph_source import LATEST_TRANSACTION
 from samyama.changes.change import Change
-from samyama.changes.first_copy import CopyPosition, read_copy
+from samyama.changes.initial_snapshot import SnapshotPosition, read_snapshot
 
 __all__ = ["ChangeFeed"]
 
@@ -24,35 +25,35 @@ _QUERY = """CALL db.cdc.query($after, $selectors) YIELD id, txId, seq, metadata,
 
 
 class Sessions(Protocol):
-    """An embedded database, or a driver of Neo4j."""
+    """An embedded database, a client or a Neo4j driver."""
 
     def session(self, *, database: str | None, default_access_mode: Any) -> Any: ...
 
 
 class ChangeFeed:
-    """Iterates over the changes of a database, in the order of their commits. It gives each change once.
+    """Iterates over the changes of a database, in commit order, each exactly once.
 
-    It waits for changes without polling, and goes on at another member after a failure. The database needs the option
+    It waits for changes without polling, and fails over to another member. The database needs the option
     ``txLogEnrichment``.
 
     Args:
-        source: A :class:`Database`, or a driver of Neo4j.
-        database: Its name. None means the home database.
-        after: ``now``, ``earliest``, ``copy``, or a :attr:`position` from earlier. ``copy`` begins with all nodes and
-            relationships, and goes on with exactly the changes that they lack.
-        selectors: As for ``db.cdc.query``. A first copy has none.
-        follow: Whether to wait for further changes. Otherwise the iteration ends when there are none at present.
-        retry_s: For how long failures that may pass are tried again.
+        source: The result of :func:`open` or :func:`connect`, or a Neo4j driver.
+        database: The database name. None means the home database.
+        after: ``now``, ``earliest``, ``snapshot``, or a saved :attr:`position`. ``snapshot`` starts with an initial
+            snapshot of all nodes and relationships, followed by exactly the later changes.
+        selectors: As for ``db.cdc.query``. Not supported with an initial snapshot.
+        follow: Whether to wait for further changes. Otherwise the iteration ends once it has caught up.
+        retry_s: How long to retry transient errors.
 
     Raises:
-        ValueError: A first copy was given selectors.
+        ValueError: Selectors were combined with an initial snapshot.
         SamyamaError: The feed is off, the position is invalid, or the changes after it are no longer kept. A driver
             raises its own exceptions.
 
     Examples:
         >>> _ = db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
         >>> _ = db.execute("CREATE (:Person {name: 'Ada'})")
-        >>> feed = samyama.ChangeFeed(db, after="copy", follow=False)
+        >>> feed = samyama.ChangeFeed(db, after="snapshot", follow=False)
         >>> _ = db.execute("MATCH (p:Person) DELETE p")
         >>> [change.event["operation"] for change in feed]
         ['r', 'd']
@@ -68,20 +69,22 @@ class ChangeFeed:
         follow: bool = True,
         retry_s: float = 300,
     ) -> None:
-        if selectors and (after == "copy" or CopyPosition.parse(after)):
-            raise ValueError("a first copy is of the whole graph, and has no selectors")
+        if selectors and (after == "snapshot" or SnapshotPosition.parse(after)):
+            raise ValueError(
+                "the initial snapshot covers the whole graph, and does not support selectors"
+            )
         if not after:
-            raise ValueError("after is now, earliest, copy, or a position")
+            raise ValueError("`after` must be now, earliest, snapshot or a position")
         self._source, self._database, self._selectors = (
             source,
             database,
-            [dict(one) for one in selectors],
+            [dict(selector) for selector in selectors],
         )
         self._follow, self._backoff = follow, Backoff(RetryPolicy(retry_s))
-        #: Store it to go on later. It is behind the last change that was handed out, and also moves past those that the
-        #: selectors leave out.
+        #: Save this to resume later. It follows the last change yielded, and also advances past changes that the
+        #: selectors exclude.
         self.position = after
-        if after in ("now", "earliest", "copy"):
+        if after in ("now", "earliest", "snapshot"):
             self.position = self._retried(self._first_position)
 
     def __iter__(self) -> Iterator[Change]:
@@ -93,10 +96,10 @@ class ChangeFeed:
             self.position = end
 
     def batches(self) -> Iterator[list[Change]]:
-        """Iterate over the changes in lists.
+        """Iterate over the changes in batches.
 
         Returns:
-            The lists. :attr:`position` is behind each one, which is empty if only that has moved.
+            Lists of changes. :attr:`position` follows each batch, which is empty if only the position advanced.
 
         Examples:
             >>> _ = db.execute("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'DIFF'")
@@ -105,45 +108,45 @@ class ChangeFeed:
             >>> [len(batch) for batch in feed.batches()]
             [2]
         """
-        while at := CopyPosition.parse(self.position):
+        while at := SnapshotPosition.parse(self.position):
             try:
-                yield from self._copy_batches(at)
+                yield from self._snapshot_batches(at)
             except Exception as error:
                 self._pause_after(error)
         while True:
-            changes, position, is_all = self._retried(self._next_batch)
+            changes, position, is_caught_up = self._retried(self._next_batch)
             if position != self.position:
                 self.position = position
                 yield changes
-            if is_all and not self._follow:
+            if is_caught_up and not self._follow:
                 return
 
     @contextmanager
     def _transaction(self, metadata: dict[str, Any]) -> Iterator[Any]:
-        # At a weaker level, a member that is behind would set the position back.
+        # At a weaker level, a lagging member could move the position backwards.
         metadata = metadata | {"samyama.read": "linearizable"}
         session = self._source.session(database=self._database, default_access_mode="READ")
         try:
             yield session.begin_transaction(metadata=metadata)
         finally:
-            # An error from here would replace the exit of a consumer, and be tried again without one.
+            # An error here would replace GeneratorExit, and be retried after the consumer has left.
             with suppress(Exception):
                 session.close()
 
     def _first_position(self) -> str:
         with self._transaction({}) as transaction:
-            # This fails for a user who would get only a part of the copy.
+            # Fails early for a user who may not read the whole graph.
             transaction.run(
                 _QUERY, {"after": "", "selectors": self._selectors, "limit": 1}
             ).values()
             procedure = "earliest" if self.position == "earliest" else "current"
             [[cursor]] = transaction.run(f"CALL db.cdc.{procedure}()").values()
-            [[number]] = transaction.run("CALL samyama.history.range() YIELD latest").values()
-        return str(CopyPosition(cursor, number) if self.position == "copy" else cursor)
+            [[number]] = transaction.run(LATEST_TRANSACTION).values()
+        return str(SnapshotPosition(cursor, number) if self.position == "snapshot" else cursor)
 
-    def _copy_batches(self, at: CopyPosition) -> Iterator[list[Change]]:
+    def _snapshot_batches(self, at: SnapshotPosition) -> Iterator[list[Change]]:
         with self._transaction({"samyama.as_of": at.tx_id}) as transaction:
-            changes = read_copy(transaction, at)
+            changes = read_snapshot(transaction, at)
             while batch := list(itertools.islice(changes, BATCH_CHANGES_MAX)):
                 self.position = batch[-1].id
                 self._backoff.reset()
@@ -152,7 +155,7 @@ class ChangeFeed:
         yield []
 
     def _next_batch(self) -> tuple[list[Change], str, bool]:
-        """Return changes, the position after them, and whether there are no more at present."""
+        """Return changes, the position after them, and whether the feed has caught up."""
         waiting = {"samyama.changes_after": self.position, "samyama.wait_ms": WAIT_MS}
         with self._transaction(waiting if self._follow else {}) as transaction:
             parameters = {
@@ -176,19 +179,19 @@ class ChangeFeed:
                 self._pause_after(error)
 
     def _pause_after(self, error: Exception) -> None:
-        """Raise an error that will not pass, or has lasted for too long."""
-        if not _may_pass(error):
+        """Back off, or raise the error if it is permanent or the retry time is up."""
+        if not _is_retryable(error):
             raise error
         self._backoff.wait(error)
 
 
-def _may_pass(error: Exception) -> bool:
-    """A slow consumer can make the transaction of a first copy time out, and a leaving member can terminate it."""
+def _is_retryable(error: Exception) -> bool:
+    """A slow consumer can make the snapshot's transaction time out, and a leaving member can terminate it."""
     code = str(getattr(error, "code", ""))
     is_retryable = getattr(error, "is_retryable", lambda: getattr(error, "retryable", False))
-    passing = ("TransactionTimedOut", "Terminated", "NotALeader")
+    codes = ("TransactionTimedOut", "Terminated", "NotALeader")
     return (
         isinstance(error, ConnectionError | TimeoutError)
         or is_retryable()
-        or any(one in code for one in passing)
+        or any(part in code for part in codes)
     )

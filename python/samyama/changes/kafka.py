@@ -1,4 +1,4 @@
-"""The sink that writes to a topic of Kafka.
+"""Writes changes to a Kafka topic.
 
 Each batch is one Kafka transaction, together with its position in the compacted topic ``TOPIC.position``. So a consumer
 with ``isolation.level=read_committed`` gets each change exactly once, and a second writer fences the first.
@@ -22,7 +22,7 @@ TIMEOUT_S = 60
 class KafkaSink:
     """``options`` are librdkafka's, with ``bootstrap.servers``.
 
-    Raises: ValueError: ``confluent-kafka`` is missing. ConnectionError: Kafka has failed, or has refused something.
+    Raises: ValueError: ``confluent-kafka`` is missing. ConnectionError: a Kafka request failed.
     """
 
     def __init__(self, options: dict[str, str], topic: str, database: str) -> None:
@@ -31,7 +31,7 @@ class KafkaSink:
             from confluent_kafka import admin
         except ImportError:
             raise ValueError(
-                "Kafka needs a further package: pip install 'samyama-db[kafka]'"
+                "Kafka requires an optional dependency: pip install 'samyama-db[kafka]'"
             ) from None
         self._kafka, self._options = confluent_kafka, options
         self._topic, self._positions, self._database = topic, f"{topic}.position", database
@@ -40,7 +40,7 @@ class KafkaSink:
             self._producer = confluent_kafka.Producer(
                 options | {"transactional.id": f"samyama-{topic}"}
             )
-            # This ends the transaction that an earlier writer has left open.
+            # This aborts any transaction that a previous producer left open.
             self._producer.init_transactions(TIMEOUT_S)
 
     @contextmanager
@@ -77,7 +77,7 @@ class KafkaSink:
             ) as consumer,
         ):
             consumer.assign([kafka.TopicPartition(self._positions, 0, kafka.OFFSET_BEGINNING)])
-            # The markers of the last transaction may still be on their way, and hide its position until then.
+            # The markers of the last transaction may still be in flight, which hides its position.
             end = self._end_offset()
             while (message := consumer.poll(TIMEOUT_S)) is not None:
                 if message.error() is None:
@@ -86,7 +86,7 @@ class KafkaSink:
                     raise kafka.KafkaException(message.error())
                 elif message.offset() >= end:
                     return position
-        raise ConnectionError(f"Kafka: {self._positions} was not read to its end")
+        raise ConnectionError(f"Kafka: timed out reading {self._positions}")
 
     def _end_offset(self) -> int:
         options = self._options | {

@@ -1,4 +1,4 @@
-"""The sink that prints each change as a line of JSON."""
+"""Prints each change as a line of JSON."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import stat
 from pathlib import Path
 from typing import BinaryIO
 
-from samyama._base.directory import create_private, sync_directory
+from samyama._base.directory import create_durable, sync_directory
 from samyama._client.convert.json_values import encode_json
 from samyama.changes.change import Change
 
@@ -15,7 +15,7 @@ __all__ = ["LinesSink"]
 
 
 class LinesSink:
-    """The position is stored after the lines are written. So after a crash, lines may come again, and none is lost."""
+    """Delivers at least once: the position is stored after the lines are written."""
 
     def __init__(self, out: BinaryIO, position_file: Path | None) -> None:
         self._out, self._file = out, position_file
@@ -27,22 +27,15 @@ class LinesSink:
 
     def write(self, changes: list[Change], position: str) -> None:
         for id, tx_id, seq, metadata, event in changes:
-            self._out.write(
-                encode_json(
-                    {"id": id, "txId": tx_id, "seq": seq, "metadata": metadata, "event": event}
-                )
-                + b"\n"
-            )
+            line = {"id": id, "txId": tx_id, "seq": seq, "metadata": metadata, "event": event}
+            self._out.write(encode_json(line) + b"\n")
         self._out.flush()
         if self._file is None:
             return
         if stat.S_ISREG(os.fstat(self._out.fileno()).st_mode):
             os.fsync(self._out.fileno())
-        with create_private(
-            unfinished := self._file.with_name(f"{self._file.name}.part"), may_exist=True
-        ) as file:
+        temporary = self._file.with_name(f"{self._file.name}.part")
+        with create_durable(temporary, may_exist=True) as file:
             file.write(f"{position}\n".encode())
-            file.flush()
-            os.fsync(file.fileno())
-        unfinished.replace(self._file)
+        temporary.replace(self._file)
         sync_directory(self._file.parent)

@@ -1,8 +1,6 @@
-"""A graph as tables, for other engines. It needs pyarrow (``docs/architecture/tools.md``).
+"""Partitioned reads and writes of Arrow tables, for Spark, Dask and similar engines. Requires pyarrow.
 
-:mod:`columns` gives properties their Arrow types, and :mod:`selection` reads rows by ranges of ids. On these rest
-``samyama export`` (:mod:`parquet`, :mod:`manifest`, :mod:`loading`) and the :mod:`reader` of partitions. :mod:`spark`
-joins that reader and the :mod:`writer` to Spark.
+:mod:`spark` exposes :class:`TableReader` and :class:`TableWriter` as a Spark data source.
 """
 
 from samyama.tables.filters import Filter

@@ -1,4 +1,4 @@
-"""Translates conditions on columns to Cypher. They mean what they mean in Spark's SQL."""
+"""Translates column predicates to Cypher, with the semantics of Spark SQL."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from typing import Any, NamedTuple
 
 import pyarrow as pa
 
-from samyama.tables.columns import Column
+from samyama._transfer.parquet.columns import Column
 
 __all__ = ["Filter", "condition"]
 
-_ORDERS = ("=", "<", "<=", ">", ">=")
-_OF_STRINGS = ("STARTS WITH", "ENDS WITH", "CONTAINS")
+_COMPARISONS = ("=", "<", "<=", ">", ">=")
+_STRING_OPERATORS = ("STARTS WITH", "ENDS WITH", "CONTAINS")
 _PYTHON_TYPES = {
     pa.int64(): int,
     pa.float64(): float,
@@ -33,7 +33,7 @@ class Filter(NamedTuple):
         operator: ``=``, ``<``, ``<=``, ``>``, ``>=``, ``IN``, ``STARTS WITH``, ``ENDS WITH``, ``CONTAINS`` or
             ``IS NULL``.
         value: A value of the column's type, other than NaN. For ``IN``, a list of such values.
-        is_negated: Whether NOT stands before the condition.
+        is_negated: Whether to negate the condition.
 
     Examples:
         >>> Filter("born", "<", 1900).is_negated
@@ -46,27 +46,34 @@ class Filter(NamedTuple):
     is_negated: bool = False
 
 
-def condition(one: Filter, column: Column, parameter: str) -> str | None:
-    """Return Cypher that finds the filter's value in ``parameter``, or None if Cypher would mean something else."""
-    cell, operator = column.expression, one.operator
+def condition(filter: Filter, column: Column, parameter: str) -> str | None:
+    """Return a predicate that reads the filter's value from ``parameter``, or None if Cypher has no equivalent."""
+    cell, operator = column.expression, filter.operator
     if operator == "IS NULL":
-        return f"({cell}) IS {'NOT NULL' if one.is_negated else 'NULL'}"
-    if operator not in (*_ORDERS, "IN", *(_OF_STRINGS if column.type == pa.string() else ())):
+        return f"({cell}) IS {'NOT NULL' if filter.is_negated else 'NULL'}"
+    if operator not in (
+        *_COMPARISONS,
+        "IN",
+        *(_STRING_OPERATORS if column.type == pa.string() else ()),
+    ):
         return None
-    if operator == "IN" and not (isinstance(one.value, list) and one.value):
+    if operator == "IN" and not (isinstance(filter.value, list) and filter.value):
         return None
-    if not all(_fits(value, column) for value in (one.value if operator == "IN" else [one.value])):
+    if not all(
+        _is_comparable(value, column)
+        for value in (filter.value if operator == "IN" else [filter.value])
+    ):
         return None
     text = f"({cell}) {operator} ${parameter}"
     if column.type == pa.float64() and operator in (">", ">="):
         text = f"{text} OR isNaN({cell})"
-    return f"NOT ({text})" if one.is_negated else text
+    return f"NOT ({text})" if filter.is_negated else text
 
 
-def _fits(value: Any, column: Column) -> bool:
+def _is_comparable(value: Any, column: Column) -> bool:
     if type(value) is not _PYTHON_TYPES.get(column.type):
         return False
     if isinstance(value, dt.datetime):
-        # In Cypher, the same instant in another zone is another value.
+        # In Cypher, the same instant in a different zone is a different value.
         return value.tzinfo is (dt.UTC if column.type.tz else None)
     return not (isinstance(value, float) and math.isnan(value))

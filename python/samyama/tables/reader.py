@@ -1,4 +1,4 @@
-"""Reads a label, a type or a query in partitions, all at one transaction, from any member."""
+"""Reads a label, a type or a partitioned query, all at one transaction, from any member."""
 
 from __future__ import annotations
 
@@ -16,12 +16,14 @@ from samyama._client.address import Address
 from samyama._client.convert.arrow import Batches
 from samyama._client.retry import Backoff, RetryPolicy
 from samyama._client.session import Session, Transaction
+from samyama._transfer.graph_source import LATEST_TRANSACTION
+from samyama._transfer.parquet.columns import Column
+from samyama._transfer.parquet.table import Table
+from samyama._transfer.selection import ALL_IDS, IdRange, Selection
 from samyama.errors import ClientError, TransientError
-from samyama.tables.columns import Column, structural_column
 from samyama.tables.filters import Filter, condition
-from samyama.tables.selection import ALL_IDS, IdRange, Selection, schema_of
 from samyama.tables.server import Server
-from samyama.tables.statements import parameter_names, refuse_use
+from samyama.tables.statements import check_statement
 
 __all__ = ["Partition", "TableReader"]
 
@@ -31,15 +33,15 @@ _BOUNDS = {"first_id", "end_id"}
 _DATABASE_ID = "CALL db.info() YIELD id"
 _READ_SCOPE = "CALL samyama.seesEverything() YIELD readScope"
 #: Another member may still have the database, or a longer history.
-_OF_ONE_MEMBER = ("HistoryNotKept", "DatabaseNotFound")
+_MEMBER_SPECIFIC = ("HistoryNotKept", "DatabaseNotFound")
 
 
 class Partition(NamedTuple):
-    """A part of the rows. :meth:`TableReader.partitions` makes them.
+    """A subset of the rows, returned by :meth:`TableReader.partitions`.
 
     Attributes:
-        number: Decides which member is asked first.
-        ranges: The ranges of ids, each of which is one query.
+        number: Determines which member is tried first.
+        ranges: Id ranges, each read by one query.
 
     Examples:
         >>> Partition(0, []).ranges
@@ -53,20 +55,20 @@ class Partition(NamedTuple):
 class TableReader:
     """A label, a type or a query at one transaction. It holds no connection, so it can be sent to other processes.
 
-    The constructor fixes the transaction, and looks at all values to find the columns.
+    The constructor pins the transaction, and scans all values to infer the schema.
 
     Args:
-        server: Where the database is.
+        server: The connection settings.
         label: Read the nodes with this label.
         type: Read the relationships of this type.
         query: Read the rows of this query. With ``label`` or ``type``, it is run once for each range of their ids, and
-            must keep to the ids from ``$first_id`` up to, but without, ``$end_id``.
+            must restrict itself to ids from ``$first_id`` (inclusive) to ``$end_id`` (exclusive).
         parameters: The other parameters of the query.
-        as_of: The number of the transaction. The default is the latest.
+        as_of: The transaction number. The default is the latest.
 
     Raises:
-        ValueError: The arguments do not fit together, or no column can hold a value.
-        SamyamaError: The server refuses the user, the query or the transaction.
+        ValueError: The arguments conflict, or no column can hold a value.
+        SamyamaError: The server rejects the login, the query or the transaction.
         ConnectionError: No member answers.
 
     Examples:
@@ -88,7 +90,7 @@ class TableReader:
         as_of: int | None = None,
     ) -> None:
         self._server, self._retry = server, RetryPolicy(server.retry_s)
-        #: The entities whose ids are cut into ranges. None for a query that is read at once.
+        #: The entities whose ids are split into ranges. None for a query that is read at once.
         self._entities = _entities(label, type, query, parameters or {})
         self._is_query = query is not None
         self._members, self._database_id, self._scope, latest = self._retry.call(self._locate)
@@ -96,17 +98,16 @@ class TableReader:
         self.as_of: int = latest if as_of is None else as_of
         if query is None:
             assert self._entities is not None, "without a query there is a label or a type"
-            self._selection = self._entities
-            self._columns = self._ask(self._selection.columns)
+            self._table = self._run_step(partial(Table.infer, selection=self._entities))
         else:
-            self._selection, self._columns = self._ask(
+            self._table = self._run_step(
                 lambda transaction: _of_query(transaction, query, parameters or {})
             )
 
     @property
     def schema(self) -> Any:
         """The Arrow schema of the rows."""
-        return schema_of(self._columns)
+        return self._table.schema
 
     def select(self, names: Sequence[str]) -> TableReader:
         """Return a reader of only these columns.
@@ -118,9 +119,9 @@ class TableReader:
             ValueError: There is no such column.
         """
         if not names:
-            raise ValueError("name at least one column")
+            raise ValueError("select at least one column")
         narrower = copy.copy(self)
-        narrower._columns = [self._column(name) for name in names]
+        narrower._table = replace(self._table, columns=[self._column(name) for name in names])
         return narrower
 
     def where(self, filter: Filter) -> TableReader:
@@ -130,48 +131,47 @@ class TableReader:
             filter: The condition.
 
         Raises:
-            ValueError: There is no such column, or the operator and the value do not fit its type.
+            ValueError: There is no such column, or the operator or value is invalid for its type.
         """
-        column, name = self._column(filter.column), f"filter_{len(self._selection.parameters)}_"
+        selection = self._table.selection
+        column, name = self._column(filter.column), f"filter_{len(selection.parameters)}_"
         if (text := condition(filter, column, name)) is None:
-            raise ValueError(f"{filter} does not fit a column of the type {column.type}")
+            raise ValueError(f"{filter} is not valid for a column of type {column.type}")
         narrower = copy.copy(self)
-        narrower._selection = self._selection.where(text, {name: filter.value})
+        narrower._table = Table(selection.where(text, **{name: filter.value}), self._table.columns)
         return narrower
 
     def partitions(self, count: int) -> list[Partition]:
-        """Return partitions of about the same size, which together have each row once.
+        """Return partitions of about the same size, which cover each row exactly once.
 
         Args:
-            count: Their number. There are fewer if there are few rows, but at least one.
+            count: The number of partitions. A small table gets fewer, but at least one.
 
         Raises:
             ValueError: The count is below 1, or above 1 for a query without a label or a type.
         """
         if count < 1:
-            raise ValueError(f"there is at least 1 partition, not {count}")
+            raise ValueError(f"the partition count must be at least 1, got {count}")
         if self._entities is None:
             if count > 1:
                 raise ValueError(
-                    "a query in partitions needs `label` or `type`, and $first_id and $end_id"
+                    "a partitioned query needs `label` or `type`, and $first_id and $end_id"
                 )
             return [Partition(0, [ALL_IDS])]
-        selection, columns = self._selection, self._columns
+        selection, row_bytes = self._table.selection, self._table.row_bytes
         if self._is_query:
             # The sizes of a query's cells are not known before it runs.
-            selection = self._entities
-            columns = [replace(column, size_bytes="64") for column in columns]
-        parts = self._ask(lambda transaction: selection.ranges(transaction, columns, count))
+            selection, row_bytes = self._entities, str(64 * len(self._table.columns))
+        parts = self._run_step(lambda transaction: selection.ranges(transaction, row_bytes, count))
         return [Partition(number, ranges) for number, ranges in enumerate(parts or [[]])]
 
     def batches(self, partition: Partition) -> Iterator[Any]:
-        """Return the rows of a partition as Arrow record batches. If a member fails, another one goes on.
+        """Return the rows of a partition as Arrow record batches. Fails over to another member if necessary.
 
         Args:
             partition: One of :meth:`partitions`.
         """
-        read = partial(self._selection.read, columns=self._columns)
-        steps = [partial(read, ids=ids) for ids in partition.ranges]
+        steps = [partial(self._table.read, ids=ids) for ids in partition.ranges]
         tables = self._results(steps, partition.number)
         return Batches(batch for table in tables for batch in table.to_batches())
 
@@ -184,10 +184,10 @@ class TableReader:
         return pa.Table.from_batches(self.batches(partition), self.schema)
 
     def _column(self, name: str) -> Column:
-        for column in self._columns:
+        for column in self._table.columns:
             if column.name == name:
                 return column
-        raise ValueError(f"there is no column `{name}`; there are {self.schema.names}")
+        raise ValueError(f"unknown column `{name}`; expected one of {self.schema.names}")
 
     @contextmanager
     def _session(self, uri: str | None = None) -> Iterator[Session]:
@@ -199,10 +199,10 @@ class TableReader:
             members = self._server._members(session)
             with session.begin_transaction({"samyama.read": "linearizable"}) as transaction:
                 [scope] = transaction.run(_READ_SCOPE).value()
-                latest = transaction.run("CALL samyama.history.range() YIELD latest").value()[0]
+                latest = transaction.run(LATEST_TRANSACTION).value()[0]
                 return members, transaction.run(_DATABASE_ID).value()[0], scope, latest
 
-    def _ask(self, step: Callable[[Transaction], T]) -> T:
+    def _run_step(self, step: Callable[[Transaction], T]) -> T:
         [result] = self._results([step], 0)
         return result
 
@@ -211,24 +211,26 @@ class TableReader:
     ) -> Generator[T, None, None]:
         """Yield the result of each step once. A step is complete before it is yielded, so it can be repeated.
 
-        The steps share a transaction while that lasts, because a member builds the past anew for each.
+        The steps share a transaction while that lasts, because a member rebuilds the historical view for each.
         """
-        waiting, refusals = deque(steps), set()
+        pending, rejected_by = deque(steps), set()
         backoff = Backoff(self._retry)
-        while waiting:
+        while pending:
             uri, has_advanced = self._members[member % len(self._members)], False
             try:
                 with self._session(uri) as session:
                     transaction = session.begin_transaction({"samyama.as_of": self.as_of})
                     if transaction.run(_DATABASE_ID).value() != [self._database_id]:
-                        raise ValueError("the name now stands for another database; read it anew")
-                    while waiting:
-                        result = waiting[0](transaction)
+                        raise ValueError(
+                            "the name now refers to another database; create a new reader"
+                        )
+                    while pending:
+                        result = pending[0](transaction)
                         if transaction.run(_READ_SCOPE).value() != [self._scope]:
                             raise ValueError(
                                 "the user's privileges have changed; read the table again"
                             )
-                        waiting.popleft()
+                        pending.popleft()
                         has_advanced = True
                         backoff.reset()
                         yield result
@@ -238,9 +240,9 @@ class TableReader:
                 if error.code.endswith(".NotALeader") and Address.parse(self._server.uri).routed:
                     backoff.wait(error)
                     self._members = self._retry.call(self._locate)[0]
-                elif error.code.endswith(_OF_ONE_MEMBER):
-                    refusals.add(uri)
-                    if refusals >= {*self._members}:
+                elif error.code.endswith(_MEMBER_SPECIFIC):
+                    rejected_by.add(uri)
+                    if rejected_by >= {*self._members}:
                         raise
                     backoff.wait(error)
                 elif not has_advanced:
@@ -254,32 +256,32 @@ def _entities(
 ) -> Selection | None:
     """Check the arguments of a reader, and return the nodes or the relationships that they name."""
     if None not in (label, type) or (label, type, query) == (None, None, None):
-        raise ValueError("give one of `label` and `type`, or `query`, or `query` with one of them")
-    if _BOUNDS & parameters.keys() or (parameters and query is None):
-        raise ValueError("`parameters` are those of `query`, other than $first_id and $end_id")
-    if query is not None:
-        refuse_use(query)
-    is_cut = (label, type) != (None, None)
-    if query is not None and _BOUNDS & parameter_names(query) != (_BOUNDS if is_cut else set()):
         raise ValueError(
-            "a query has $first_id and $end_id if, and only if, `label` or `type` says whose ids they are:"
+            "specify one of `label` and `type`, or `query`, or `query` with one of them"
+        )
+    if _BOUNDS & parameters.keys() or (parameters and query is None):
+        raise ValueError("`parameters` requires `query`, and cannot set $first_id or $end_id")
+    is_partitioned = (label, type) != (None, None)
+    if query is not None and _BOUNDS & check_statement(query) != (
+        _BOUNDS if is_partitioned else set()
+    ):
+        raise ValueError(
+            "a query must use $first_id and $end_id if, and only if, `label` or `type` is set:"
             " MATCH (p:Person) WHERE id(p) >= $first_id AND id(p) < $end_id RETURN ..."
         )
     if label is not None:
-        return Selection.of_nodes([label])
+        return Selection.of_nodes(label)
     return None if type is None else Selection.of_relationships(type)
 
 
-def _of_query(
-    transaction: Transaction, query: str, parameters: Mapping[str, Any]
-) -> tuple[Selection, list[Column]]:
-    """Return the rows of a query, and their columns in its order. One that is always null has strings."""
+def _of_query(transaction: Transaction, query: str, parameters: Mapping[str, Any]) -> Table:
+    """Infer a query's columns, in RETURN order. A column that is always null gets the type string."""
     bounds = dict.fromkeys(_BOUNDS, 0)
     keys = transaction.run(f"EXPLAIN {query}", {**parameters, **bounds}).keys()
     selection = Selection.of_query(query, keys, parameters)
-    found = selection.columns(transaction)
+    found = Table.infer(transaction, selection).columns
     columns: list[Column] = []
     for key in keys:
         own = [column for column in found if column.key == key]
-        columns += own or [structural_column(key, "null", pa.string())]
-    return selection, columns
+        columns += own or [Column(key, pa.string(), "null")]
+    return Table(selection, columns)

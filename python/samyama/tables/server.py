@@ -22,11 +22,11 @@ class Server:
         database: The default is the user's home database.
         user: The default is ``SAMYAMA_USER``, or else ``neo4j``.
         password: The default is ``SAMYAMA_PASSWORD`` of the process that connects.
-        ca: The PEM file with the authority of the certificates. The default is ``SAMYAMA_CA``, or the system's.
-        retry_s: For how long a request is repeated while members are down or have no leader.
+        ca: A PEM file of CA certificates. The default is ``SAMYAMA_CA``, or the system's.
+        retry_s: How long to retry while members are down or have no leader.
 
     Raises:
-        ValueError: The URI is wrong, or there is a ``ca`` without TLS.
+        ValueError: The URI is invalid, or there is a ``ca`` without TLS.
 
     Examples:
         >>> Server("neo4j://127.0.0.1:7687", password="secret").database is None

@@ -18,8 +18,8 @@ from samyama.tables.writer import TableWriter
 
 __all__ = ["SamyamaDataSource", "register"]
 
-_OF_SERVER = ("uri", "database", "user", "password", "ca", "retry_s")
-_OF_READS = (
+_SERVER_OPTIONS = ("uri", "database", "user", "password", "ca", "retry_s")
+_READ_OPTIONS = (
     "label",
     "type",
     "query",
@@ -29,7 +29,7 @@ _OF_READS = (
     "columns",
     "push_filters",
 )
-_OF_WRITES = ("statement", "batch_rows", "idempotent")
+_WRITE_OPTIONS = ("statement", "batch_rows", "idempotent")
 _OPERATORS = {
     datasource.EqualTo: "=",
     datasource.LessThan: "<",
@@ -43,7 +43,7 @@ _OPERATORS = {
     datasource.IsNull: "IS NULL",
     datasource.IsNotNull: "IS NULL",
 }
-#: The options that are written as JSON, with their types and what an error calls these.
+#: The options that are written as JSON, with their types and a description for errors.
 _JSON: dict[str, tuple[tuple[type, ...], str]] = {
     **dict.fromkeys(("as_of", "partitions", "batch_rows"), ((int,), "an integer")),
     "retry_s": ((int, float), "a number"),
@@ -54,7 +54,7 @@ _JSON: dict[str, tuple[tuple[type, ...], str]] = {
 
 
 def register(spark: Any) -> None:
-    """Make ``format("samyama")`` known to a session, and allow the option ``push_filters`` in it.
+    """Register ``format("samyama")`` with a Spark session, and enable filter pushdown for ``push_filters``.
 
     Args:
         spark: The ``SparkSession``.
@@ -64,20 +64,22 @@ def register(spark: Any) -> None:
 
 
 class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
-    """Spark makes one for each ``load()`` and ``save()``. All actions on a data frame see the same transaction."""
+    """Spark creates one for each ``load()`` and ``save()``. All actions on a data frame see the same transaction."""
 
     def __init__(self, options: Mapping[str, str]) -> None:
         super().__init__(options)
         is_write = "statement" in options
-        given = _parsed(options, _OF_WRITES if is_write else _OF_READS)
-        self._server = Server(**{name: given.pop(name) for name in _OF_SERVER if name in given})
-        self._given = given
+        arguments = _parsed(options, _WRITE_OPTIONS if is_write else _READ_OPTIONS)
+        self._server = Server(
+            **{name: arguments.pop(name) for name in _SERVER_OPTIONS if name in arguments}
+        )
+        self._arguments = arguments
         self._table: TableReader | None = None
         if not is_write:
-            self._partitions = given.pop("partitions", 1)
-            self._kind = _FilteringReader if given.pop("push_filters", False) else _Reader
-            columns = given.pop("columns", None)
-            table = TableReader(self._server, **given)
+            self._partitions = arguments.pop("partitions", 1)
+            self._kind = _FilteringReader if arguments.pop("push_filters", False) else _Reader
+            columns = arguments.pop("columns", None)
+            table = TableReader(self._server, **arguments)
             self._table = table if columns is None else table.select(columns)
 
     @classmethod
@@ -88,18 +90,22 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
         return from_arrow_schema(self._reader().schema, prefer_timestamp_ntz=True)
 
     def reader(self, schema: Any) -> _Reader:
-        """A schema that the user gives selects columns. It cannot change their types."""
+        """A user-supplied schema selects columns. It cannot change their types."""
         found = self.schema()
         table = self._reader().select(schema.names)
-        for one in schema:
-            if (own := found[one.name].dataType.simpleString()) != one.dataType.simpleString():
-                raise ValueError(f"the column `{one.name}` is a {own}: read it so, and cast it")
+        for field in schema:
+            if (
+                actual := found[field.name].dataType.simpleString()
+            ) != field.dataType.simpleString():
+                raise ValueError(
+                    f"column `{field.name}` has type {actual}: read it as that type, then cast it"
+                )
         return self._kind(table, self._partitions, to_arrow_schema(schema, timezone="UTC"))
 
     def writer(self, schema: Any, overwrite: bool) -> _Writer:  # noqa: ARG002
         if overwrite or self._table is not None:
             raise ValueError('a write needs mode("append") and the option `statement`')
-        return _Writer(TableWriter(self._server, **self._given))
+        return _Writer(TableWriter(self._server, **self._arguments))
 
     def _reader(self) -> TableReader:
         if self._table is None:
@@ -107,22 +113,22 @@ class SamyamaDataSource(datasource.DataSource):  # type: ignore[misc]
         return self._table
 
 
-def _parsed(options: Mapping[str, str], own: tuple[str, ...]) -> dict[str, Any]:
-    given: dict[str, Any] = dict(options)
-    if unknown := given.keys() - {*_OF_SERVER, *own}:
+def _parsed(options: Mapping[str, str], allowed: tuple[str, ...]) -> dict[str, Any]:
+    arguments: dict[str, Any] = dict(options)
+    if unknown := arguments.keys() - {*_SERVER_OPTIONS, *allowed}:
         raise ValueError(
-            f"there is no option `{min(unknown)}` here. All have {', '.join(_OF_SERVER)};"
-            f" reads have {', '.join(_OF_READS)}; writes have {', '.join(_OF_WRITES)}"
+            f"unsupported option `{min(unknown)}`. Common options: {', '.join(_SERVER_OPTIONS)};"
+            f" for reads: {', '.join(_READ_OPTIONS)}; for writes: {', '.join(_WRITE_OPTIONS)}"
         )
-    if "uri" not in given:
+    if "uri" not in arguments:
         raise ValueError("the option `uri` is missing, for example neo4j://127.0.0.1:7687")
-    for name in given.keys() & _JSON.keys():
-        types, words = _JSON[name]
+    for name in arguments.keys() & _JSON.keys():
+        types, expected = _JSON[name]
         with suppress(ValueError):
-            given[name] = json.loads(given[name])
-        if type(given[name]) not in types:
-            raise ValueError(f"the option `{name}` is {words}, not `{options[name]}`")
-    return given
+            arguments[name] = json.loads(arguments[name])
+        if type(arguments[name]) not in types:
+            raise ValueError(f"option `{name}`: expected {expected}, got `{options[name]}`")
+    return arguments
 
 
 class _Reader(datasource.DataSourceReader):  # type: ignore[misc]
@@ -130,7 +136,10 @@ class _Reader(datasource.DataSourceReader):  # type: ignore[misc]
         self._table, self._partitions, self._schema = table, partitions, schema
 
     def partitions(self) -> list[Any]:
-        return [datasource.InputPartition(one) for one in self._table.partitions(self._partitions)]
+        return [
+            datasource.InputPartition(partition)
+            for partition in self._table.partitions(self._partitions)
+        ]
 
     def read(self, partition: Any) -> Iterator[Any]:
         return (batch.cast(self._schema) for batch in self._table.batches(partition.value))
@@ -139,14 +148,14 @@ class _Reader(datasource.DataSourceReader):  # type: ignore[misc]
 class _FilteringReader(_Reader):
     """Spark 4.3 keeps one reader for all uses of a loaded frame, with the filters that were pushed last.
 
-    A later use without these filters then lacks rows, and no source can notice that. So users must ask for this reader.
+    A later use without those filters silently loses rows, and a source cannot detect it, so pushdown is opt-in.
     """
 
     def pushFilters(self, filters: list[Any]) -> Iterable[Any]:
         """Return the filters that are left to Spark."""
-        for one in filters:
-            is_negated = isinstance(one, datasource.Not)
-            inner = one.child if is_negated else one
+        for pushed in filters:
+            is_negated = isinstance(pushed, datasource.Not)
+            inner = pushed.child if is_negated else pushed
             if type(inner) in _OPERATORS and len(inner.attribute) == 1:
                 value: Any = getattr(inner, "value", None)
                 value = list(value) if isinstance(inner, datasource.In) else value
@@ -155,7 +164,7 @@ class _FilteringReader(_Reader):
                 with suppress(ValueError):
                     self._table = self._table.where(filter)
                     continue
-            yield one
+            yield pushed
 
 
 class _Writer(datasource.DataSourceArrowWriter):  # type: ignore[misc]

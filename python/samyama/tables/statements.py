@@ -1,4 +1,4 @@
-"""Checks the statements that users give to a reader or a writer."""
+"""Validates the statements passed to a reader or a writer."""
 
 from __future__ import annotations
 
@@ -6,29 +6,20 @@ from samyama._cypher import CypherError, ast
 from samyama._cypher.parser import parse
 from samyama._cypher.tree import walk
 
-__all__ = ["parameter_names", "refuse_use"]
+__all__ = ["check_statement"]
 
 
-def parameter_names(text: str) -> set[str]:
-    """Return the names of the parameters. Raises: ValueError: the text is not a statement.
+def check_statement(text: str, *, allows_use: bool = False) -> set[str]:
+    """Return the names of a statement's parameters. Raises: ValueError: it is invalid.
 
-    >>> parameter_names("RETURN $a, '$b'")
+    >>> check_statement("RETURN $a, '$b'")
     {'a'}
     """
-    return {node.name for node in walk(_parsed(text)) if isinstance(node, ast.Parameter)}
-
-
-def refuse_use(text: str) -> None:
-    """Raise ValueError if the statement chooses a database.
-
-    A reader's transaction number and a writer's first key say nothing of any database but the session's.
-    """
-    if any(isinstance(node, ast.Use) for node in walk(_parsed(text))):
-        raise ValueError("the statement has USE; name the database in the options instead")
-
-
-def _parsed(text: str) -> ast.Statement:
     try:
-        return parse(text)
+        nodes = list(walk(parse(text)))
     except CypherError as error:
         raise ValueError(str(error)) from None
+    # A reader's transaction number and a writer's sentinel key are valid only in the session's database.
+    if not allows_use and any(isinstance(node, ast.Use) for node in nodes):
+        raise ValueError("USE is not supported here; set the `database` option instead")
+    return {node.name for node in nodes if isinstance(node, ast.Parameter)}

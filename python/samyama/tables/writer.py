@@ -1,14 +1,14 @@
-"""Writes partitions in batches, so that a partition which is written again takes effect once.
+"""Writes partitions in batches, exactly once even if a task is retried.
 
-Each batch has an idempotency key made of the job, the partition and the batch's number. The database compares the
-parameters of a repeated key, so a partition that comes again with other rows, or in another order, is refused.
+Each batch has an idempotency key made of the job, partition and batch number. The database compares the parameters
+of a repeated key, so a retry with different rows, or a different order, is rejected.
 
-A task whose input fails in Spark sees an ordinary end, so a later attempt may have more rows. Therefore only full
-batches are written. The key of a batch that is not full gets an empty write, which says that the batch is halved, and
-each half is treated in the same way. Every attempt then cuts the rows at the same places.
+A Spark task whose input fails sees a normal end of input, so a retry may have more rows. Therefore only full batches
+are written. A partial batch records a no-op under its key, marking it as split, and each half is handled
+recursively. Every attempt then splits the rows at the same positions.
 
-The database forgets its oldest keys first. The job therefore begins by storing a random answer under a key of its own.
-As long as that answer comes back, no key of the job has been forgotten. It is asked for around every batch.
+The database evicts its oldest keys first, so the job starts by storing a random result under a sentinel key. While
+that result is returned, none of the job's keys has been evicted. It is checked before and after every batch.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from samyama._client.address import Address
 from samyama._client.session import Query, Session
 from samyama.errors import ClientError
 from samyama.tables.server import Server
-from samyama.tables.statements import parameter_names, refuse_use
+from samyama.tables.statements import check_statement
 
 __all__ = ["TableWriter"]
 
@@ -32,28 +32,26 @@ T = TypeVar("T")
 
 BATCH_ROWS = 5_000
 _KEY = "samyama.idempotency_key"
-#: A read would not use up its key, so this is a write that changes nothing.
-_NOTHING = "FOREACH (never IN [] | CREATE ()) RETURN randomUUID()"
-_WAY_OUT = (
-    "use a statement that does no harm when it is repeated (MERGE), and say so with `idempotent`"
-)
+#: A read would not record its key, so this is a write that changes nothing.
+_NO_OP = "FOREACH (never IN [] | CREATE ()) RETURN randomUUID()"
+_IDEMPOTENT_HINT = "use an idempotent statement (MERGE) and set `idempotent`"
 
 
 class TableWriter:
-    """One job that writes rows. It holds no connection, so it can be sent to other processes.
+    """A write job. It holds no connection, so it can be sent to other processes.
 
-    Each batch is a transaction of its own. If the job fails, the batches that were committed stay.
+    Each batch is a separate transaction. If the job fails, committed batches are not rolled back.
 
     Args:
-        server: Where the database is.
-        statement: It gets each batch as the list of maps ``$rows``.
-        batch_rows: The rows in one transaction.
-        idempotent: Whether the statement does no harm when it is repeated. It then gets no idempotency keys.
+        server: The connection settings.
+        statement: Receives each batch as ``$rows``, a list of maps.
+        batch_rows: The number of rows per transaction.
+        idempotent: Whether the statement is safe to repeat. If so, no idempotency keys are used.
 
     Raises:
-        ValueError: The statement returns rows, has other parameters than ``$rows``, or has ``USE`` and is not
+        ValueError: The statement returns rows, has parameters other than ``$rows``, or has ``USE`` and is not
             idempotent; or ``batch_rows`` is below 1.
-        SamyamaError: The server refuses the user or the statement.
+        SamyamaError: The server rejects the login or the statement.
         ConnectionError: No member answers.
 
     Examples:
@@ -71,40 +69,38 @@ class TableWriter:
         batch_rows: int = BATCH_ROWS,
         idempotent: bool = False,
     ) -> None:
-        if parameter_names(statement) != {"rows"}:
-            raise ValueError("the statement has the one parameter $rows: UNWIND $rows AS row ...")
-        if not idempotent:
-            refuse_use(statement)
+        if check_statement(statement, allows_use=idempotent) != {"rows"}:
+            raise ValueError(
+                "the statement must have exactly one parameter, $rows: UNWIND $rows AS row ..."
+            )
         if batch_rows < 1:
-            raise ValueError(f"`batch_rows` is at least 1, not {batch_rows}")
+            raise ValueError(f"`batch_rows` must be at least 1, got {batch_rows}")
         self._server, self._statement, self._batch_rows = server, statement, batch_rows
         self._job = None if idempotent else f"tables {uuid.uuid4()}"
         with _Connection(server, (server.uri,)) as connection:
             if connection.columns(statement):
-                # The database keeps only small answers with a key, so a repeated batch could fail.
-                raise ValueError(
-                    "nobody would read the rows of the statement: leave out its RETURN"
-                )
+                # The database stores only small results with a key, so a repeated batch could fail.
+                raise ValueError("the statement must not return rows: remove its RETURN clause")
             self._members = connection.members()
-            self._answer = self._job and connection.run(_NOTHING, self._job)
+            self._sentinel = self._job and connection.run(_NO_OP, self._job)
 
     def write(self, partition: int, batches: Iterable[Any]) -> int:
-        """Write one partition, or what is missing of it.
+        """Write one partition, skipping the rows that an earlier attempt committed.
 
         Args:
-            partition: Its number, which no other partition of the job has.
-            batches: Its rows, as Arrow record batches of any sizes. They must begin with those of each earlier attempt.
+            partition: The partition number, unique within the job.
+            batches: Arrow record batches of any size. The rows of every earlier attempt must be a prefix.
 
         Returns:
-            The number of its rows.
+            The number of rows in the partition.
 
         Raises:
-            ValueError: An earlier attempt had other rows, or the database no longer knows what was written.
+            ValueError: An earlier attempt had different rows, or the job's idempotency keys were evicted.
             SamyamaError: The statement fails.
         """
         count = 0
         with _Connection(self._server, self._members) as connection:
-            for number, rows in enumerate(_cut(batches, self._batch_rows)):
+            for number, rows in enumerate(_rebatch(batches, self._batch_rows)):
                 self._require_keys(connection)
                 if self._job:
                     self._put(connection, f"{partition} {number} ", rows, self._batch_rows)
@@ -114,29 +110,29 @@ class TableWriter:
             self._require_keys(connection)
         return count
 
-    def _put(self, connection: _Connection, place: str, rows: Any, rows_max: int) -> None:
-        """Write the rows of a batch, or of a half of one, which has room for ``rows_max``."""
-        key = f"{self._job} {place}"
+    def _put(self, connection: _Connection, position: str, rows: Any, rows_max: int) -> None:
+        """Write a batch, or part of a split batch, whose capacity is ``rows_max``."""
+        key = f"{self._job} {position}"
         if len(rows) == rows_max and connection.offer(self._statement, key, rows=rows):
             return
-        if not (halved := connection.offer(_NOTHING, key)):
+        if not (halved := connection.offer(_NO_OP, key)):
             raise ValueError(
-                f"partition {place.split()[0]} has other rows than in an earlier attempt, so it is only written in"
-                f" part. Sort each partition, or {_WAY_OUT}"
+                f"partition {position.split()[0]} differs from an earlier attempt, so it was written only in"
+                f" part. Sort each partition, or {_IDEMPOTENT_HINT}"
             )
-        # Without rows, the search only goes on to where an earlier attempt may have written some.
+        # With no rows left, descend only where an earlier attempt may have written some.
         if len(rows) or halved == "repeated":
             half = (rows_max + 1) // 2
-            self._put(connection, f"{place}0", rows.slice(0, half), half)
+            self._put(connection, f"{position}0", rows.slice(0, half), half)
             if half <= len(rows) and half < rows_max:
-                self._put(connection, f"{place}1", rows.slice(half), rows_max - half)
+                self._put(connection, f"{position}1", rows.slice(half), rows_max - half)
 
     def _require_keys(self, connection: _Connection) -> None:
-        if self._job and connection.run(_NOTHING, self._job) != self._answer:
+        if self._job and connection.run(_NO_OP, self._job) != self._sentinel:
             raise ValueError(
-                "the database does not remember the idempotency keys of this job, so a repeated task could write rows"
+                "the database no longer has the idempotency keys of this job, so a retried task could write rows"
                 f" twice, and may have done so in its last batch. The user must be allowed to write. Write less in one"
-                f" job, or {_WAY_OUT}"
+                f" job, or {_IDEMPOTENT_HINT}"
             )
 
 
@@ -160,7 +156,7 @@ class _Connection(ExitStack):
         return self._retried(lambda session: session.run(f"EXPLAIN {text}", rows=[]).keys())
 
     def offer(self, text: str, key: str, **parameters: Any) -> Literal["new", "repeated"] | None:
-        """Run a statement under a key. Return None if the key stands for something else."""
+        """Run a statement under a key. Return None if the key was used for a different request."""
         query = Query(text, {_KEY: key})
         try:
             summary = self._retried(lambda session: session.run(query, parameters).consume())
@@ -178,16 +174,16 @@ class _Connection(ExitStack):
             return self._client._retry.call(lambda: work(session), idempotent=True)
 
 
-def _cut(batches: Iterable[Any], rows: int) -> Iterator[Any]:
-    """Yield tables of exactly so many rows, wherever the given batches end, and then the rest, which may be empty."""
-    waiting: list[Any] = []
+def _rebatch(batches: Iterable[Any], rows: int) -> Iterator[Any]:
+    """Yield tables of exactly ``rows`` rows, then the remainder, which may be empty."""
+    pending: list[Any] = []
     count = 0
     for batch in batches:
-        waiting.append(batch)
+        pending.append(batch)
         count += len(batch)
         while count >= rows:
-            table = pa.Table.from_batches(waiting)
+            table = pa.Table.from_batches(pending)
             yield table.slice(0, rows)
-            waiting, count = table.slice(rows).to_batches(), count - rows
+            pending, count = table.slice(rows).to_batches(), count - rows
     # A slice of a table without columns would have as many rows as were asked for.
-    yield pa.Table.from_batches(waiting) if count else pa.table({"nothing": []})
+    yield pa.Table.from_batches(pending) if count else pa.table({"nothing": []})

@@ -27,9 +27,9 @@ import samyama
 from samyama._client.admin import Admin
 from samyama._client.login import PASSWORD_VARIABLE, USER_VARIABLE
 from samyama._ops.cluster.seeding import Unfinished
-from samyama._transfer.backup import BackupDamaged
 from samyama._transfer.backup.cluster import BackupDirectory, Restore, create_backup
 from samyama._transfer.backup.cluster.graphs import check_checksums
+from samyama._transfer.errors import BackupDamaged
 from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -183,7 +183,7 @@ def test_a_restore_goes_on_after_an_interruption_and_replaces_nothing(
                 Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
             ask(node, undo)
         for step in ("films: ", "users"):
-            with pytest.raises(Unfinished, match="The same command goes on"):
+            with pytest.raises(Unfinished, match="Run the same command again"):
                 Restore(
                     saved, samyama.connect(cluster.uri), interrupt_at(step), 120
                 ).whole_cluster()
@@ -320,13 +320,13 @@ def test_each_missing_or_damaged_file_is_named(
         name for name in ("films", "neo4j", "old.books", "system") if f"{name}.graph" in done.stderr
     ]
     assert (done.returncode, named) == (1, ["films", "neo4j", "old.books"])
-    with pytest.raises(BackupDamaged, match=r"neo4j\.graph differs"):
+    with pytest.raises(BackupDamaged, match=r"neo4j\.graph does not match"):
         Restore(BackupDirectory(copy), samyama.connect(source.uri), print, 120).database(
             "neo4j", "other"
         )
     manifest = copy / "MANIFEST"
     manifest.write_text(manifest.read_text().replace('"nodes": 3', '"nodes": 4'))
-    with pytest.raises(BackupDamaged, match="checksum is wrong"):
+    with pytest.raises(BackupDamaged, match="checksum mismatch"):
         BackupDirectory(copy)
 
 

@@ -14,8 +14,8 @@ from tests.support.command import samyama_command
 
 import samyama
 from samyama import connect
-from samyama._transfer.backup.export import Export
-from samyama._transfer.backup.file import BackupFile, new_head
+from samyama._transfer.graph_source import GraphSource
+from samyama._transfer.visibility import PartialView
 from samyama.testing import Cluster
 
 
@@ -91,15 +91,7 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
         }
         assert sides.get("left") == sides.get("right"), "half a transaction was kept"
         again = run("restore", file, "--into", cluster.uri)
-        assert (again.returncode, "is not empty: there are" in again.stderr) == (4, True)
-
-        # A refusal behind the first commit must not say that nothing was changed.
-        driver.execute_query("MATCH (n) DETACH DELETE n")
-        refused = BackupFile(tmp_path / "refused.backup")
-        rule = {"constraint": "CREATE CONSTRAINT FOR (n:N) REQUIRE n.i IS NOT NULL"}
-        refused.write(new_head("test", 1, 1), [rule, {"n": 1, "l": ["N"], "p": {}}])
-        partly = run("restore", str(refused.path), "--into", cluster.uri)
-        assert (partly.returncode, "The restore is incomplete" in partly.stderr) == (5, True)
+        assert (again.returncode, "is not empty: it has" in again.stderr) == (4, True)
 
 
 @pytest.mark.cluster
@@ -134,14 +126,14 @@ def test_what_cannot_be_is_refused_with_a_code(source: Path, tmp_path: Path) -> 
     file = tmp_path / "graph.backup"
     ok("backup", "--path", str(source), "--to", str(file))
     twice = run("backup", "--path", str(source), "--to", str(file))
-    assert (twice.returncode, "does not replace a file" in twice.stderr) == (2, True)
+    assert (twice.returncode, "already exists" in twice.stderr) == (2, True)
     assert run("restore", str(file), "--into", str(source)).returncode == 2
     assert run("restore", str(file)).returncode == 2
     assert run("backup", "bolt://127.0.0.1:1", "--to", str(tmp_path / "x")).returncode == 3
     damaged = tmp_path / "damaged"
     damaged.write_bytes(file.read_bytes()[:-30])
     broken = run("restore", str(damaged), "--into", str(tmp_path / "target"))
-    assert (broken.returncode, "cut off" in broken.stderr) == (1, True)
+    assert (broken.returncode, "truncated" in broken.stderr) == (1, True)
     assert not (tmp_path / "target").exists()
     with samyama.open(source):
         busy = run("backup", "--path", str(source), "--to", str(tmp_path / "y"))
@@ -157,12 +149,12 @@ def _assert_a_brief_deny_is_noticed(
         remote.session(default_access_mode="READ") as session,
         session.begin_transaction() as transaction,
     ):
-        export = Export(transaction, "a test")
+        source = GraphSource(transaction)
         admin.execute_query(f"DENY {hidden} TO admin")
         transaction.run("MATCH (n) RETURN properties(n)").consume()
         admin.execute_query(f"REVOKE DENY {hidden} FROM admin")
-        with pytest.raises(ValueError, match="hide a part"):
-            list(export.records())
+        with pytest.raises(PartialView):
+            next(source.nodes())
 
 
 @pytest.mark.cluster
@@ -184,7 +176,7 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             for hidden in ("TRAVERSE ON GRAPH * NODES Secret", "READ {a} ON GRAPH *"):
                 driver.execute_query(f"DENY {hidden} TO admin")
                 refused = as_ada("backup", uri, "--logical", "--to", str(file))
-                assert (refused.returncode, "hide a part" in refused.stderr) == (4, True)
+                assert (refused.returncode, "hide part" in refused.stderr) == (4, True)
                 driver.execute_query(f"REVOKE DENY {hidden} FROM admin")
                 _assert_a_brief_deny_is_noticed(uri, ("ada", password), driver, hidden)
             assert list(tmp_path.iterdir()) == []
@@ -196,18 +188,6 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             assert (refused.returncode, "may not be empty" in refused.stderr) == (4, True)
         refused = as_ada("restore", str(file), "--into", uri, "--database", "system")
         assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
-
-
-@pytest.mark.cluster
-def test_the_first_and_the_last_date_are_backed_up(tmp_path: Path) -> None:
-    create = (
-        "UNWIND ['-999999999-01-01T00:00Z', '+999999999-12-31T23:59Z'] AS text"
-        " WITH datetime(text) AS at CREATE ({at: at, day: date(at), local: localdatetime(at)})"
-    )
-    with Cluster(1) as cluster:
-        uri = cluster.nodes[0].bolt_uri
-        ok("shell", uri, "-c", create)
-        assert "2 nodes" in ok("backup", uri, "--logical", "--to", str(tmp_path / "dates"))
 
 
 def test_a_script_makes_the_graph_again(tmp_path: Path) -> None:

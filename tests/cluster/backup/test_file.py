@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import gzip
-import io
 import json
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -13,10 +11,12 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from tests.embedded.api.test_literals import PLAIN
+from tests.support.transfer import write_backup
 
-from samyama._transfer.backup import BackupDamaged, BackupFile, Contents
-from samyama._transfer.backup.file import Head, new_head, write_lines
+from samyama._transfer.backup.logical import BackupSink, BackupSource, Header
 from samyama._transfer.backup.values import decode, encode
+from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.pipeline import Counts
 
 RECORDS: list[dict[str, Any]] = [
     {"index": "CREATE INDEX i FOR (n:A) ON (n.x)"},
@@ -46,90 +46,94 @@ def test_what_is_no_value_is_refused(wrong: Any) -> None:
         decode(wrong)
 
 
+def copy(source: Path, target: Path, program: str = "test", progress: Any = print) -> Counts:
+    header = Header(created="", program=program, index=7, term=2)
+    return BackupSink(target, header).write(BackupSource(source), progress)
+
+
 @pytest.fixture
-def written(tmp_path: Path) -> BackupFile:
-    file = BackupFile(tmp_path / "graph.backup")
-    contents = file.write(new_head("test", 7, 2), RECORDS)
-    assert contents == Contents(schema=1, nodes=2, relationships=1)
-    return file
+def written(tmp_path: Path) -> Path:
+    original = write_backup(tmp_path / "original", RECORDS)
+    assert copy(original, tmp_path / "graph.backup") == Counts(schema=1, nodes=2, relationships=1)
+    original.unlink()
+    return tmp_path / "graph.backup"
 
 
-def test_what_is_written_is_read(written: BackupFile) -> None:
-    head, contents = written.check()
-    assert (head.index, head.term, head.program) == (7, 2, "test")
-    assert contents == Contents(schema=1, nodes=2, relationships=1)
-    assert list(written.read()) == RECORDS
+def test_what_is_written_is_read(written: Path) -> None:
+    backup = BackupSource(written)
+    assert backup.header == Header(created="", program="test", index=7, term=2)
+    assert backup.counts == Counts(schema=1, nodes=2, relationships=1)
+    lines = gzip.decompress(written.read_bytes()).splitlines()
+    assert repr([json.loads(line) for line in lines[1:-1]]) == repr(RECORDS)
 
 
-def test_a_file_is_never_replaced_and_nothing_is_left_of_a_failure(written: BackupFile) -> None:
+def test_a_file_is_never_replaced_and_nothing_is_left_of_a_failure(written: Path) -> None:
     with pytest.raises(FileExistsError):
-        written.write(new_head("test", 1, 1), [])
+        copy(written, written)
 
-    def broken() -> Any:
-        yield RECORDS[0]
+    def fail(_: str) -> None:
         raise OSError("the source is gone")
 
-    other = BackupFile(written.path.with_name("other.backup"))
     with pytest.raises(OSError, match="the source is gone"):
-        other.write(new_head("test", 1, 1), broken())
-    assert [path.name for path in written.path.parent.iterdir()] == ["graph.backup"]
+        copy(written, written.with_name("other.backup"), progress=fail)
+    assert list(written.parent.iterdir()) == [written]
 
 
-def test_a_file_cut_at_any_byte_is_refused(written: BackupFile) -> None:
-    whole = written.path.read_bytes()
-    cut = BackupFile(written.path.with_name("cut"))
+def test_a_file_cut_at_any_byte_is_refused(written: Path) -> None:
+    whole = written.read_bytes()
     for length in range(len(whole)):
-        cut.path.write_bytes(whole[:length])
+        written.write_bytes(whole[:length])
         with pytest.raises(BackupDamaged):
-            cut.check()
+            BackupSource(written)
 
 
-def test_a_flipped_bit_anywhere_in_the_lines_is_refused(written: BackupFile) -> None:
-    plain = gzip.decompress(written.path.read_bytes())
-    flipped = BackupFile(written.path.with_name("flipped"))
-    for place in range(len(plain)):
+def test_a_flipped_bit_anywhere_in_the_lines_is_refused(written: Path) -> None:
+    plain = gzip.decompress(written.read_bytes())
+    for offset in range(len(plain)):
         changed = bytearray(plain)
-        changed[place] ^= 1
-        # Packed again, so that only our own checks stand in the way.
-        flipped.path.write_bytes(gzip.compress(bytes(changed), 1))
+        changed[offset] ^= 1
+        # Recompress, so that gzip's CRC does not catch it first.
+        written.write_bytes(gzip.compress(bytes(changed), 1))
         with pytest.raises(BackupDamaged):
-            flipped.check()
+            BackupSource(written)
 
 
-def test_a_flipped_bit_of_the_compressed_file_is_refused_or_harmless(written: BackupFile) -> None:
-    whole = written.path.read_bytes()
-    flipped = BackupFile(written.path.with_name("flipped"))
-    for place in range(len(whole)):
+def test_a_flipped_bit_of_the_compressed_file_is_refused_or_harmless(written: Path) -> None:
+    whole = written.read_bytes()
+    for offset in range(len(whole)):
         changed = bytearray(whole)
-        changed[place] ^= 0x10
-        flipped.path.write_bytes(bytes(changed))
+        changed[offset] ^= 0x10
+        written.write_bytes(changed)
         try:
-            flipped.check()
+            BackupSource(written)
         except BackupDamaged:
             continue
-        assert list(flipped.read()) == RECORDS, "gzip's head holds bytes that mean nothing"
+        assert gzip.decompress(changed) == gzip.decompress(whole), "gzip's header has unused bytes"
 
 
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        (b"", "no backup"),
-        (b"hello\n", "no backup"),
+        (b"", "not a backup"),
+        (b"hello\n", "not a backup"),
         (
             b'{"samyama_backup": 9, "created": "", "program": ""}\n',
-            "format 9; this program reads 1",
+            "format version 9 (expected 1)",
         ),
-        (b'{"samyama_backup": 1, "created": "", "program": ""}\n', "the end is missing"),
-        (b'{"samyama_backup": 1, "created": "", "program": ""}\n[1]\n', "line 2: no record"),
+        (b'{"samyama_backup": 1, "created": "", "program": ""}\n', "missing trailer"),
+        (
+            b'{"samyama_backup": 1, "created": "", "program": ""}\n[1]\n',
+            "line 2: Expected `object`",
+        ),
     ],
 )
 def test_what_is_no_backup_is_named(tmp_path: Path, text: bytes, said: str) -> None:
-    file = BackupFile(tmp_path / "f")
-    file.path.write_bytes(gzip.compress(text))
+    file = tmp_path / "f"
+    file.write_bytes(gzip.compress(text))
     with pytest.raises(BackupDamaged) as caught:
-        file.check()
+        BackupSource(file)
     assert said in str(caught.value)
-    assert str(file.path) in str(caught.value)
+    assert str(file) in str(caught.value)
 
 
 @pytest.mark.parametrize(
@@ -148,29 +152,20 @@ def test_what_is_no_backup_is_named(tmp_path: Path, text: bytes, said: str) -> N
     ],
 )
 def test_a_file_with_anything_but_data_is_refused(tmp_path: Path, record: dict[str, Any]) -> None:
-    file = BackupFile(tmp_path / "f")
-    file.write(new_head("test", 1, 1), [*RECORDS, record])
-    with pytest.raises(BackupDamaged, match="line 6: "):
-        file.check()
+    file = write_backup(tmp_path / "f", [*RECORDS[:3], record])
+    with pytest.raises(BackupDamaged, match="line 5: "):
+        BackupSource(file)
 
 
-def test_something_behind_the_end_is_refused(tmp_path: Path) -> None:
-    out = io.BytesIO()
-    write_lines(out.write, new_head("test", 1, 1), RECORDS)
-    file = BackupFile(tmp_path / "f")
-    file.path.write_bytes(gzip.compress(out.getvalue() + b"{}\n"))
-    with pytest.raises(BackupDamaged, match="something follows the end"):
-        file.check()
+def test_something_behind_the_end_is_refused(written: Path) -> None:
+    written.write_bytes(gzip.compress(gzip.decompress(written.read_bytes()) + b"{}\n"))
+    with pytest.raises(BackupDamaged, match="data after the trailer"):
+        BackupSource(written)
 
 
-def test_of_two_backups_to_one_path_the_one_that_ends_first_stays(tmp_path: Path) -> None:
-    file = BackupFile(tmp_path / "graph")
-
-    def records() -> Iterator[dict[str, Any]]:
-        yield RECORDS[1]
-        file.write(Head(created="", program="first"), RECORDS)
-
+def test_of_two_backups_to_one_path_the_one_that_ends_first_stays(written: Path) -> None:
+    target = written.with_name("target")
     with pytest.raises(FileExistsError):
-        file.write(Head(created="", program="second"), records())
-    assert file.check()[0].program == "first"
-    assert list(tmp_path.iterdir()) == [file.path]
+        copy(written, target, "second", lambda _: target.exists() or copy(written, target, "first"))
+    assert BackupSource(target).header.program == "first"
+    assert set(written.parent.iterdir()) == {written, target}

@@ -21,8 +21,8 @@ from hypothesis import strategies as st
 import samyama
 from samyama._cli import main
 from samyama._ops.inspect import open_snapshot
+from samyama._transfer.errors import BadInput
 from samyama._transfer.importer import files, quotes
-from samyama._transfer.importer.header import BadInput
 
 
 @pytest.fixture(autouse=True)
@@ -190,7 +190,7 @@ def test_bad_rows_are_listed_and_only_left_out_if_that_is_allowed(
     assert "Rejected rows: 8" in run(f"{arguments} 7", 1, n=nodes, r=links)
     run(f"{arguments} 8")
     assert rejects() == [
-        ("n.csv", 3, "it has 1 fields, and the header has 3; --short-rows allows that"),
+        ("n.csv", 3, "expected 3 fields, got 1; --short-rows allows that"),
         ("n.csv", 4, "id:ID: an earlier node has the id 'a'"),
         ("n.csv", 5, "age:int: 'old' is not an integer of 64 bits"),
         ("n.csv", 6, "id:ID: the id is missing"),
@@ -311,33 +311,37 @@ def test_values_that_no_property_can_have_are_rejected() -> None:
     ("arguments", "text", "message"),
     [
         ("--nodes absent.csv", "", "no such regular file"),
-        ("--nodes f.csv", "", "must be the header"),
-        ("--nodes f.csv", "a:number\n", "no type `number`"),
+        ("--nodes f.csv", "", "expected a header"),
+        ("--nodes f.csv", "a:number\n", "unknown type `number`"),
         ("--nodes f.csv", "a,a:int\n", "more than once"),
         ("--nodes f.csv", "a:ID(A),b:ID(B)\n", "must name one ID space"),
         ("--relationships R=f.csv", ":START_ID,:START_ID,:END_ID\n", "has 2 columns"),
         ("--nodes f.csv", "a:vector{coordinateType:float,dimensions:2}\n", "in quotes"),
-        ("--nodes f.csv", "a:vector{dimensions:2}\n", "types of coordinates"),
+        ("--nodes f.csv", "a:vector{dimensions:2}\n", "coordinateType is one of"),
         ("--nodes f.csv --trim-strings", 'a,b\n1, "x"\n', "spaces before its quote"),
         ("--nodes f.csv", "a:ID;b:int\n", "--delimiter"),
         ("--nodes f.csv", 'a,b\n1,"open\n2,x\n', "line break"),
         ("--nodes f.csv --bad-tolerance 1", 'a,b\n"open,1\n2,x\n', "line break"),
         ("--nodes f.csv", 'a,b\n1,"open', "f.csv: line 2: a field has a line break"),
         ("--nodes f.csv", 'a,b\r1,"x\ry"\r', "f.csv: line 2: a field has a line break"),
-        ("--nodes f.csv --multiline-fields", 'a,b\n1,"open\n2,x\n', "f.csv: line 2: a quote is"),
+        ("--nodes f.csv --multiline-fields", 'a,b\n1,"open\n2,x\n', "f.csv: line 2: unterm"),
         ("--nodes f.csv --multiline-fields", 'a\n"x\ny"\n"open\n"z"\n', "f.csv: line 4: a field"),
         ("--nodes f.csv --bad-tolerance 9", 'a,b\r\n1,2\r\n"a"b,3\r\n', "f.csv: line 3: a field"),
-        ("--nodes f.csv", 'a\n"a\\"b"\n', "f.csv: line 2: a field goes on"),
-        ("--nodes f.csv", '"a"b,c\n1,2\n', "f.csv: line 1: the quotes"),
+        ("--nodes f.csv", 'a\n"a\\"b"\n', "f.csv: line 2: a field continues"),
+        ("--nodes f.csv", '"a"b,c\n1,2\n', "f.csv: line 1: invalid quoting"),
         ("--nodes f.csv,f.csv", "a,b\n1,2\n", "f.csv: line 1 repeats the header"),
-        ("--nodes f.csv,pair.parquet", "x,y\na,c\n", "line 2 of f.csv needs one column `c`"),
+        (
+            "--nodes f.csv,pair.parquet",
+            "x,y\na,c\n",
+            "line 2 of f.csv requires exactly one column `c`",
+        ),
         ("--nodes f.csv,pair.parquet", "x,y\na\n", "f.csv: line 2 names 1 columns"),
         ("--nodes f.csv,pair.parquet", "x,y\na,b\n1,2\n", "f.csv: line 3: "),
         ("--nodes f.csv,pair.parquet", "b:int,a:int\n", "column `a` would become `b:int`"),
         pytest.param("--nodes f.csv", "a:int\n" + "x\n" * 2000, "1,000 or more", id="all bad"),
-        ("--nodes f.csv,map.parquet", "a,b\n", "it has 1 columns"),
+        ("--nodes f.csv,map.parquet", "a,b\n", "expected 2 columns, got 1"),
         ("--nodes map.parquet", "", "cannot be a struct"),
-        ("--nodes map.parquet,other.parquet", "", "it has the columns"),
+        ("--nodes map.parquet,other.parquet", "", "expected the columns"),
         ("--nodes cut.parquet", "", "cut.parquet: "),
         ("--relationships f.csv", ":START_ID,:END_ID\n", "have no type"),
         ("--relationships R=f.csv", ":START_ID\n", "one :END_ID"),
@@ -355,4 +359,4 @@ def test_a_bad_file_is_named_and_nothing_is_made(arguments: str, text: str, mess
 def test_a_directory_that_exists_is_not_touched() -> None:
     run("--nodes n.csv", n="a\n1\n")
     again = CliRunner().invoke(main, ["import", "--to", "db", "--nodes", "n.csv,n.csv"])
-    assert (again.exit_code, ask("MATCH (n) RETURN n.a")) == (4, [["1"]])
+    assert (again.exit_code, ask("MATCH (n) RETURN n.a")) == (2, [["1"]])

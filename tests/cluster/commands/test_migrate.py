@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from io import BytesIO
 from pathlib import Path
 from typing import Any
 
@@ -13,7 +14,8 @@ from click.testing import CliRunner
 import samyama
 from samyama._base.exit_codes import Exit
 from samyama._cli import main
-from samyama._transfer.migrate.columns import NoProperty, kind_of
+from samyama._transfer.encoder import SeedEncoder
+from samyama._transfer.errors import BadInput
 from samyama._transfer.migrate.comparison import Digest, differences, digest_of
 from samyama._transfer.migrate.endpoint import Endpoint
 from samyama._transfer.migrate.findings import has_problems
@@ -81,23 +83,20 @@ def test_one_difference_is_found(
 
 
 @pytest.mark.parametrize(
-    ("value", "told"),
-    [
-        ({"originalType": "VECTOR(2, INTEGER64)", "reason": "UNKNOWN_TYPE"}, "a VECTOR"),
-        ([1, 2.0], "a list of float and integer"),
-        ([None], "null"),
-    ],
+    "value",
+    # Neo4j sends such a map in place of a value that the negotiated Bolt version lacks.
+    [{"originalType": "VECTOR(2, INTEGER64)", "reason": "UNKNOWN_TYPE"}, [1, "a"], [None]],
 )
-def test_what_is_no_property_is_named(value: Any, told: str) -> None:
-    with pytest.raises(NoProperty, match=told):
-        kind_of(value)
+def test_an_invalid_property_is_named(value: Any) -> None:
+    with pytest.raises(BadInput, match="cannot copy node 7: property `x`"):
+        SeedEncoder(1, BytesIO()).add_rows([(7, [], {"x": value})], of_nodes=True)
 
 
 @pytest.mark.parametrize(
     ("statement", "told"),
     [
-        ("CREATE (:Intruder)", "no such index"),
-        ("", "no such index"),
+        ("CREATE (:Intruder)", "unsupported index"),
+        ("", "unsupported index"),
         (
             "CREATE FULLTEXT INDEX i FOR (n:A) ON EACH [n.v] OPTIONS {indexConfig: {`fulltext.analyzer`: 'url'}}",
             "url",
@@ -264,7 +263,7 @@ def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
         ("check empty.cypher", Exit.WRONG_USE, "no query"),
         ("check missing.cypher", Exit.WRONG_USE, "missing.cypher"),
         ("compare neo4j://host --to data", Exit.WRONG_USE, "no data directory"),
-        ("bolt://127.0.0.1:1 --to .", Exit.REFUSED, "exists"),
+        ("bolt://127.0.0.1:1 --to .", Exit.WRONG_USE, "exists"),
         ("bolt://127.0.0.1:1 --to data", Exit.UNREACHABLE, "comes from the source"),
     ],
 )

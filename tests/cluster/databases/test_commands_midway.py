@@ -6,14 +6,19 @@ import itertools
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 import pytest
 from tests.cluster.steady import STEADY
+from tests.support.transfer import write_backup
 
 import samyama
 from samyama._client.retry import Backoff
-from samyama._transfer.backup.load import NotEmpty, load_graph
+from samyama._ops.cluster.seeding import Unfinished
+from samyama._transfer import cypher_sink
+from samyama._transfer.backup.logical import BackupSource
+from samyama._transfer.cypher_sink import NotEmpty, SessionSink
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import PULL, RESET, RUN
@@ -192,10 +197,11 @@ def test_use_is_obeyed_or_refused(admin: BoltConnection) -> None:
     assert count(admin, "one") == 0
 
 
-def test_a_restore_fails_if_its_database_is_replaced() -> None:
+def test_a_restore_fails_if_its_database_is_replaced(tmp_path: Path) -> None:
     with samyama.open() as db:
         db.execute("CREATE DATABASE one WAIT").consume()
-        records = ({"n": id, "l": [], "p": {}} for id in range(5_000))
+        records = [{"n": id, "l": [], "p": {}} for id in range(5_000)]
+        source = BackupSource(write_backup(tmp_path / "file", records))
         calls = itertools.count()
 
         def replace(_: object) -> None:
@@ -203,13 +209,13 @@ def test_a_restore_fails_if_its_database_is_replaced() -> None:
                 db.execute("CREATE OR REPLACE DATABASE one WAIT").consume()
 
         with db.session(database="one") as session:
-            with pytest.raises(ValueError, match="stands for another one"):
-                load_graph(session, records, replace)
+            with pytest.raises(Unfinished, match="was replaced"):
+                SessionSink(session).write(source, replace)
             assert session.run("MATCH (n) RETURN count(n)").single(strict=True)[0] == 0
 
 
 def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable(
-    monkeypatch: pytest.MonkeyPatch,
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     records: list[dict[str, Any]] = [
         {"n": 1, "l": ["A"], "p": {}},
@@ -230,30 +236,35 @@ def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable(
         monkeypatch.setattr(Backoff, "pause_s", start_in_the_pause)
         stop(None)
         with db.session(database="one") as session:
-            loaded = load_graph(session, records, stop)
-        assert (loaded.nodes, loaded.schema) == (1, 1)
+            sink = SessionSink(session)
+            stop(None)
+            sink.write(BackupSource(write_backup(tmp_path / "file", records)), stop)
+            assert session.run("MATCH (a:A) RETURN count(a)").value() == [1]
+            assert len(session.run("SHOW RANGE INDEXES").value()) == 1
         assert len(failures) >= 3
 
 
 def test_of_two_restores_that_have_both_found_the_database_empty_one_is_refused(
-    cluster: Cluster, admin: BoltConnection
+    cluster: Cluster, admin: BoltConnection, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Each is held up after it has found no nodes in the transaction that creates its first ones."""
     both_have_looked = threading.Barrier(2, timeout=TIMEOUT_S)
 
-    class Labels(list[str]):
-        is_first = True
+    source = BackupSource(write_backup(tmp_path / "file", [{"n": 1, "l": [], "p": {}}]))
+    require_no_nodes, waited = cypher_sink._require_no_nodes, set()
 
-        def __iter__(self) -> Iterator[str]:
-            if self.is_first:
-                self.is_first = False
-                both_have_looked.wait()
-            return super().__iter__()
+    def look_and_wait(runner: Any) -> None:
+        require_no_nodes(runner)
+        if isinstance(runner, samyama.Transaction) and threading.get_ident() not in waited:
+            waited.add(threading.get_ident())
+            both_have_looked.wait()
+
+    monkeypatch.setattr(cypher_sink, "_require_no_nodes", look_and_wait)
 
     def restore(_: int) -> bool:
-        with cluster.driver() as driver, driver.session(database="one") as session:
+        with samyama.connect(cluster.uri) as client:
             try:
-                load_graph(session, [{"n": 1, "l": Labels(), "p": {}}])  # type: ignore[arg-type]
+                SessionSink(client.session(database="one")).write(source, print)
             except NotEmpty:
                 return False
             return True

@@ -16,14 +16,13 @@ from tests.support.command import samyama_command
 import samyama
 from samyama import connect
 from samyama._client.admin import Admin
-from samyama._ops.cluster.seeding import Unfinished
-from samyama._transfer.importer.encoder import Seed
+from samyama._transfer.encoder import EncodedSeed
 from samyama._transfer.importer.files import Dialect
+from samyama._transfer.importer.groups import parse_group
 from samyama._transfer.importer.rejects import Rejects
-from samyama._transfer.importer.seed import build_seed
-from samyama._transfer.importer.sources import parse_source
-from samyama._transfer.importer.targets import NewDatabase, NewDirectory
-from samyama.errors import Rejected
+from samyama._transfer.importer.source import FileSource
+from samyama._transfer.snapshot_sink import NewDatabase, NewDirectory
+from samyama.errors import Rejected, Unavailable
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -40,10 +39,12 @@ def three() -> Iterator[Cluster]:
 
 
 @pytest.fixture
-def seed(tmp_path: Path) -> Seed:
+def seed(tmp_path: Path) -> EncodedSeed:
     (tmp_path / "n.csv").write_text("n:int\n1\n2\n")
-    source = parse_source(f"N={tmp_path}/n.csv", Dialect(), of_nodes=True)
-    return build_seed([source], Dialect(), Rejects(tmp_path / "rejects", 0), io.BytesIO(), print)
+    group = parse_group(f"N={tmp_path}/n.csv", Dialect(), of_nodes=True)
+    return FileSource([group], Dialect(), Rejects(tmp_path / "rejects", 0)).encode(
+        io.BytesIO(), print
+    )
 
 
 def ask(node: Node, database: str, query: str, **parameters: Any) -> list[list[Any]]:
@@ -85,7 +86,9 @@ def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
     assert (again.returncode, "exists" in again.stderr) == (4, True)
 
 
-def test_no_write_is_taken_while_a_member_lacks_the_graph(three: Cluster, seed: Seed) -> None:
+def test_no_write_is_taken_while_a_member_lacks_the_graph(
+    three: Cluster, seed: EncodedSeed
+) -> None:
     first = three.node(1)
     id = Admin(first.http).send_seed(seed.pieces(), seed.size_bytes, 60)
     three.node(2).kill()
@@ -102,7 +105,7 @@ def test_no_write_is_taken_while_a_member_lacks_the_graph(three: Cluster, seed: 
 
 
 def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
-    three: Cluster, seed: Seed, monkeypatch: pytest.MonkeyPatch
+    three: Cluster, seed: EncodedSeed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     send_seed = Admin.send_seed
 
@@ -112,19 +115,27 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
         return id
 
     target = NewDatabase(connect(three.node(2).bolt_uri), "lost", 120)
+    roll_back = target._roll_back
+
+    def check_and_roll_back(cause: BaseException) -> None:
+        statuses = [node.status() for node in three]
+        states = {db.state for status in statuses for db in status.listed if db.name == "lost"}
+        assert states <= {"starting", None}
+        assert all(db.name != "lost" for status in statuses for db in status.databases)
+        roll_back(cause)
+
     with monkeypatch.context() as patch:
         patch.setattr(Admin, "send_seed", send_and_restart)
-        with pytest.raises(Unfinished, match="has lost the graph"):
-            target.fill(seed, print)
-    listed = [one for node in three for one in node.status().listed if one.name == "lost"]
-    assert {one.state for one in listed} <= {"starting", None}
-    assert all(one.name != "lost" for node in three for one in node.status().databases)
-    ask(three.followers()[0], "system", "DROP DATABASE lost WAIT")
-    target.fill(seed, print)
+        patch.setattr(target, "_roll_back", check_and_roll_back)
+        with pytest.raises(Unavailable, match=r"lost the graph.*\n`lost` has been dropped"):
+            target.load(seed, (), print)
+    NewDatabase(target.client, "lost", 120).load(seed, (), print)
     assert ask(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
 
 
-def test_damaged_seeds_and_other_uses_of_the_option_are_refused(three: Cluster, seed: Seed) -> None:
+def test_damaged_seeds_and_other_uses_of_the_option_are_refused(
+    three: Cluster, seed: EncodedSeed
+) -> None:
     whole = b"".join(seed.pieces())
     for bad in (whole[:-1], whole[:-10] + b"\x7f" + whole[-9:], bytes(20 << 20)):
         with pytest.raises(Rejected, match="the seed is refused"):
@@ -160,15 +171,15 @@ def test_a_graph_that_does_not_fit_is_refused_and_the_node_goes_on(tmp_path: Pat
         assert [one.name for one in node.status().databases] == ["neo4j"]
 
 
-def test_an_imported_directory_grows_into_a_cluster(seed: Seed) -> None:
+def test_an_imported_directory_grows_into_a_cluster(seed: EncodedSeed) -> None:
     cluster = Cluster(1, spares=2)
-    NewDirectory(cluster.node(1).directory / "data").fill(seed, print)
+    NewDirectory(cluster.node(1).directory / "data").load(seed, (), print)
     with cluster:
         for node in (cluster.join(), cluster.join()):
             assert ask(node, "neo4j", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
 
 
-def test_a_seed_never_replaces_a_database(seed: Seed, tmp_path: Path) -> None:
+def test_a_seed_never_replaces_a_database(seed: EncodedSeed, tmp_path: Path) -> None:
     with samyama.open(tmp_path / "db") as database:
         database.execute("CREATE ()")
     (tmp_path / "db" / "SEED").write_bytes(b"".join(seed.pieces()))

@@ -25,7 +25,7 @@ from samyama._transfer.archive.layout import (
     time_text,
     write_status,
 )
-from samyama._transfer.backup import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
 from samyama.errors import Rejected
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltFailure
@@ -139,7 +139,7 @@ def test_every_transaction_can_be_restored_and_damage_is_named(source: Source) -
                 else file.name
             )
             with pytest.raises(
-                BackupDamaged, match=f"(?s){named}.*can be reached is transaction {reached} "
+                BackupDamaged, match=f"(?s){named}.*recoverable point is transaction {reached} "
             ):
                 source.fingerprint(Until())
             assert named in source.problems()
@@ -158,7 +158,7 @@ def test_a_gap_and_a_large_transaction_lead_to_a_new_snapshot(source: Source) ->
     source.archive()
     for number in (before, large, lost[-1]):
         assert source.fingerprint(Until(number + 1)) == source.fingerprints[number]
-    with pytest.raises(BackupDamaged, match=f"can be reached is transaction {large} "):
+    with pytest.raises(BackupDamaged, match=f"recoverable point is transaction {large} "):
         source.fingerprint(Until(lost[1]))
     assert f"has no run with the transactions {large + 1} to {lost[-1]}" in source.problems()
 
@@ -436,7 +436,7 @@ def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
         problem = wait_until(
             "a refusal", lambda: archive().problems.get("the snapshot of " * stops + "neo4j"), 60
         )
-        assert "is another one than in the archive" in problem[0]
+        assert "differs from the archived one" in problem[0]
         assert not list(tmp_path.glob("archive/*/*.stopped"))
         # A stopped database has no metrics, so `system` raises its alert.
         name = "system" if stops else "neo4j"
@@ -445,7 +445,7 @@ def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
 
 def test_an_archive_takes_no_other_place_and_no_other_cluster(source: Source) -> None:
     (source.directory / "notes.txt").write_text("mine")
-    assert "give an empty place" in run(
+    assert "use an empty location" in run(
         "archive", source.cluster.uri, "--to", source.directory, "--once", code=4
     )
     source.archive()

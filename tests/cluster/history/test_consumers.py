@@ -91,7 +91,7 @@ def test_kafka_gets_each_change_once_while_everything_is_killed(
             "changes",
             cluster.uri,
             "--from",
-            "copy",
+            "snapshot",
             "--kafka",
             kafka.address,
             "--topic",

@@ -124,7 +124,7 @@ def test_a_copy_from_the_feed_equals_the_source(
     monkeypatch.setattr(feed_module, "BATCH_CHANGES_MAX", 3)
     db.execute(SWITCH, mode=mode)
     db.execute("UNWIND range(0, 9) AS k CREATE (n:A {k: k})-[:R]->(n)")
-    draw, mirror, position = random.Random(mode), Mirror(), "copy"
+    draw, mirror, position = random.Random(mode), Mirror(), "snapshot"
     for _ in range(60):
         # Each reader takes a few changes, also within the first copy, and the next one goes on from its position.
         feed = samyama.ChangeFeed(db, after=position, follow=False)

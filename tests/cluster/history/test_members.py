@@ -26,7 +26,7 @@ def test_a_consumer_that_leaves_a_first_copy_after_a_failure_misses_nothing(
     with cluster.driver(node) as driver:
         driver.execute_query("ALTER DATABASE neo4j SET OPTION txLogEnrichment 'FULL'")
         driver.execute_query("UNWIND range(1, 4500) AS i CREATE (:N {i: i})")
-        feed, seen = ChangeFeed(driver, after="copy", follow=False), []
+        feed, seen = ChangeFeed(driver, after="snapshot", follow=False), []
         for change in feed:
             seen.append(change)
             node.kill()

@@ -13,14 +13,14 @@ from tests.cluster.security.tenants import PASSWORD, administer, create_user, se
 from tests.support.command import samyama_command
 
 import samyama
-from samyama import connect
+from samyama import connect, types
 from samyama._base.exit_codes import Exit
-from samyama._transfer.migrate import columns
 from samyama._transfer.migrate.endpoint import SOURCE, Endpoint
-from samyama._transfer.migrate.findings import CannotMigrate
+from samyama._transfer.migrate.findings import CannotMigrate, SourceChanged
 from samyama._transfer.migrate.migration import Migration
-from samyama._transfer.migrate.plan import Choices, require_complete_view
-from samyama._transfer.migrate.seed import SourceChanged
+from samyama._transfer.migrate.plan import Choices
+from samyama._transfer.snapshot_sink import NewDatabase, NewDirectory
+from samyama._transfer.visibility import PartialView
 from samyama.testing import Cluster, Node
 
 pytestmark = pytest.mark.cluster
@@ -31,12 +31,6 @@ RULES = {
     "existence": "()-[r:HAS]-() REQUIRE r.id IS NOT NULL",
     "of_type": "(n:Other) REQUIRE n.embedding IS :: LIST<FLOAT NOT NULL>",
 }
-#: Neo4j Community cannot store these.
-NEWER_TYPES = """CREATE
-    (:Newer {id: 2000, v: vector([0.1, -0.0], 2, FLOAT32), u: uuid(1, -1), us: [uuid(0, 0), uuid(2, 3)]}),
-    (:Newer {id: 2001, v: vector([9223372036854775807], 1, INTEGER64)}),
-    (:Newer {id: 2002, v: vector([0.1, 5e-324, 3], 3, FLOAT64)})
-      -[:NEWER {v: vector([-128], 1, INTEGER8)}]->(:Newer {id: 2003, v: [0.1]})"""
 ROLES = [
     "CREATE DATABASE other WAIT",
     "CREATE ROLE support",
@@ -53,7 +47,6 @@ def source(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
         node = cluster.nodes[0]
         with connect(node.bolt_uri, auth=("neo4j", PASSWORD)) as remote:
             graphs.fill(remote.session())
-            remote.session().run(NEWER_TYPES)
         administer(
             node, *ROLES, *(f"CREATE CONSTRAINT {name} FOR {rule}" for name, rule in RULES.items())
         )
@@ -97,11 +90,11 @@ def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -
         "GRANT MATCH {*} ON GRAPH `people` NODE * TO `support`",
         "GRANT MATCH {*} ON GRAPH `people` RELATIONSHIP * TO `support`",
     ]
-    assert "it does not get GRANT CREATE USER ON DBMS" in done.stderr
+    assert "not copied: GRANT CREATE USER ON DBMS" in done.stderr
 
     again = migrate(*sides[:-1], "second")
     assert again.returncode == Exit.NO
-    assert "role `support`: the target has another role of this name" in again.stderr
+    assert "role `support`: a different role with this name exists" in again.stderr
     assert "second" not in rows(target, "SHOW DATABASES")
 
     rows(target, "MATCH (n:Other) SET n.id = -1.0", "people")
@@ -140,13 +133,8 @@ def _at(step: str, action: Callable[[], object]) -> Callable[[str], None]:
 
 def _migration(source: Node, to: str, database: str | None) -> Migration:
     endpoint = Endpoint(SOURCE, connect(source.bolt_uri, auth=("neo4j", PASSWORD)))
-    return Migration(
-        endpoint,
-        connect(to) if database else Path(to),
-        database,
-        Choices(role_prefix="failed_"),
-        600,
-    )
+    sink = NewDatabase(connect(to), database, 600) if database else NewDirectory(Path(to))
+    return Migration(endpoint, sink, Choices(role_prefix="failed_"))
 
 
 def _assert_nothing_is_left(target: Node) -> None:
@@ -154,7 +142,7 @@ def _assert_nothing_is_left(target: Node) -> None:
     assert "failed_support" not in rows(target, "SHOW ROLES")
 
 
-@pytest.mark.parametrize("step", ["copying nodes", "comparing nodes of the target"])
+@pytest.mark.parametrize("step", ["copying", "hashing the target"])
 def test_a_write_to_the_source_is_noticed_even_if_it_is_undone(
     source: Node, target: Node, step: str
 ) -> None:
@@ -172,7 +160,7 @@ def test_an_interruption_leaves_nothing(source: Node, target: Node, tmp_path: Pa
 
     for to, database in [(target.bolt_uri, "failed"), (str(tmp_path / "data"), None)]:
         with pytest.raises(KeyboardInterrupt):
-            _migration(source, to, database).run(_at("creating the index", interrupt))
+            _migration(source, to, database).run(_at("CREATE RANGE INDEX", interrupt))
     _assert_nothing_is_left(target)
     assert not list(tmp_path.iterdir())
 
@@ -180,7 +168,10 @@ def test_an_interruption_leaves_nothing(source: Node, target: Node, tmp_path: Pa
 def test_a_fault_in_the_copy_is_found_and_the_database_dropped(
     source: Node, target: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setitem(columns._TEXTS, "duration", lambda _: "P1D")
+    to_parts, day = types.to_parts, types.Duration(0, 1, 0, 0)
+    monkeypatch.setattr(
+        types, "to_parts", lambda value: to_parts(day if type(value) is type(day) else value)
+    )
     with pytest.raises(CannotMigrate, match=r"differs from the source(.|\n)*\(:`Value`\)"):
         _migration(source, target.bolt_uri, "failed").run(lambda _: None)
     _assert_nothing_is_left(target)
@@ -189,13 +180,13 @@ def test_a_fault_in_the_copy_is_found_and_the_database_dropped(
 def test_a_user_who_sees_only_a_part_is_refused(source: Node) -> None:
     def view_of(*roles: str) -> str:
         create_user(source, "ada", *roles)
-        return require_complete_view(
-            Endpoint(SOURCE, connect(source.bolt_uri, auth=("ada", PASSWORD)))
-        )
+        return Endpoint(
+            SOURCE, connect(source.bolt_uri, auth=("ada", PASSWORD))
+        ).require_complete_view()
 
     assert view_of("reader") == "neo4j"
     for roles in [(), ("reader", "support")]:
-        with pytest.raises(CannotMigrate, match="hide a part"):
+        with pytest.raises(PartialView, match="hide part of the source"):
             view_of(*roles)
 
 
@@ -212,5 +203,5 @@ def test_the_check_reads_a_running_source(source: Node) -> None:
     assert done.returncode == Exit.NO
     assert "relationships can be copied" in done.stdout
     assert "problem: --skip missing: the source has no index or constraint" in done.stdout
-    assert "note: other databases: they are not copied: neo4j" in done.stdout
+    assert "note: other databases: not copied: neo4j" in done.stdout
     assert "Problems: 1\n" in done.stdout

@@ -110,8 +110,8 @@ def test_the_first_copy_of_a_feed_is_complete_despite_a_denial(
 ) -> None:
     monkeypatch.setattr(feed, "BATCH_CHANGES_MAX", 1)
     ada.db.execute("GRANT ROLE admin TO ada")
-    whole = list(samyama.ChangeFeed(ada, after="copy", follow=False))
-    interrupted = samyama.ChangeFeed(ada, after="copy", follow=False)
+    whole = list(samyama.ChangeFeed(ada, after="snapshot", follow=False))
+    interrupted = samyama.ChangeFeed(ada, after="snapshot", follow=False)
     changes = iter(interrupted)
     seen = [next(changes) for _ in range(delivered)]
     ada.db.execute(f"DENY {denied} TO staff")

@@ -18,7 +18,8 @@ from tests.cluster.security.certificates import Files
 from samyama import connect
 from samyama._base.exit_codes import Exit
 from samyama._cli import main
-from samyama.tables import Filter, Partition, Server, TableReader, TableWriter, selection
+from samyama._transfer import selection
+from samyama.tables import Filter, Partition, Server, TableReader, TableWriter
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -70,28 +71,28 @@ def test_a_type_and_a_query_are_read_in_partitions(server: Server) -> None:
     assert column(TableReader(server, label="Nobody"), ":ID", 3) == []
     whole = TableReader(server, query="CYPHER 25 LET a = 1 RETURN a ORDER BY a DESC; // one row")
     assert column(whole, "a", 1) == [1]
-    with pytest.raises(ValueError, match="has USE"):
+    with pytest.raises(ValueError, match="USE is not supported"):
         TableReader(server, query="USE neo4j RETURN 1 AS one")
     with pytest.raises(ValueError, match="first_id"):
         TableReader(server, label="Person", query="RETURN 1 AS one")
-    with pytest.raises(ValueError, match="in partitions needs"):
+    with pytest.raises(ValueError, match="partitioned query needs"):
         TableReader(server, query="RETURN 1 AS one").partitions(2)
     with pytest.raises(ValueError, match="return its parts"):
         TableReader(server, query="MATCH (p:Person) RETURN p")
 
 
 def test_what_could_not_be_repeated_is_refused(server: Server) -> None:
-    with pytest.raises(ValueError, match="leave out its RETURN"):
+    with pytest.raises(ValueError, match="remove its RETURN"):
         TableWriter(server, "UNWIND $rows AS row CREATE (n) RETURN n")
     create = "UNWIND $rows AS row CREATE ()"
     for statement in ("USE other @", "USE graph.byName('other') @", "CALL () { USE other @ }"):
-        with pytest.raises(ValueError, match="has USE"):
+        with pytest.raises(ValueError, match="USE is not supported"):
             TableWriter(server, statement.replace("@", create))
     # The bounds are those of all ids only while the columns are found.
     query = "RETURN CASE WHEN $first_id = 0 AND $end_id > 2 ^ 60 THEN 'a' ELSE 1 END AS x"
     reader = TableReader(server, query=query, label="Nothing")
     batches = reader.batches(Partition(0, [selection.IdRange(1, 2)]))
-    with pytest.raises(ValueError, match="had the type string, and now has int64"):
+    with pytest.raises(ValueError, match="expected string, got int64"):
         next(batches)
     with pytest.raises(ValueError, match="the reader has failed"):
         next(batches)
@@ -109,7 +110,7 @@ def test_filters_mean_what_they_mean_in_spark(server: Server) -> None:
     ]:
         assert column(reader.where(filter).select(["i"]), "i") == expected, filter
     for wrong in (Filter("f", "=", math.nan), Filter("i", "=", "1"), Filter("i", "> 0 OR 1 =", 1)):
-        with pytest.raises(ValueError, match="does not fit"):
+        with pytest.raises(ValueError, match="is not valid"):
             reader.where(wrong)
 
 
@@ -123,7 +124,7 @@ def test_a_partition_that_comes_again_is_written_once_or_refused(
     again = pickle.loads(pickle.dumps(writer))
     assert again.write(0, [pa.record_batch({"i": range(9)})]) == 9
     for other in (numbers(*range(8, -1, -1)), *(numbers(*range(count)) for count in range(9))):
-        with pytest.raises(ValueError, match="other rows than in an earlier attempt"):
+        with pytest.raises(ValueError, match="differs from an earlier attempt"):
             writer.write(0, other)
     assert run(cluster, "MATCH (n:Once) RETURN n.i ORDER BY n.i") == list(range(9))
 
@@ -156,7 +157,7 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
         run(cluster, "CREATE OR REPLACE DATABASE copy WAIT", "system")
         yield from numbers(2)
 
-    with pytest.raises(ValueError, match="does not remember the idempotency keys"):
+    with pytest.raises(ValueError, match="no longer has the idempotency keys"):
         writer.write(0, replaced_between_batches())
     assert run(cluster, "MATCH (n) RETURN count(n)", "copy") == [0]
     for _ in range(reader.as_of):
@@ -174,7 +175,7 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
         run(cluster, statement, "system")
     done = command("export", cluster.uri, "--to", "half", SAMYAMA_USER="half")
     assert done.exit_code == Exit.REFUSED
-    assert "hide a part" in done.stderr
+    assert "hide part" in done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["tables"]
 
 

@@ -4,8 +4,8 @@
 - ``layout`` names them, and tells from the names what can be restored (``docs/format/archive.md``).
 - ``sources`` asks the members of a cluster for their histories.
 - ``follower`` keeps the archive of one database up to date, and ``archiver`` does so for a cluster.
-- ``replay`` builds the graph of one database at a moment.
-- ``reader`` turns a moment into a cluster backup, lists transactions, and verifies an archive.
+- ``replay`` builds the graph of one database at a point in time.
+- ``reader`` turns a point in time into a cluster backup, lists transactions, and verifies an archive.
 """
 
 from samyama._transfer.archive.archiver import Archiver

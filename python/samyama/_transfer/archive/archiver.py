@@ -1,7 +1,7 @@
 """Keeps the archive of a cluster up to date.
 
-Each round asks all members how far their histories reach, stores the new transactions, and then writes ``STATUS``.
-Snapshots and the lists of members and databases are fetched in the background, so that they delay no round. The
+Each round polls the members' history ranges, stores the new transactions, and then writes ``STATUS``.
+Snapshots and the lists of members and databases are fetched in the background, so they never delay a round. The
 archiver has no state but the archive: it can be killed at any time, and two can run at once.
 """
 
@@ -28,7 +28,7 @@ from samyama._transfer.archive.layout import SYSTEM, Database, Progress, Snapsho
 from samyama._transfer.archive.sources import Report, Source, ask
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.download import Download, download_catalog
-from samyama._transfer.backup.file import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
 from samyama.errors import (
     RATE_LIMIT_CODE,
     AuthError,
@@ -41,13 +41,13 @@ __all__ = ["Archiver"]
 
 T = TypeVar("T")
 
-#: How often the store is listed again, and what has expired is deleted.
+#: How often the store is listed again, and expired objects are deleted.
 LIST_EVERY_S = 300
 #: How often the members are looked up.
 MEMBERS_EVERY_S = 10
 #: How often ``STATUS`` is written while nothing changes, and how often a problem is logged again.
 STATUS_EVERY_S, REPEAT_EVERY_S = 4, 60
-#: The least pause between two snapshots of one database, in rounds.
+#: The minimum pause between two snapshots of one database, in rounds.
 SNAPSHOT_PAUSE_ROUNDS = 2
 
 
@@ -55,7 +55,7 @@ log = logging.getLogger("samyama.archive")
 
 
 def _in_background(work: Callable[[], T]) -> Future[T]:
-    """Run ``work`` on a thread that does not keep the process from ending."""
+    """Run ``work`` on a daemon thread."""
     future: Future[T] = Future()
 
     def run() -> None:
@@ -69,7 +69,7 @@ def _in_background(work: Callable[[], T]) -> Future[T]:
 
 
 class Archiver:
-    """Raises: SamyamaError, OSError: it cannot begin.
+    """Raises: SamyamaError, OSError: startup failed.
 
     Later failures are logged, and retried in the next round, unless no member accepts the password.
     """
@@ -94,7 +94,7 @@ class Archiver:
         self._snapshot: tuple[Database, Future[SnapshotFile]] | None = None
         self._written: dict[Database, int] = {}
         self._system_last = 0
-        #: When each periodic thing was last done, and when each present problem was last logged.
+        #: When each periodic task last ran, and when each current problem was last logged.
         self._done_at: dict[object, float] = {"list": time.monotonic()}
         self.problems: dict[str, tuple[str, float]] = {}
         self._status_of_store: dict[Database, Progress] = {}
@@ -111,9 +111,9 @@ class Archiver:
         return ask(self._members[-1], {})
 
     def run(self, stop: threading.Event, until_complete_s: float | None = None) -> bool:
-        """Do rounds until ``stop`` is set, and one more. Returns whether everything from before the start is archived.
+        """Run until ``stop`` is set, plus one round. Returns whether everything from before the start is archived.
 
-        With ``until_complete_s``, it ends as soon as that is so, or after so many seconds of problems.
+        With ``until_complete_s``, stop as soon as it is, or after that many seconds of errors.
         """
         healthy_at = time.monotonic()
         with ThreadPoolExecutor(8) as pool:
@@ -121,7 +121,7 @@ class Archiver:
                 began, is_last = time.monotonic(), stop.is_set()
                 running = self._snapshot
                 self._round(pool)
-                # A snapshot may take long, and is never cut short. Trying a failed one again is no progress.
+                # A snapshot may take long, and is never interrupted. Retrying a failed one does not count as progress.
                 is_midway = running is not None and running is self._snapshot
                 is_first_try = running and f"the snapshot of {running[0].name}" not in self.problems
                 if not self.problems or is_first_try:
@@ -138,17 +138,20 @@ class Archiver:
     def status(self) -> dict[Database, Progress]:
         """What ``STATUS`` says about the databases that exist."""
         return {
-            one: progress for one, progress in self._status_of_store.items() if one in self._listed
+            database: progress
+            for database, progress in self._status_of_store.items()
+            if database in self._listed
         }
 
     def _is_complete(self) -> bool:
         status = self.status
         return self._listed_at >= 0 and all(
-            one in status and status[one].complete_us >= self._began_us for one in self._listed
+            database in status and status[database].complete_us >= self._began_us
+            for database in self._listed
         )
 
     def _attempt(self, what: str, work: Callable[[], T]) -> T | None:
-        """Log a failure when it begins, from time to time, and when it is over."""
+        """Run ``work``. Log a failure when it starts, periodically, and on recovery."""
         try:
             result = work()
         except (OSError, SamyamaError) as error:
@@ -157,13 +160,13 @@ class Archiver:
             self._note_problem(what, str(error) or type(error).__name__)
             return None
         if self.problems.pop(what, None) is not None:
-            log.info("%s: works again", what)
+            log.info("%s: recovered", what)
         return result
 
-    def _note_problem(self, what: str, why: str) -> None:
+    def _note_problem(self, what: str, reason: str) -> None:
         if what not in self.problems or time.monotonic() > self.problems[what][1] + REPEAT_EVERY_S:
-            self.problems[what] = (why, time.monotonic())
-            log.warning("%s: %s", what, why)
+            self.problems[what] = (reason, time.monotonic())
+            log.warning("%s: %s", what, reason)
 
     def _is_due(self, what: object, every_s: float) -> bool:
         if is_due := time.monotonic() >= self._done_at.get(what, -every_s) + every_s:
@@ -175,22 +178,25 @@ class Archiver:
         self._login_error = None
         archived = {
             database: 0
-            if one.has_diverged or database not in self._written
+            if follower.has_diverged or database not in self._written
             else self._written[database]
-            for database, one in self._followers.items()
+            for database, follower in self._followers.items()
         }
-        stopped = (one.name for one, stopped_us in self._listed.items() if stopped_us is not None)
+        stopped = (
+            database.name for database, stopped_us in self._listed.items() if stopped_us is not None
+        )
         if any(f"the snapshot of {name}" in self.problems for name in stopped):
             # Nodes have no metrics for a stopped database, so `system`, which lists it, raises the alert.
             archived[SYSTEM] = 0
         reports = pool.map(
-            lambda one: self._attempt(f"node {one.id}", lambda: ask(one, archived)), self._members
+            lambda member: self._attempt(f"node {member.id}", lambda: ask(member, archived)),
+            self._members,
         )
-        own = [report for report in reports if report is not None and report.cluster == self._id]
-        if not own and self._login_error:
+        valid = [report for report in reports if report is not None and report.cluster == self._id]
+        if not valid and self._login_error:
             raise self._login_error
         sources: dict[Database, list[Source]] = defaultdict(list)
-        for database, source in (item for report in own for item in report.sources.items()):
+        for database, source in (item for report in valid for item in report.sources.items()):
             sources[database].append(source)
         steps = [(self._follower(database), found) for database, found in sources.items()]
         list(
@@ -203,11 +209,11 @@ class Archiver:
         )
         self._system_last = max([self._system_last, *(source.last for source in sources[SYSTEM])])
         self._refresh()
-        if not own:
-            self._note_problem("the cluster", "no member of it answers")
+        if not valid:
+            self._note_problem("the cluster", "no member is reachable")
             return
         self.problems.pop("the cluster", None)
-        now_us = min(report.now_us for report in own)
+        now_us = min(report.now_us for report in valid)
         self._start_snapshot(now_us)
         self._attempt("the store", lambda: self._maintain(now_us))
 
@@ -225,19 +231,23 @@ class Archiver:
     def _databases(self) -> dict[Database, int | None]:
         standard = download_catalog(self._members, self._timeout_s).standard.values()
         stopped_us = {
-            Database(one.name, one.group or 0): one.changed_millis * 1_000 if one.stopped else None
-            for one in standard
+            Database(database.name, database.group or 0): database.changed_millis * 1_000
+            if database.stopped
+            else None
+            for database in standard
         }
         return {SYSTEM: None} | stopped_us
 
     def _collect(self) -> None:
-        """Take over what was finished in the background."""
+        """Collect the results of finished background tasks."""
         if self._lookup is not None and self._lookup.done():
             self._members = self._attempt("the members", self._lookup.result) or self._members
             self._lookup = None
-            present = {f"node {member.id}" for member in self._members}
+            current = {f"node {member.id}" for member in self._members}
             for what in [
-                one for one in self.problems if one.startswith("node ") and one not in present
+                subject
+                for subject in self.problems
+                if subject.startswith("node ") and subject not in current
             ]:
                 del self.problems[what]
         if self._catalog is not None and self._catalog[1].done():
@@ -272,9 +282,9 @@ class Archiver:
         if self._snapshot is not None:
             return
         # One database that fails, or always needs one, must not keep the others waiting.
-        for database in sorted(wanted, key=lambda one: self._done_at.get(one, 0)):
+        for database in sorted(wanted, key=lambda database: self._done_at.get(database, 0)):
             pause_s = SNAPSHOT_PAUSE_ROUNDS * self._policy.interval_s
-            # Only an operator can help a database that was set back, and each try downloads all of it.
+            # A diverged database needs an operator, and each attempt downloads all of it.
             if self._is_due(
                 database, REPEAT_EVERY_S if self._follower(database).has_diverged else pause_s
             ):
@@ -309,7 +319,7 @@ class Archiver:
             if (
                 time_us := stopped_us if download.commit_us is None else download.commit_us
             ) is None:
-                raise Unavailable("it was stopped just now")
+                raise Unavailable("the database has just been stopped")
             with GraphFile(download.path) as graph:
                 file = SnapshotFile(
                     graph.header.transaction_number,
@@ -328,7 +338,7 @@ class Archiver:
         return file
 
     def _list(self) -> None:
-        """Take over what the store has, which another archiver or an operator may have changed."""
+        """Reload the store's listing, which another archiver or an operator may have changed."""
         status: dict[Database, Progress] = {}
         with suppress(FileNotFoundError, BackupDamaged):
             status = layout.read_status(self._store)
@@ -339,7 +349,7 @@ class Archiver:
             self._followers.setdefault(database, new).timeline = timeline
 
     def _maintain(self, now_us: int) -> None:
-        """Write ``STATUS``. From time to time, delete what has expired."""
+        """Write ``STATUS``. Periodically delete expired objects."""
         if (
             self._is_due("list", min(LIST_EVERY_S, self._keep_s / 4))
             or "expire" not in self._done_at
@@ -349,7 +359,9 @@ class Archiver:
             self._keep_s = retention.read(self._store)
             self._expire(now_us - int(self._keep_s * 1e6))
         status = {
-            database: one.progress for database, one in self._followers.items() if one.progress
+            database: follower.progress
+            for database, follower in self._followers.items()
+            if follower.progress
         }
         written = {database: progress.last for database, progress in status.items()}
         if (

@@ -15,9 +15,9 @@ from samyama.errors import Rejected
 
 __all__ = ["Diverged", "Follower", "Policy", "check_snapshot"]
 
-#: Small runs become one object when there are this many, or when they have this size together.
+#: Small runs are merged into one object at this count or total size.
 MERGED_RUNS_MAX, MERGED_BYTES_MAX = 256, 4 << 20
-#: Runs cause a new snapshot when they are larger than the last one, and than this.
+#: A new snapshot is taken once the runs exceed both the last snapshot and this size.
 RUN_BYTES_MIN = 64 << 20
 
 log = logging.getLogger("samyama.archive")
@@ -25,7 +25,7 @@ log = logging.getLogger("samyama.archive")
 
 @dataclass(frozen=True)
 class Policy:
-    #: Every moment of this period can be restored. It is stored in the archive; None leaves that as it is.
+    #: The retention period. It is stored in the archive; None keeps the stored value.
     keep_s: float | None = None
     #: A database that changes gets a new snapshot at least this often.
     snapshot_every_s: float = 86_400
@@ -34,26 +34,26 @@ class Policy:
 
 
 class Diverged(Rejected):
-    """The cluster has other transactions than the archive under the same numbers."""
+    """The cluster and the archive have different transactions with the same numbers."""
 
-    def __init__(self, why: str) -> None:
+    def __init__(self, reason: str) -> None:
         super().__init__(
-            f"{why}. If the disks of the cluster were set back, it needs a new archive"
+            f"{reason}. If the cluster's disks were rolled back, it needs a new archive"
         )
 
 
-def _other_transaction(number: int) -> Diverged:
-    return Diverged(f"transaction {number} is another one than in the archive")
+def _mismatch(number: int) -> Diverged:
+    return Diverged(f"transaction {number} differs from the archived one")
 
 
 def check_snapshot(end: tuple[int, int], number: int, fingerprint: int | None) -> None:
     """Raise Diverged unless a snapshot at ``number`` continues the archive. ``fingerprint`` is its own at ``end``."""
     if number < end[0] or (fingerprint is not None and check_of(fingerprint) != end[1]):
-        raise _other_transaction(end[0])
+        raise _mismatch(end[0])
 
 
 class Follower:
-    """``progress`` is what the archive has said about the database before."""
+    """``progress`` is the database's last entry in ``STATUS``."""
 
     def __init__(self, store: Store, timeline: Timeline, progress: Progress | None) -> None:
         self._store, self.timeline, self.progress = store, timeline, progress
@@ -61,7 +61,7 @@ class Follower:
         self._end: tuple[int, int | None] | None = None
         #: The newest runs, which are not merged yet.
         self._small: list[tuple[RunFile, bytes]] = []
-        #: Whether the cluster has other transactions than the archive under the same numbers.
+        #: Whether the cluster and the archive have different transactions with the same numbers.
         self.has_diverged = False
 
     def step(self, sources: list[Source]) -> None:
@@ -73,18 +73,18 @@ class Follower:
             raise
 
     def _catch_up(self, sources: list[Source]) -> None:
-        self._end = self._end or self._stored_end() or self._resumption(sources[0])
+        self._end = self._end or self._stored_end() or self._resume_point(sources[0])
         leader = max(sources, key=lambda source: source.complete_us or 0)
         if sources[0].last < self._end[0]:
             self._check_not_behind(leader)
             return
         while (end := self._end[0]) < sources[0].last:
-            if able := [source for source in sources if source.base <= end < source.last]:
-                self._store_run(*fetch_run(self.timeline.database, end, able))
+            if candidates := [source for source in sources if source.base <= end < source.last]:
+                self._store_run(*fetch_run(self.timeline.database, end, candidates))
             else:
                 self._skip_gap(sources[0])
         if end == sources[0].last and self._end[1] not in (None, sources[0].check):
-            raise _other_transaction(end)
+            raise _mismatch(end)
         self.has_diverged = False
         self._note_complete(leader)
 
@@ -102,40 +102,40 @@ class Follower:
         content = self._store.read(run.name(self.timeline.database))
         with suppress(OSError):
             return run.last, check_of(HistoryRun(content).last[2])
-        log.warning("%s is damaged, and is written again", run.name(self.timeline.database))
+        log.warning("%s is corrupt and will be rewritten", run.name(self.timeline.database))
         self._store.delete(run.name(self.timeline.database))
         self.timeline.runs.remove(run)
         return self._stored_end()
 
     def _check_not_behind(self, leader: Source) -> None:
-        """A leader that was deposed a moment ago is behind, too. It says that it leads for less than a second."""
+        """A just-deposed leader also lags, but claims leadership for less than a second."""
         if (
             self.progress is not None
             and (leader.complete_us or 0) > self.progress.complete_us + 10_000_000
         ):
-            raise Diverged(f"its leader is at transaction {leader.last}, before the archive")
+            raise Diverged(f"its leader is at transaction {leader.last}, behind the archive")
 
-    def _resumption(self, newest: Source) -> tuple[int, int | None]:
+    def _resume_point(self, newest: Source) -> tuple[int, int | None]:
         """Return where runs can begin: at the oldest snapshot that the history still reaches, or else at its end."""
-        for one in self.timeline.snapshots:
-            if newest.base <= one.number <= newest.last:
-                return one.number, None if one.is_stopped else one.check
+        for snapshot in self.timeline.snapshots:
+            if newest.base <= snapshot.number <= newest.last:
+                return snapshot.number, None if snapshot.is_stopped else snapshot.check
         return newest.last, newest.check
 
     def _skip_gap(self, newest: Source) -> None:
         assert self._end is not None
         log.warning(
-            "%s: transactions %d to %d have left the history before they were archived (history.bytes_max)."
-            " The moments up to the next snapshot cannot be restored",
+            "%s: transactions %d to %d were evicted from the history before they were archived (history.bytes_max)."
+            " Point-in-time recovery is unavailable until the next snapshot",
             *(self.timeline.database.name, self._end[0] + 1, newest.base),
         )
-        self._end, self._small = self._resumption(newest), []
+        self._end, self._small = self._resume_point(newest), []
 
     def _store_run(self, run: HistoryRun, content: bytes) -> None:
         assert self._end is not None
         (base, _, before), (last, time_us, fingerprint) = run.base, run.last
         if self._end not in ((base, None), (base, check_of(before))):
-            raise _other_transaction(base)
+            raise _mismatch(base)
         file = RunFile(base + 1, last, time_us, max(run.without_effects, default=0), len(content))
         self._add_run(file, content)
         self._end = (last, check_of(fingerprint))
@@ -143,7 +143,7 @@ class Follower:
             self._small = []
             return
         self._small.append((file, content))
-        small_bytes = sum(one.size_bytes for one, _ in self._small)
+        small_bytes = sum(part.size_bytes for part, _ in self._small)
         if len(self._small) >= MERGED_RUNS_MAX or small_bytes >= MERGED_BYTES_MAX:
             small, self._small = self._small, []
             merged = file._replace(first=small[0][0].first, size_bytes=small_bytes)
@@ -157,11 +157,13 @@ class Follower:
 
     def _delete(self, file: RunFile | SnapshotFile) -> None:
         self._store.delete(file.name(self.timeline.database))
-        self.timeline.runs = [one for one in self.timeline.runs if one != file]
-        self.timeline.snapshots = [one for one in self.timeline.snapshots if one != file]
+        self.timeline.runs = [run for run in self.timeline.runs if run != file]
+        self.timeline.snapshots = [
+            snapshot for snapshot in self.timeline.snapshots if snapshot != file
+        ]
 
     def _note_complete(self, leader: Source) -> None:
-        """Note how far the database can be restored."""
+        """Record how far the database can be restored."""
         if (last := self.timeline.restorable()) is not None:
             before = self.progress or Progress(0, 0)
             complete_us = (leader.complete_us or 0) if leader.last <= last else 0
@@ -169,13 +171,18 @@ class Follower:
 
     def note_stopped(self, stopped_us: int, now_us: int) -> bool:
         """Return whether the archive has the last state of a database that was stopped at ``stopped_us``."""
-        is_there = any(
-            one.is_stopped and one.time_us == stopped_us for one in self.timeline.snapshots
+        is_archived = any(
+            snapshot.is_stopped and snapshot.time_us == stopped_us
+            for snapshot in self.timeline.snapshots
         )
-        if is_there:
-            numbers = [one.number for one in self.timeline.snapshots if one.time_us == stopped_us]
+        if is_archived:
+            numbers = [
+                snapshot.number
+                for snapshot in self.timeline.snapshots
+                if snapshot.time_us == stopped_us
+            ]
             self.progress = Progress(max(*numbers, self.timeline.restorable() or 0), now_us)
-        return is_there
+        return is_archived
 
     def needs_snapshot(self, policy: Policy, now_us: int) -> bool:
         base, last = self.timeline.newest_base(), self.timeline.restorable()

@@ -12,7 +12,7 @@ import msgspec
 from samyama._client.status import SYSTEM_DATABASE
 from samyama._transfer.archive.store import MARKER, Store
 from samyama._transfer.backup.cluster.directory import open_sealed, sealed
-from samyama._transfer.backup.file import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
 from samyama.errors import Rejected
 
 __all__ = [
@@ -43,7 +43,7 @@ _NAME = re.compile(
 
 
 def check_of(fingerprint: int) -> int:
-    """Return the part of a fingerprint by which the archiver notices a cluster that was set back."""
+    """Return the part of a fingerprint that the archiver uses to detect a rolled-back cluster."""
     return fingerprint & 0xFFFF_FFFF
 
 
@@ -52,7 +52,7 @@ def time_of(time_us: int) -> datetime:
 
 
 def time_text(time_us: int) -> str:
-    """Return microseconds since 1970 as ``--until`` takes them.
+    """Format microseconds since 1970 for ``--until``.
 
     >>> time_text(1_798_552_920_000_001)
     '2026-12-29T14:02:00.000001Z'
@@ -89,7 +89,7 @@ class SnapshotFile(NamedTuple):
     time_us: int
     #: See :func:`check_of`.
     check: int
-    #: The copy of a stopped database may end with entries that are never committed, so the runs may not fit it.
+    #: The copy of a stopped database may end with entries that are never committed, so the runs may not match it.
     is_stopped: bool
     size_bytes: int
 
@@ -121,10 +121,12 @@ class Timeline:
     runs: list[RunFile] = field(default_factory=list)
 
     def newest_base(self) -> SnapshotFile | None:
-        return next((one for one in reversed(self.snapshots) if not one.is_stopped), None)
+        return next(
+            (snapshot for snapshot in reversed(self.snapshots) if not snapshot.is_stopped), None
+        )
 
     def restorable(self) -> int | None:
-        """Return the last transaction to which the runs lead from the newest snapshot, or None if there is none."""
+        """Return the last transaction reachable from the newest snapshot, or None if there is none."""
         if (base := self.newest_base()) is None:
             return None
         number = base.number
@@ -136,10 +138,12 @@ class Timeline:
     def expired(self, before_us: int) -> list[SnapshotFile | RunFile]:
         """Return what no restore to ``before_us`` or later needs. Snapshots come first, so no gap arises."""
         bases = [
-            one.number for one in self.snapshots if not one.is_stopped and one.time_us <= before_us
+            snapshot.number
+            for snapshot in self.snapshots
+            if not snapshot.is_stopped and snapshot.time_us <= before_us
         ]
         number = max(bases, default=-1)
-        snapshots = [one for one in self.snapshots if one.number < number]
+        snapshots = [snapshot for snapshot in self.snapshots if snapshot.number < number]
         return [*snapshots, *(run for run in self.runs if run.last <= number)]
 
 
@@ -171,19 +175,21 @@ def check_marker(store: Store) -> str:
     try:
         return open_sealed(store.read(MARKER), _Marker, FORMAT, f"{store}/{MARKER}").cluster
     except FileNotFoundError:
-        raise BackupDamaged(f"{store}/{MARKER} is missing, so this is no archive") from None
+        raise BackupDamaged(f"{store}/{MARKER} is missing, so this is not an archive") from None
 
 
 def claim(store: Store, cluster: str) -> None:
     """Make a store the archive of a cluster, if it is empty. Raises: Rejected, BackupDamaged, OSError."""
     if MARKER not in (names := store.sizes()):
         if other := [name for name in names if not name.endswith(".part")]:
-            raise Rejected(f"{store} is no archive, and has {other[0]}: give an empty place")
+            raise Rejected(
+                f"{store} is not an archive, and contains {other[0]}: use an empty location"
+            )
         store.write_first(MARKER, sealed(_Marker(*FORMAT, cluster)))
     if check_marker(store) != cluster:
         raise Rejected(
             f"{store} is the archive of another cluster. A restored cluster repeats transaction numbers,"
-            " so it needs an archive of its own: give an empty place"
+            " so it needs an archive of its own: use an empty location"
         )
 
 
@@ -208,5 +214,10 @@ def read_status(store: Store) -> dict[Database, Progress]:
 
 def write_status(store: Store, status: dict[Database, Progress]) -> None:
     store.write(
-        STATUS, sealed(_Status(*STATUS_FORMAT, {str(one): status[one] for one in sorted(status)}))
+        STATUS,
+        sealed(
+            _Status(
+                *STATUS_FORMAT, {str(database): status[database] for database in sorted(status)}
+            )
+        ),
     )

@@ -1,4 +1,4 @@
-"""Reads an archive: as the cluster backup of a moment, as a list of transactions, or whole to verify it."""
+"""Reads an archive: builds a cluster backup for a point in time, lists transactions, or verifies it."""
 
 from __future__ import annotations
 
@@ -25,37 +25,37 @@ from samyama._transfer.archive.replay import Replay, State, Until
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
-from samyama._transfer.backup.file import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
 from samyama.errors import Rejected
 
-__all__ = ["Archive", "Verdict"]
+__all__ = ["Archive", "Verification"]
 
-#: A database that is this far behind ``system`` in the archive has a problem of its own.
+#: A database that lags ``system`` by more than this is reported as incomplete.
 BEHIND_US = 30_000_000
 
 
 @dataclass
-class Verdict:
-    #: Sentences about what can be restored, and about what is missing or damaged.
+class Verification:
+    #: The restorable ranges, and the missing or corrupt objects.
     ranges: list[str] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
 
 
 def _listed(catalog: Catalog) -> dict[str, Database]:
-    return {name: Database(name, one.group or 0) for name, one in catalog.standard.items()}
+    return {name: Database(name, entry.group or 0) for name, entry in catalog.standard.items()}
 
 
 class Archive:
-    """An archive as it is when this is made. An archiver may go on writing to it.
+    """A view of an archive as of construction. An archiver may continue to write to it.
 
     The constructor and the methods raise BackupDamaged if something is missing or damaged, Rejected if the archive
     never had what is asked for, and OSError if the store fails.
     """
 
-    def __init__(self, store: Store, tell: Callable[[str], None]) -> None:
-        self._store, self._tell = store, tell
+    def __init__(self, store: Store, report: Callable[[str], None]) -> None:
+        self._store, self._report = store, report
         layout.check_marker(store)
-        #: Sentences about damage that did not matter, and about what is left out.
+        #: Warnings about harmless corruption and omitted data.
         self.notes: list[str] = []
         self._status: dict[Database, Progress] = {}
         # STATUS is written last, so it is read first.
@@ -68,42 +68,40 @@ class Archive:
         except BackupDamaged as damage:
             self.notes.append(f"{damage}, so the end of the archive is not known")
         self._timelines = {
-            one: Timeline(one) for one in (SYSTEM, *self._status)
+            database: Timeline(database) for database in (SYSTEM, *self._status)
         } | layout.list_timelines(store)
 
     def _replay(self, database: Database) -> Replay:
         timeline = self._timelines.get(database, Timeline(database))
-        return Replay(self._store, timeline, self._status.get(database), self._tell)
+        return Replay(self._store, timeline, self._status.get(database), self._report)
 
     def _named(self, name: str) -> Database:
         """Return the newest database with a name."""
-        if not (found := [one for one in self._timelines if one.name == name]):
-            names = sorted({one.name for one in self._timelines})
+        if not (found := [database for database in self._timelines if database.name == name]):
+            names = sorted({database.name for database in self._timelines})
             raise Rejected(f"the archive has no database `{name}`; it has {', '.join(names)}")
         if len(found) > 1:
             self.notes.append(
                 f"{len(found)} databases have had the name `{name}`."
-                " This is the newest one; a time chooses an earlier one."
+                " Using the newest; specify a time to select an earlier one."
             )
         return max(found)
 
     def _shortfall(self, database: Database) -> str | None:
-        """Return what the archive lacks of a database that exists, beyond the lag of the whole."""
-        system, own = self._status.get(SYSTEM), self._status.get(database)
-        if own is None and not self._replay(database).timeline.snapshots:
+        """Describe a database that is missing from the archive, or lags behind the rest of it."""
+        system, progress = self._status.get(SYSTEM), self._status.get(database)
+        if progress is None and not self._replay(database).timeline.snapshots:
             return f"`{database.name}` is listed in `system`, and was never archived"
-        if system and own and own.complete_us < system.complete_us - BEHIND_US:
-            return (
-                f"`{database.name}` is only known to be complete until {time_text(own.complete_us)}"
-            )
+        if system and progress and progress.complete_us < system.complete_us - BEHIND_US:
+            return f"`{database.name}` is only known to be complete until {time_text(progress.complete_us)}"
         return None
 
     def _write(
         self, database: Database, until: Until, directory: Path, stopped_us: int | None = None
     ) -> int:
-        """Write the graph of a moment. Returns the time up to which it is known to be the state.
+        """Write the graph at a recovery target. Returns the time until which it is known to be current.
 
-        ``stopped_us`` is when the database was stopped, if it still was at that moment.
+        ``stopped_us`` is when the database was stopped, if it still was at that target.
         """
         replay = self._replay(database)
         try:
@@ -111,14 +109,14 @@ class Archive:
         except (Rejected, BackupDamaged):
             # The runs cannot tell that a database did not change while it was stopped. `system` can.
             copies = [
-                one
-                for one in replay.timeline.snapshots
-                if one.is_stopped and one.time_us == stopped_us
+                snapshot
+                for snapshot in replay.timeline.snapshots
+                if snapshot.is_stopped and snapshot.time_us == stopped_us
             ]
             if (copy := next(filter(None, map(replay.load, copies)), None)) is None:
                 raise
             state = copy
-        self.notes += [f"Not needed, and damaged: {one}" for one in replay.damaged.values()]
+        self.notes += [f"Corrupt, but not needed: {problem}" for problem in replay.damaged.values()]
         create_private(path := graph_path(directory, database.name), may_exist=True).close()
         state.graph.write(path)
         return until.time_us or replay.known_until_us(state)
@@ -129,29 +127,34 @@ class Archive:
         return Catalog.read(graph_path(directory, SYSTEM.name)), time_us
 
     def as_backup(self, directory: Path, until: Until, name: str | None) -> BackupDirectory:
-        """Write the backup of a moment into an empty directory: of all databases, or of the one with this name."""
+        """Write a point-in-time backup into an empty directory: of all databases, or of the one with this name."""
         if name is not None and until.time_us is None:
             return self._backup_of_one(directory, until, self._named(name))
         catalog, time_us = self._catalog(until, directory)
         listed = _listed(catalog)
         if name is not None and name not in listed:
             raise Rejected(
-                f"there was no database `{name}` at {until}; there were {', '.join(listed)}"
+                f"there was no database `{name}` at {until}; available: {', '.join(listed)}"
             )
-        wanted = [one for one in listed.values() if name in (None, one.name)]
+        wanted = [database for database in listed.values() if name in (None, database.name)]
         if until.time_us is None:
             self.notes += filter(None, map(self._shortfall, wanted))
         if name is None:
-            # A database that lived only within the lag has no snapshot. The restore says that it is left out.
+            # A database that lived only within the lag has no snapshot. The restore reports it as skipped.
             wanted = [
-                one for one in wanted if one in self._status or self._replay(one).timeline.snapshots
+                database
+                for database in wanted
+                if database in self._status or self._replay(database).timeline.snapshots
             ]
         stopped_us = {
-            name: one.changed_millis * 1_000
-            for name, one in catalog.standard.items()
-            if one.stopped and until.time_us
+            name: entry.changed_millis * 1_000
+            for name, entry in catalog.standard.items()
+            if entry.stopped and until.time_us
         }
-        times_us = [self._write(one, until, directory, stopped_us.get(one.name)) for one in wanted]
+        times_us = [
+            self._write(database, until, directory, stopped_us.get(database.name))
+            for database in wanted
+        ]
         backup = self._finish(directory, wanted, min(filter(None, [time_us, *times_us]), default=0))
         if name is not None:
             try:
@@ -164,7 +167,7 @@ class Archive:
 
     def _backup_of_one(self, directory: Path, until: Until, database: Database) -> BackupDirectory:
         if database == SYSTEM:
-            raise Rejected("`system` comes back only with the whole cluster")
+            raise Rejected("`system` can only be restored with the whole cluster")
         time_us = self._write(database, until, directory)
         if until == Until() and self._listing(database, [until], directory):
             self.notes += filter(None, [self._shortfall(database)])
@@ -174,38 +177,38 @@ class Archive:
             then = self._listing(database, [Until(time_us=time_us + 1)], directory)
         if not self._last_listing(database, directory):
             raise Rejected(
-                f"the archive has no moment at which `system` lists `{database.name}`: give --until a time"
+                f"no archived state of `system` lists `{database.name}`: pass a time to --until"
             )
         backup = self._finish(directory, [database], time_us)
         backup.other_catalogs = [then] if then else []
         return backup
 
     def _listing(
-        self, database: Database, moments: Iterable[Until], directory: Path
+        self, database: Database, targets: Iterable[Until], directory: Path
     ) -> Catalog | None:
-        """Write ``system`` at the first of these moments at which it lists a database. Returns that catalog, if any."""
-        for moment in moments:
+        """Write ``system`` at the first target at which it lists a database. Returns that catalog, if any."""
+        for target in targets:
             with suppress(Rejected):
-                catalog, _ = self._catalog(moment, directory)
+                catalog, _ = self._catalog(target, directory)
                 if database in _listed(catalog).values():
                     return catalog
         return None
 
     def _last_listing(self, database: Database, directory: Path) -> Catalog | None:
-        """The same for the newest such moment. It has the topology and the DENYs of a database that was dropped."""
+        """Return the newest catalog that lists a database. It has the topology and DENYs of a dropped one."""
         progress = self._status.get(database, Progress(0, 0))
-        times_us = [one.time_us for one in self._replay(database).timeline.snapshots]
-        earlier = self._system_moments(max([progress.complete_us, *times_us]))
+        times_us = [snapshot.time_us for snapshot in self._replay(database).timeline.snapshots]
+        earlier = self._system_targets(max([progress.complete_us, *times_us]))
         return self._listing(database, itertools.chain([Until()], earlier), directory)
 
-    def _system_moments(self, time_us: int) -> Iterator[Until]:
-        """Yield the moment of ``system`` at a time, and then each earlier one."""
+    def _system_targets(self, time_us: int) -> Iterator[Until]:
+        """Yield the recovery target of ``system`` at a time, and then each earlier one."""
         yield (until := Until(time_us=time_us + 1))
         for row in self.transactions(SYSTEM.name, None, until):
             yield Until(row["txId"])
 
     def _finish(self, directory: Path, databases: list[Database], time_us: int) -> BackupDirectory:
-        names = [one.name for one in (SYSTEM, *databases)]
+        names = [database.name for database in (SYSTEM, *databases)]
         write_manifest(directory, names, f"samyama {__version__}", time_of(time_us))
         return BackupDirectory(directory)
 
@@ -229,7 +232,7 @@ class Archive:
                     raise BackupDamaged("\n".join(replay.damaged.values()))
                 continue
             if file.last + 1 < min(below, last + 1) and until.includes(file.last + 1, file.time_us):
-                self.notes.append(replay.what_lacks_after(file.last))
+                self.notes.append(replay.describe_gap(file.last))
             for row in reversed(run.transactions()):
                 if since is not None and since.includes(row["txId"], row["commitTime"]):
                     return
@@ -237,22 +240,22 @@ class Archive:
                     yield row | {"commitTime": time_of(row["commitTime"])}
             below = file.first
 
-    def verify(self) -> Verdict:
+    def verify(self) -> Verification:
         """Load every snapshot and apply every transaction. This needs the memory of the largest database, twice."""
-        verdict = Verdict(problems=list(self.notes))
+        verification = Verification(problems=list(self.notes))
         try:
             retention.read(self._store)
         except BackupDamaged as damage:
-            verdict.problems.append(str(damage))
+            verification.problems.append(str(damage))
         for database in sorted(self._timelines):
-            self._verify_one(self._replay(database), verdict)
+            self._verify_one(self._replay(database), verification)
         # If `system` is damaged, that is among the problems already.
         with tempfile.TemporaryDirectory() as directory, suppress(BackupDamaged):
             catalog, _ = self._catalog(Until(), Path(directory))
-            verdict.problems += filter(None, map(self._shortfall, _listed(catalog).values()))
-        return verdict
+            verification.problems += filter(None, map(self._shortfall, _listed(catalog).values()))
+        return verification
 
-    def _verify_one(self, replay: Replay, verdict: Verdict) -> None:
+    def _verify_one(self, replay: Replay, verification: Verification) -> None:
         database, progress = replay.timeline.database, self._status.get(replay.timeline.database)
         state: State | None = None
         first, problems, read = 0, [], replay.timeline.runs
@@ -260,15 +263,17 @@ class Archive:
             if (loaded := replay.load(snapshot)) is None or snapshot.is_stopped:
                 continue
             if state is not None and not replay.advance(state, Until(snapshot.number + 1)):
-                verdict.ranges.append(f"{database.folder}: from transaction {first} to {state}")
-                lacking = replay.what_lacks_after(state.number)
+                verification.ranges.append(
+                    f"{database.folder}: from transaction {first} to {state}"
+                )
+                gap = replay.describe_gap(state.number)
                 if snapshot.number > state.number + 1 or not replay.is_next_too_large(state.number):
                     problems.append(
-                        f"{lacking}. No moment after {state} and before transaction {snapshot.number} can be reached"
+                        f"{gap}. No point after {state} and before transaction {snapshot.number} can be reached"
                     )
             elif state is not None and state.graph.fingerprint != loaded.graph.fingerprint:
                 problems.append(
-                    f"{self._store}/{snapshot.name(database)} differs from what the transactions give"
+                    f"{self._store}/{snapshot.name(database)} does not match the replayed transactions"
                 )
             first = (
                 first if state is not None and state.number == snapshot.number else snapshot.number
@@ -276,24 +281,26 @@ class Archive:
             state = loaded
         if state is not None:
             replay.advance(state, Until())
-            verdict.ranges.append(f"{database.folder}: from transaction {first} to {state}")
+            verification.ranges.append(f"{database.folder}: from transaction {first} to {state}")
         stopped = [
-            one
-            for one in replay.timeline.snapshots
-            if one.is_stopped and one.name(database) not in replay.damaged
+            snapshot
+            for snapshot in replay.timeline.snapshots
+            if snapshot.is_stopped and snapshot.name(database) not in replay.damaged
         ]
-        reached = max([-1 if state is None else state.number, *(one.number for one in stopped)])
+        reached = max(
+            [-1 if state is None else state.number, *(snapshot.number for snapshot in stopped)]
+        )
         if stopped and (state is None or reached > state.number):
-            verdict.ranges.append(f"{database.folder}: stopped at transaction {reached}")
+            verification.ranges.append(f"{database.folder}: stopped at transaction {reached}")
         if reached >= 0 and progress and progress.complete_us:
-            verdict.ranges[-1] += f", complete until {time_text(progress.complete_us)}"
+            verification.ranges[-1] += f", complete until {time_text(progress.complete_us)}"
         if reached < 0 and (progress or database == SYSTEM):
-            problems.append(f"{self._store}/{database.folder} has no snapshot that can be used")
+            problems.append(f"{self._store}/{database.folder} has no usable snapshot")
         elif progress and reached < progress.last:
             problems.append(
-                f"{replay.what_lacks_after(reached)}. The last point that can be reached is {state}"
+                f"{replay.describe_gap(reached)}. The last recoverable point is {state}"
             )
         for file in read:
             if file.name(database) not in replay.was_read:
                 replay.read(file)
-        verdict.problems += [*replay.damaged.values(), *problems]
+        verification.problems += [*replay.damaged.values(), *problems]

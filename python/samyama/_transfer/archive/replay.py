@@ -1,4 +1,4 @@
-"""Builds the graph that one database had at a moment, from a snapshot and the runs after it."""
+"""Builds the graph that one database had at a point in time, from a snapshot and the runs after it."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from samyama._transfer.archive.layout import (
 )
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.graphs import HistoryRun, LoadedGraph, load_graph
-from samyama._transfer.backup.file import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
 from samyama.errors import Rejected
 
 __all__ = ["Replay", "State", "Until"]
@@ -28,7 +28,7 @@ __all__ = ["Replay", "State", "Until"]
 
 @dataclass(frozen=True)
 class Until:
-    """The moment just before a transaction, or a time in microseconds since 1970. With neither, the newest one."""
+    """A recovery target: just before a transaction or a time (microseconds since 1970). The default is the latest."""
 
     number: int | None = None
     time_us: int | None = None
@@ -46,25 +46,25 @@ class Until:
             return cls(time_us=(datetime.fromisoformat(text) - EPOCH) // timedelta(microseconds=1))
         except (ValueError, TypeError):
             raise ValueError(
-                f"`{text}` is neither the number of a transaction nor a time with its offset,"
+                f"invalid target `{text}`: expected a transaction number, or a time with an offset,"
                 " such as 2026-12-29T14:02:00Z"
             ) from None
 
     def includes(self, number: int, time_us: int) -> bool:
-        """Return whether a transaction is before this moment."""
+        """Return whether a transaction is before this target."""
         return (self.number is None or number < self.number) and (
             self.time_us is None or time_us < self.time_us
         )
 
     def __str__(self) -> str:
         if self.number is not None:
-            return f"the moment before transaction {self.number}"
-        return "its newest moment" if self.time_us is None else time_text(self.time_us)
+            return f"the point before transaction {self.number}"
+        return "its latest state" if self.time_us is None else time_text(self.time_us)
 
 
 @dataclass
 class State:
-    """A graph, and the time from which on the database had it. That is 0 for its first graph."""
+    """A graph, and its commit time, which is 0 for the initial graph."""
 
     graph: LoadedGraph
     time_us: int
@@ -86,31 +86,34 @@ class Replay:
         store: Store,
         timeline: Timeline,
         progress: Progress | None,
-        tell: Callable[[str], None],
+        report: Callable[[str], None],
     ) -> None:
-        self._store, self.timeline, self._progress, self._tell = store, timeline, progress, tell
+        self._store, self.timeline, self._progress, self._report = store, timeline, progress, report
         self._database = timeline.database
-        #: What is wrong with each object that could not be used, by its name.
+        #: The error for each unusable object, by name.
         self.damaged: dict[str, str] = {}
         #: The names of the runs that were read.
         self.was_read: set[str] = set()
 
     def state_at(self, until: Until) -> State:
-        """Raises: BackupDamaged: an object is missing or damaged. Rejected: the archive never had that moment."""
+        """Raises: BackupDamaged: an object is missing or damaged. Rejected: the archive does not cover the target."""
         snapshots = [
-            one
-            for one in reversed(self.timeline.snapshots)
-            if until.includes(one.number, one.time_us)
+            snapshot
+            for snapshot in reversed(self.timeline.snapshots)
+            if until.includes(snapshot.number, snapshot.time_us)
         ]
         state = next(
-            filter(None, (self.load(one) for one in snapshots if not one.is_stopped)), None
+            filter(
+                None, (self.load(snapshot) for snapshot in snapshots if not snapshot.is_stopped)
+            ),
+            None,
         )
         if state is not None and self.advance(state, until):
             return state
         stopped = [
-            one
-            for one in snapshots
-            if one.is_stopped and (state is None or one.number > state.number)
+            snapshot
+            for snapshot in snapshots
+            if snapshot.is_stopped and (state is None or snapshot.number > state.number)
         ]
         if (copy := next(filter(None, map(self.load, stopped)), None)) is not None:
             state = copy
@@ -118,19 +121,17 @@ class Replay:
                 return state
         if state is None:
             raise self._before_first(until)
-        if (why := self._why_not_reached(state, until)) is not None:
+        if (reason := self._why_not_reached(state, until)) is not None:
             kind = BackupDamaged if self.damaged or state.number < self.last() else Rejected
             lines = [
-                f"`{self._database.name}` cannot be brought to {until}: {why}.",
+                f"`{self._database.name}` cannot be restored to {until}: {reason}.",
                 *self.damaged.values(),
             ]
-            raise kind(
-                "\n".join([*lines, f"The last point that can be reached is {self._point(state)}."])
-            )
+            raise kind("\n".join([*lines, f"The last recoverable point is {self._point(state)}."]))
         return state
 
     def _is_continued(self, state: State) -> bool:
-        """Return whether the runs go on from the copy of a stopped database, which may have uncommitted entries."""
+        """Return whether the runs continue a stopped database's snapshot, which may have uncommitted entries."""
         if (found := self.run_with(state.number + 1)) is None:
             return False
         known = (
@@ -157,7 +158,7 @@ class Replay:
             return self._progress.last
         return max(
             [run.last for run in self.timeline.runs]
-            + [one.number for one in self.timeline.snapshots],
+            + [snapshot.number for snapshot in self.timeline.snapshots],
             default=0,
         )
 
@@ -167,7 +168,7 @@ class Replay:
         if until.time_us is not None and self._is_unchanged_until(state, until.time_us):
             return None
         if state.number < self.last():
-            return self.what_lacks_after(state.number)
+            return self.describe_gap(state.number)
         if until.number is not None:
             return f"the archive ends with transaction {state.number}"
         complete_us = self.known_until_us(state)
@@ -178,11 +179,11 @@ class Replay:
     def _is_unchanged_until(self, state: State, time_us: int) -> bool:
         """Return whether a snapshot shows that the transaction after ``state`` is not before a time."""
         later = [
-            one
-            for one in self.timeline.snapshots
-            if not one.is_stopped and one.number == state.number + 1
+            snapshot
+            for snapshot in self.timeline.snapshots
+            if not snapshot.is_stopped and snapshot.number == state.number + 1
         ]
-        return any(one.time_us >= time_us for one in later)
+        return any(snapshot.time_us >= time_us for snapshot in later)
 
     def _runs_with(self, number: int) -> list[RunFile]:
         return [run for run in self.timeline.runs if run.first <= number <= run.last]
@@ -196,8 +197,8 @@ class Replay:
         """Return whether :meth:`advance` has stopped at ``number`` although a run has the next transaction."""
         return bool(self._undamaged_runs_with(number + 1))
 
-    def what_lacks_after(self, number: int) -> str:
-        """Say why :meth:`advance` has stopped at ``number``."""
+    def describe_gap(self, number: int) -> str:
+        """Explain why :meth:`advance` has stopped at ``number``."""
         if self.is_next_too_large(number):
             return f"transaction {number + 1} was too large for the history, and is only in the next snapshot"
         if self._runs_with(number + 1):
@@ -212,19 +213,21 @@ class Replay:
         name, first = self._database.name, next(iter(self.timeline.snapshots), None)
         if self.damaged or first is None:
             lines = [
-                f"{self._store}/{self._database.folder} has no snapshot that can be used.",
+                f"{self._store}/{self._database.folder} has no usable snapshot.",
                 *self.damaged.values(),
             ]
             return BackupDamaged("\n".join(lines))
         since = f" of {time_text(first.time_us)}" if first.time_us else ""
         return Rejected(
-            f"`{name}` cannot be brought to {until}: its archive begins after transaction {first.number}{since}"
+            f"`{name}` cannot be restored to {until}: its archive begins after transaction {first.number}{since}"
         )
 
     def load(self, snapshot: SnapshotFile) -> State | None:
         """Return None if the snapshot is damaged."""
         name = snapshot.name(self._database)
-        self._tell(f"{self._database.name}: loading the snapshot of transaction {snapshot.number}")
+        self._report(
+            f"{self._database.name}: loading the snapshot of transaction {snapshot.number}"
+        )
         with tempfile.TemporaryDirectory(prefix="samyama-archive-") as directory:
             try:
                 self._store.download(name, Path(directory, "graph"))
@@ -242,20 +245,21 @@ class Replay:
         return State(graph, snapshot.time_us)
 
     def advance(self, state: State, until: Until) -> bool:
-        """Apply runs as far as possible. Returns whether the next transaction is known not to be before the moment."""
+        """Apply runs as far as possible. Returns whether the next transaction is known not to be before the target."""
         while until.number != state.number + 1:
             if (found := self.run_with(state.number + 1)) is None:
                 return False
             file, run = found
-            later = [one for one in run.positions() if one[0] > state.number]
+            later = [position for position in run.positions() if position[0] > state.number]
             wanted = [
                 (number, time_us) for number, time_us, _ in later if until.includes(number, time_us)
             ]
             too_large = min(
-                (one for one in run.without_effects if one > state.number), default=file.last + 1
+                (number for number in run.without_effects if number > state.number),
+                default=file.last + 1,
             )
-            if possible := [one for one in wanted if one[0] < too_large]:
-                self._tell(
+            if possible := [position for position in wanted if position[0] < too_large]:
+                self._report(
                     f"{self._database.name}: transaction {possible[-1][0]:,} of {self.last():,}"
                 )
                 try:
@@ -297,5 +301,5 @@ class Replay:
             return None
         return run
 
-    def _note_damage(self, name: str, why: str) -> None:
-        self.damaged[name] = f"{self._store}/{name}: {why}"
+    def _note_damage(self, name: str, reason: str) -> None:
+        self.damaged[name] = f"{self._store}/{name}: {reason}"

@@ -1,4 +1,4 @@
-"""How far back an archive reaches. The archive stores that, so that no run deletes more because it lacks an option."""
+"""The retention period. It is stored in the archive, so that omitting ``--keep`` never shortens it."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import msgspec
 from samyama._transfer.archive.layout import list_timelines
 from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.directory import open_sealed, sealed
-from samyama._transfer.backup.file import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
 
 __all__ = ["establish", "read"]
 

@@ -1,4 +1,4 @@
-"""What the members of a cluster say about their histories, and the transactions that they send."""
+"""Fetches history ranges and transactions from the members of a cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ __all__ = ["Report", "Source", "ask", "fetch_run"]
 REPORT_TIMEOUT_S = 1.5
 RUN_TIMEOUT_S = 10
 
-#: A member sends four copies at a time. The others are for snapshots and backups.
+#: A member serves four downloads at a time. Two are left for snapshots and backups.
 _DOWNLOADS = threading.Semaphore(2)
 
 
@@ -35,7 +35,7 @@ class Source(NamedTuple):
     member: Member
     base: int
     last: int
-    #: Of the fingerprint after ``last``.
+    #: The low bits of the fingerprint after ``last``.
     check: int
     #: No later transaction had been acknowledged by this time. Only a leader knows that.
     complete_us: int | None
@@ -47,27 +47,27 @@ class Report(NamedTuple):
     sources: dict[Database, Source]
 
 
-class _Answer(msgspec.Struct):
+class _Response(msgspec.Struct):
     cluster: str
     now_us: int
     databases: dict[str, _Range]
 
 
-_DECODER = msgspec.json.Decoder(_Answer)
+_DECODER = msgspec.json.Decoder(_Response)
 
 
 def ask(member: Member, archived: dict[Database, int]) -> Report:
     """Tell a member the last archived transaction of each database. Raises: Refused, Unavailable, Unreachable."""
-    told = {str(database): number for database, number in archived.items()}
+    positions = {str(database): number for database, number in archived.items()}
     try:
-        answer = _DECODER.decode(member.admin.report_archived(told, REPORT_TIMEOUT_S))
+        response = _DECODER.decode(member.admin.report_archived(positions, REPORT_TIMEOUT_S))
     except msgspec.DecodeError as error:
-        raise Unreachable(f"{member.http}: its answer is no report: {error}") from None
+        raise Unreachable(f"{member.http}: invalid response: {error}") from None
     sources = {
-        Database.parse(name): Source(member, one.base, one.last, one.check, one.complete_us)
-        for name, one in answer.databases.items()
+        Database.parse(name): Source(member, span.base, span.last, span.check, span.complete_us)
+        for name, span in response.databases.items()
     }
-    return Report(answer.cluster, answer.now_us, sources)
+    return Report(response.cluster, response.now_us, sources)
 
 
 def fetch_run(database: Database, after: int, sources: list[Source]) -> tuple[HistoryRun, bytes]:
@@ -77,11 +77,11 @@ def fetch_run(database: Database, after: int, sources: list[Source]) -> tuple[Hi
         try:
             with _DOWNLOADS, member.admin.open_replica(*database, RUN_TIMEOUT_S, after) as copy:
                 if copy is None:
-                    raise Unavailable(f"{member.http} no longer keeps them")
+                    raise Unavailable(f"{member.http} no longer retains them")
                 content = b"".join(copy.pieces)
             return HistoryRun(content), content
         except Unavailable as error:
             problems.append(str(error))
         except OSError as error:
             problems.append(f"{member.http}: {error}")
-    raise Unavailable(f"no member sends the transactions after {after}: {'; '.join(problems)}")
+    raise Unavailable(f"no member can serve the transactions after {after}: {'; '.join(problems)}")

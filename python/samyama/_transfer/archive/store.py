@@ -1,7 +1,7 @@
-"""Where the objects of an archive are: in a directory, or in a bucket of S3.
+"""Object storage for an archive: a directory or an S3 bucket.
 
 All methods raise OSError, and FileNotFoundError for an object that does not exist.
-An object appears whole or not at all.
+Writes are atomic.
 """
 
 from __future__ import annotations
@@ -45,11 +45,11 @@ class Store(Protocol):
         """Delete an object, if it exists."""
 
     def remove_unfinished(self) -> None:
-        """Remove what writers have left that were killed."""
+        """Remove the temporary files of crashed writers."""
 
 
 def is_archive(location: str) -> bool:
-    """Return whether a location is meant as an archive, also one whose marker is lost."""
+    """Return whether a location is meant as an archive, even if its marker is missing."""
     return "://" in location or any(Path(location, name).exists() for name in (MARKER, "STATUS"))
 
 
@@ -63,7 +63,7 @@ def open_store(location: str) -> Store:
 
 
 class DirectoryStore:
-    """Only its owner can read the files, because they have the hashes of passwords."""
+    """Only its owner can read the files, because they contain password hashes."""
 
     def __init__(self, path: Path) -> None:
         self._path = Path(os.path.realpath(path))
@@ -109,7 +109,7 @@ class DirectoryStore:
 
     @contextmanager
     def _unfinished(self, directory: Path, content: bytes | Path) -> Iterator[Path]:
-        """Give a durable file with the content, and make durable what the caller does with it."""
+        """Yield a synced temporary file with the content, then sync its directory."""
         descriptor, name = tempfile.mkstemp(".part", dir=directory)
         try:
             with os.fdopen(descriptor, "wb") as file:
@@ -145,10 +145,12 @@ class BucketStore:
             from obstore import exceptions
             from obstore.store import S3Store
         except ImportError:
-            raise ValueError("S3 needs a further package: pip install 'samyama-db[s3]'") from None
+            raise ValueError(
+                "S3 requires an optional dependency: pip install 'samyama-db[s3]'"
+            ) from None
         self._url, self._exceptions = url.rstrip("/"), exceptions
         with self._translating(""):
-            # The archiver tries again by itself, and has to say that the store is away.
+            # Fail fast: the archiver retries on its own, and must report the outage.
             self._store = S3Store.from_url(
                 self._url, retry_config={"max_retries": 2, "retry_timeout": timedelta(seconds=10)}
             )
@@ -165,15 +167,15 @@ class BucketStore:
         except self._exceptions.AlreadyExistsError:
             raise FileExistsError(f"{self._url}/{name} exists") from None
         except self._exceptions.BaseError as error:
-            # The lines after the first are a dump for the authors of the library.
+            # The lines after the first are debugging output.
             raise OSError(f"{self._url}/{name}: {str(error).splitlines()[0]}") from None
 
     def sizes(self) -> dict[str, int]:
         with self._translating(""):
             return {
-                one["path"]: one["size"]
+                entry["path"]: entry["size"]
                 for page in self._store.list(chunk_size=1_000)
-                for one in page
+                for entry in page
             }
 
     def read(self, name: str) -> bytes:

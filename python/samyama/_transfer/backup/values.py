@@ -1,6 +1,6 @@
 """Encodes property values as JSON without loss.
 
-Values that JSON has are written as they are, and integers and floats stay distinct (``1`` and
+JSON's own types are written unchanged, and integers and floats stay distinct (``1`` and
 ``1.0``). Every other value is an object with one key that begins with ``$``. Such an object cannot
 be confused with a property value, because a property is never a map.
 """
@@ -51,7 +51,7 @@ def encode(value: Any) -> Any:
 
 
 def decode(value: Any) -> Any:
-    """Return the value that :func:`encode` was given.
+    """Invert :func:`encode`.
 
     Raises: ValueError: ``value`` was not written by :func:`encode`.
     """
@@ -60,7 +60,7 @@ def decode(value: Any) -> Any:
             return [decode(item) for item in value]
         case dict():
             if len(value) != 1:
-                raise ValueError(f"{value} is no value of a property")
+                raise ValueError(f"invalid property value {value}")
             ((tag, parts),) = value.items()
             return _special(tag.removeprefix("$"), parts)
         case _:
@@ -75,5 +75,5 @@ def _special(tag: str, parts: Any) -> Any:
     if tag == "uuid":
         return UUID(parts)
     if tag not in _MAKE:
-        raise ValueError(f"`{tag}` is no type of a property")
+        raise ValueError(f"unknown property type `{tag}`")
     return _MAKE[tag](*parts)

@@ -1,5 +1,5 @@
-"""``samyama import``: builds a whole graph from files, and lets a new database begin with it.
+"""Reads CSV, Parquet and Arrow files for ``samyama import``.
 
-:mod:`header` says what the columns mean, :mod:`files` reads them, :mod:`columns` converts them for the engine,
-:mod:`seed` builds the graph's file with :mod:`encoder`, and :mod:`targets` brings it to a directory or a cluster.
+:mod:`header` parses the column definitions, :mod:`groups` resolves node keys, :mod:`files` reads batches,
+:mod:`columns` converts them for the engine, and :mod:`source` passes them to the encoder.
 """

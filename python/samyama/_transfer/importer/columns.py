@@ -1,4 +1,4 @@
-"""Converts Arrow arrays to the three layouts that the engine reads: 64-bit numbers, texts, and lists of those."""
+"""Converts Arrow arrays to the three layouts that the engine reads: 64-bit numbers, strings, and lists of those."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ from uuid import UUID
 import pyarrow as pa
 import pyarrow.compute as pc
 
-from samyama._transfer.importer.encoder import Buffers
-from samyama._transfer.importer.header import BadInput, Field
+from samyama._transfer.encoder import Buffers
+from samyama._transfer.errors import BadInput
+from samyama._transfer.importer.header import Field
 
 __all__ = ["distinct_names", "key_buffers", "to_buffers", "trimmed"]
 
@@ -21,9 +22,9 @@ _LISTS = (pa.ListType, pa.LargeListType, pa.FixedSizeListType)
 
 
 def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = False) -> Buffers:
-    """Return a copy of the array. With ``trims``, the items that a cell is split into lose their outer spaces.
+    """Return a copy of the array. With ``trims``, list items are stripped of surrounding whitespace.
 
-    Raises: BadInput: a property cannot have the array's type.
+    Raises: BadInput: the array's type is not a property type.
     """
     array, field = _prepared(array, field)
     if field.is_list and array.type in _STRINGS + _BINARIES:
@@ -37,10 +38,10 @@ def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = 
             )
     if not isinstance(array.type, _LISTS) or pa.types.is_map(array.type):
         if field.is_list:
-            raise BadInput(f"`{field.text}`: the file has {array.type} there, which is no list")
-        return _simple(array, field)
-    array = _plain(array.cast(pa.list_(array.type.value_type)))
-    items = _simple(*_prepared(array.values, field))
+            raise BadInput(f"`{field.text}`: expected a list, got {array.type}")
+        return _scalar_buffers(array, field)
+    array = _normalized(array.cast(pa.list_(array.type.value_type)))
+    items = _scalar_buffers(*_prepared(array.values, field))
     kind = "bytes" if field.is_bytes else items.kind
     return Buffers(
         field.text,
@@ -54,13 +55,13 @@ def to_buffers(array: Any, field: Field, array_delimiter: str, *, trims: bool = 
 
 
 def trimmed(array: Any, quote: str) -> Any:
-    """Return the cells of a CSV column without their outer spaces. A cell that has only spaces becomes null.
+    """Strip surrounding whitespace from a CSV column. A blank cell becomes null.
 
-    Raises: BadInput: a quote follows spaces, so that the reader did not take it for the start of a quoted field.
+    Raises: BadInput: whitespace precedes a quote, so the field was not parsed as quoted.
     """
     if pc.any(pc.match_substring_regex(array, rf"^[ \t]+\x{ord(quote):02x}")).as_py():
         raise BadInput(
-            "a field has spaces before its quote; --trim-strings needs the quote right behind the delimiter"
+            "a field has spaces before its quote; --trim-strings requires the quote directly after the delimiter"
         )
     short = _trim(array)
     was_blank = pc.and_(pc.equal(short, b""), pc.not_equal(array, b""))
@@ -68,24 +69,26 @@ def trimmed(array: Any, quote: str) -> Any:
 
 
 def key_buffers(arrays: list[Any], fields: list[Field], separator: bytes) -> Buffers:
-    """Return the keys that several columns form together. A key is null if one of its parts is null or empty."""
+    """Join columns into composite keys. A key is null if one of its parts is null or empty."""
     parts = []
-    for array, field in zip(map(_plain, arrays), fields, strict=True):
+    for array, field in zip(map(_normalized, arrays), fields, strict=True):
         if _kind(array.type) not in ("string", "bytes", "integer"):
-            raise BadInput(f"`{field.text}`: a key must be an integer or a text")
+            raise BadInput(f"`{field.text}`: a key must be an integer or a string")
         part = array if array.type in _BINARIES else array.cast(pa.string())
         part = part.cast(pa.binary())
         parts.append(pc.if_else(pc.equal(part, b""), pa.scalar(None, pa.binary()), part))
     joined = pc.binary_join_element_wise(*parts, pa.scalar(separator, pa.binary()))
-    return _simple(joined, Field(",".join(field.text for field in fields), "", kind="string"))
+    return _scalar_buffers(
+        joined, Field(",".join(field.text for field in fields), "", kind="string")
+    )
 
 
 def distinct_names(
     arrays: list[Any], field: Field, delimiter: str, *, trims: bool
 ) -> tuple[list[list[str]], Buffers]:
-    """Return the distinct rows of the :LABEL or :TYPE columns as lists of names, and which each row has."""
+    """Return the distinct rows of the :LABEL or :TYPE columns as lists of names, and each row's index among them."""
     cells = []
-    for array in map(_plain, arrays):
+    for array in map(_normalized, arrays):
         if field.role != "label":
             cells.append(array.cast(pa.string()))
         elif isinstance(array.type, _LISTS):
@@ -99,27 +102,27 @@ def distinct_names(
         for row in encoded.dictionary.to_pylist()
     ]
     if trims:
-        names = [[name.strip(" \t") for name in some] for some in names]
-    return [list(filter(None, some)) for some in names], _simple(
+        names = [[name.strip(" \t") for name in row] for row in names]
+    return [list(filter(None, row)) for row in names], _scalar_buffers(
         encoded.indices, replace(field, kind=None)
     )
 
 
 def _trim(array: Any) -> Any:
-    """The cells are bytes that may not be UTF-8, which a view does not check."""
+    """Uses a view, which unlike a cast accepts invalid UTF-8."""
     return pc.ascii_trim(array.view(pa.string()), " \t").view(pa.binary())
 
 
 def _prepared(array: Any, field: Field) -> tuple[Any, Field]:
-    """Return a plain array. Arrow's UUIDs become strings of a column with the type uuid, unless they are keys."""
+    """Normalize an array. UUID properties are passed as strings with the column type uuid."""
     if getattr(array.type, "extension_name", "") != "arrow.uuid" or field.role != "property":
-        return _plain(array), field
-    texts = [cell and str(UUID(bytes=cell)) for cell in array.storage.to_pylist()]
-    return pa.array(texts, pa.string()), replace(field, kind=field.kind or "uuid")
+        return _normalized(array), field
+    strings = [cell and str(UUID(bytes=cell)) for cell in array.storage.to_pylist()]
+    return pa.array(strings, pa.string()), replace(field, kind=field.kind or "uuid")
 
 
-def _plain(array: Any) -> Any:
-    """Return the array without a dictionary, in buffers that hold only its own rows."""
+def _normalized(array: Any) -> Any:
+    """Decode dictionaries and extension types, and copy slices into unshared buffers."""
     if isinstance(array, pa.ExtensionArray):
         array = array.storage
     if isinstance(array, pa.DictionaryArray):
@@ -127,16 +130,16 @@ def _plain(array: Any) -> Any:
     return pa.concat_arrays([array]) if array.offset or isinstance(array.type, _LISTS) else array
 
 
-def _simple(array: Any, field: Field) -> Buffers:
-    own = _kind(array.type)
-    if own is None and not (field.kind and pa.types.is_decimal(array.type)):
+def _scalar_buffers(array: Any, field: Field) -> Buffers:
+    native = _kind(array.type)
+    if native is None and not (field.kind and pa.types.is_decimal(array.type)):
         advice = "float or string" if pa.types.is_decimal(array.type) else "IGNORE"
         raise BadInput(
-            f"`{field.text}`: a property cannot be a {array.type}; give it the type {advice} in a header file"
+            f"`{field.text}`: a property cannot be a {array.type}; declare it as {advice} in a header file"
         )
-    kind = field.kind or own or "string"
-    if own in ("string", "bytes") or kind != own:
-        array = array.cast(pa.binary() if own == "bytes" else pa.string())
+    kind = field.kind or native or "string"
+    if native in ("string", "bytes") or kind != native:
+        array = array.cast(pa.binary() if native == "bytes" else pa.string())
         data, offsets = _buffer(array, 2), _buffer(array, 1)
         return Buffers(field.text, kind, _valid(array), data, offsets, default=field.default)
     ticks = _TICKS_PER_SECOND[getattr(array.type, "unit", "s")]

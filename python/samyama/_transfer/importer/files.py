@@ -19,12 +19,12 @@ import pyarrow as pa
 import pyarrow.csv
 import pyarrow.parquet
 
-from samyama._transfer.importer.header import BadInput
+from samyama._transfer.errors import BadInput
 from samyama._transfer.importer.quotes import check_quotes
 
 __all__ = [
     "Dialect",
-    "about",
+    "reading",
     "first_lines",
     "is_csv",
     "read_batches",
@@ -38,13 +38,13 @@ BLOCK_BYTES = 4 << 20
 BATCH_ROWS = 1 << 16
 _PARQUET = (".parquet", ".pq")
 _ARROW = (".arrow", ".arrows", ".feather", ".ipc")
-#: A row with another number of fields: its number, and its text with the missing fields. None if it is rejected.
-_OddRow = tuple[int, str | None]
+#: A row with the wrong field count: its number, and its padded text, or None if it is rejected.
+_RaggedRow = tuple[int, str | None]
 
 
 @dataclass(frozen=True)
 class Dialect:
-    """How CSV files are written."""
+    """The CSV format options."""
 
     delimiter: str = ","
     array_delimiter: str = ";"
@@ -62,8 +62,8 @@ def is_csv(path: Path) -> bool:
 
 
 @contextmanager
-def about(path: Path) -> Iterator[None]:
-    """Turn the errors of reading into BadInput with the file's name."""
+def reading(path: Path) -> Iterator[None]:
+    """Report read errors as BadInput, prefixed with the file name."""
     try:
         yield
     except (BadInput, pa.ArrowException, OSError, UnicodeError, csv.Error) as error:
@@ -71,7 +71,7 @@ def about(path: Path) -> Iterator[None]:
 
 
 def read_header(path: Path, dialect: Dialect) -> list[str]:
-    """Return the first row of a CSV file, or the names of the columns of another file."""
+    """Return the first row of a CSV file, or the column names of a Parquet or Arrow file."""
     if path.suffix.lower() in _PARQUET:
         return list(pyarrow.parquet.read_schema(path).names)
     if not is_csv(path):
@@ -79,7 +79,7 @@ def read_header(path: Path, dialect: Dialect) -> list[str]:
             return list(_open_arrow(stream)[0].names)
     lines = first_lines(path)
     if not lines or not lines[0]:
-        raise BadInput("the first line is empty, and must be the header")
+        raise BadInput("line 1: expected a header, got an empty line")
     return split_line(lines[0], 1, dialect)
 
 
@@ -91,12 +91,12 @@ def first_lines(path: Path) -> list[bytes]:
 
 
 def split_line(line: bytes, number: int, dialect: Dialect) -> list[str]:
-    """Return the fields of a line of a header. Raises: BadInput: its quotes are wrong."""
+    """Split a header line into fields. Raises: BadInput: the quoting is invalid."""
     options: dict[str, Any] = {"delimiter": dialect.delimiter, "quotechar": dialect.quote}
     try:
         return next(csv.reader([line.decode()], strict=True, **options))
     except csv.Error as error:
-        raise BadInput(f"line {number}: the quotes of the header are wrong: {error}") from None
+        raise BadInput(f"line {number}: invalid quoting in the header: {error}") from None
 
 
 def read_batches(path: Path, columns: int, names: list[str] | None) -> Iterator[Any]:
@@ -109,7 +109,7 @@ def read_batches(path: Path, columns: int, names: list[str] | None) -> Iterator[
         for whole in batches:
             batch = whole if names is None else whole.select(names)
             if batch.num_columns != columns:
-                raise BadInput(f"it has {batch.num_columns} columns, and its header has {columns}")
+                raise BadInput(f"expected {columns} columns, got {batch.num_columns}")
             batch.validate(full=True)
             for first in range(0, len(batch), BATCH_ROWS):
                 yield batch.slice(first, BATCH_ROWS)
@@ -134,16 +134,16 @@ def read_csv(
 ) -> Iterator[Any]:
     """Yield the record batches of a CSV file, without its first ``skipped`` lines.
 
-    All cells stay bytes, because pyarrow would refuse a whole file for one cell that it cannot convert. A row with
-    another number of cells is left out: ``reject`` gets its number, the reason and its text, and says whether to go on.
-    If the dialect allows short rows, these are filled up with empty cells instead.
+    Cells are read as bytes, because pyarrow fails the whole file if it cannot convert one. A row with the wrong field
+    count is skipped: ``reject`` receives its number, the reason and its text, and returns whether to continue.
+    If the dialect allows short rows, they are padded instead.
     """
     with pa.input_stream(path) as stream:
         start = stream.read(BLOCK_BYTES)
     if len(start) < BLOCK_BYTES and not any(
         map(bytes.strip, start.replace(b"\r", b"\n").split(b"\n", skipped)[skipped:])
     ):
-        return  # pyarrow refuses a file without rows.
+        return  # pyarrow rejects a file without rows.
     with pa.input_stream(path) as stream:
         ending = check_quotes(
             stream,
@@ -153,29 +153,29 @@ def read_csv(
             block_bytes=BLOCK_BYTES,
         )
 
-    odd_rows: deque[_OddRow] = deque()
+    ragged_rows: deque[_RaggedRow] = deque()
 
-    def misshapen(row: Any) -> str:
+    def on_ragged_row(row: Any) -> str:
         missing = columns - row.actual_columns
-        is_filled = dialect.short_rows and missing > 0
+        is_padded = dialect.short_rows and missing > 0
         if dialect.short_rows:
-            odd_rows.append(
-                (row.number, row.text + dialect.delimiter * missing if is_filled else None)
+            ragged_rows.append(
+                (row.number, row.text + dialect.delimiter * missing if is_padded else None)
             )
-        why = f"it has {row.actual_columns} fields, and the header has {columns}"
-        why += "; --short-rows allows that" if missing > 0 else ""
-        return "skip" if is_filled or reject(row.number, why, row.text) else "error"
+        reason = f"expected {columns} fields, got {row.actual_columns}"
+        reason += "; --short-rows allows that" if missing > 0 else ""
+        return "skip" if is_padded or reject(row.number, reason, row.text) else "error"
 
     names = [str(number) for number in range(columns)]
-    # With threads of its own, pyarrow would not know the numbers of rows.
-    reading = pyarrow.csv.ReadOptions(
+    # pyarrow does not report row numbers when it uses threads.
+    read_options = pyarrow.csv.ReadOptions(
         use_threads=False, block_size=BLOCK_BYTES, skip_rows=skipped, column_names=names
     )
     parsing = pyarrow.csv.ParseOptions(
         delimiter=dialect.delimiter,
         quote_char=dialect.quote,
         newlines_in_values=dialect.multiline_fields,
-        invalid_row_handler=misshapen,
+        invalid_row_handler=on_ragged_row,
     )
     converting = pyarrow.csv.ConvertOptions(
         column_types=dict.fromkeys(names, pa.binary()),
@@ -191,18 +191,18 @@ def read_csv(
         )
         return pyarrow.csv.read_csv(text, again, parsing, converting)
 
-    # pyarrow takes an empty field at the very end of a file for a quoted one, if the field before it is quoted.
+    # pyarrow treats an empty field at the end of a file as quoted if the previous field is quoted.
     needs_newline = ending == (dialect.quote + dialect.delimiter).encode()
     with (
         _copy_with_newline(path) if needs_newline else nullcontext(path) as readable,
-        pyarrow.csv.open_csv(readable, reading, parsing, converting) as reader,
+        pyarrow.csv.open_csv(readable, read_options, parsing, converting) as reader,
     ):
         if not dialect.short_rows:
             yield from reader
             return
         # The last rows of a file may come after its last batch.
         batches = chain(reader, [pa.RecordBatch.from_pylist([], reader.schema)])
-        yield from _with_short_rows(batches, odd_rows, skipped, parse)
+        yield from _with_short_rows(batches, ragged_rows, skipped, parse)
 
 
 @contextmanager
@@ -216,26 +216,29 @@ def _copy_with_newline(path: Path) -> Iterator[Path]:
 
 
 def _with_short_rows(
-    batches: Iterator[Any], odd_rows: deque[_OddRow], last: int, parse: Callable[[list[str]], Any]
+    batches: Iterator[Any],
+    ragged_rows: deque[_RaggedRow],
+    last: int,
+    parse: Callable[[list[str]], Any],
 ) -> Iterator[Any]:
-    """Put the filled rows back at their places. ``last`` is the number of the row before the first batch.
+    """Reinsert the padded rows in file order. ``last`` is the number of the row before the first batch.
 
-    The order matters, because the first of two nodes with one id is kept, and because rejects are named by number.
+    Order matters because the first of two duplicate nodes wins, and rejected rows are reported by number.
     """
     for batch in batches:
         order: list[int] = []
-        filled: list[str] = []
+        padded: list[str] = []
         taken = 0
-        while odd_rows and (before := odd_rows[0][0] - last - 1) <= len(batch) - taken:
-            last, text = odd_rows.popleft()
+        while ragged_rows and (before := ragged_rows[0][0] - last - 1) <= len(batch) - taken:
+            last, text = ragged_rows.popleft()
             order += range(taken, taken + before)
             taken += before
             if text is not None:
-                order.append(len(batch) + len(filled))
-                filled.append(text)
+                order.append(len(batch) + len(padded))
+                padded.append(text)
         last += len(batch) - taken
-        if not filled:
+        if not padded:
             yield batch
             continue
-        table = pa.concat_tables([pa.Table.from_batches([batch]), parse(filled)])
+        table = pa.concat_tables([pa.Table.from_batches([batch]), parse(padded)])
         yield from table.take([*order, *range(taken, len(batch))]).to_batches(BATCH_ROWS)

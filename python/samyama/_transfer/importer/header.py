@@ -1,4 +1,4 @@
-"""Parses the fields of a header in neo4j-admin's form: ``name:type(ID space){option: value}``."""
+"""Parses header fields in neo4j-admin's syntax: ``name:type(ID space){option: value}``."""
 
 from __future__ import annotations
 
@@ -6,12 +6,12 @@ import re
 from collections import Counter
 from dataclasses import dataclass
 
-from samyama.errors import CheckFailed
+from samyama._transfer.errors import BadInput
 
-__all__ = ["BadInput", "Field", "parse_header"]
+__all__ = ["Field", "parse_header"]
 
 _ROLES = ("id", "start_id", "end_id", "label", "type", "ignore")
-#: The engine's name for each type of a header.
+#: The engine's name for each header type.
 _KINDS = {
     **dict.fromkeys(("int", "long", "short", "byte", "integer"), "integer"),
     **dict.fromkeys(("float", "double"), "float"),
@@ -38,26 +38,22 @@ _DIMENSIONS_MAX = 4096
 _FIELD = re.compile(r"([^{]*):(\w+)(\[\])?(?:\(([^)]*)\))?\s*(?:\{(.*)\})?")
 
 
-class BadInput(CheckFailed):
-    """The files cannot be imported. The message says where and why."""
-
-
 @dataclass(frozen=True)
 class Field:
     """The meaning of one column."""
 
     text: str
-    #: The key of the property. Empty if the column is not stored.
+    #: The property key. Empty if the column is not stored.
     name: str
     role: str = "property"
-    #: None: the type that the column has in its file, which is string in CSV.
+    #: None keeps the file's column type, which is string for CSV.
     kind: str | None = None
     is_list: bool = False
     is_bytes: bool = False
     space: str = ""
     #: A label for all nodes of the file.
     label: str | None = None
-    #: The time zone or coordinate system of values that name none.
+    #: The default time zone or coordinate system.
     default: str | None = None
     #: For a vector, the type and the number of its coordinates.
     coordinate_type: str | None = None
@@ -74,12 +70,14 @@ def parse_header(texts: list[str], *, of_nodes: bool) -> list[Field]:
                 f"a file of {'nodes' if of_nodes else 'relationships'} cannot have :{role.upper()}"
             )
     if not of_nodes and not (roles["start_id"] and roles["end_id"]):
-        raise BadInput(f"the header needs one :START_ID and one :END_ID, and has {texts}")
+        raise BadInput(f"the header must have one :START_ID and one :END_ID, got {texts}")
     if roles["type"] > 1:
         raise BadInput("the header may have only one :TYPE")
     for role in ("id", "start_id", "end_id"):
         if len({field.space for field in fields if field.role == role}) > 1:
-            raise BadInput(f"the :{role.upper()} columns are one key, and must name one ID space")
+            raise BadInput(
+                f"the :{role.upper()} columns form a composite key, and must name one ID space"
+            )
     for name, count in Counter(field.name for field in fields).items():
         if name and count > 1:
             raise BadInput(f"the header names the property `{name}` more than once")
@@ -92,35 +90,42 @@ def _parse_field(text: str) -> Field:
     found = _FIELD.fullmatch(text)
     if found is None:
         advice = (
-            "put a field with several options in quotes" if "{" in text else "is --delimiter right?"
+            "put a field with several options in quotes" if "{" in text else "check --delimiter"
         )
         raise BadInput(f"`{text}` is not of the form name:type; {advice}")
-    name, word, brackets, space, listed = found.groups("")
+    name, type_name, brackets, space, listed = found.groups("")
     if re.search(r":.*[,;|\t]", name):
-        raise BadInput(f"`{text}` looks like several fields; is --delimiter right?")
-    word = word.lower()
+        raise BadInput(f"`{text}` looks like several fields; check --delimiter")
+    type_name = type_name.lower()
     pairs = [pair.partition(":") for pair in listed.split(",") if pair.strip()]
     options = {key.strip().lower(): value.strip(" '\"") for key, _, value in pairs}
-    if unknown := options.keys() - _OPTIONS.get(word, ()):
+    if unknown := options.keys() - _OPTIONS.get(type_name, ()):
         raise BadInput(f"`{text}`: the option `{min(unknown)}` is not supported here")
-    if word in _ROLES:
+    if type_name in _ROLES:
         kind = _KINDS.get(options.get("id-type", "").lower())
         if "id-type" in options and kind not in ("string", "integer"):
-            raise BadInput(f"`{text}`: an id-type is string, int or long")
+            raise BadInput(f"`{text}`: id-type must be string, int or long")
         return Field(
-            text, name if word == "id" else "", word, kind, space=space, label=options.get("label")
+            text,
+            name if type_name == "id" else "",
+            type_name,
+            kind,
+            space=space,
+            label=options.get("label"),
         )
-    if word not in (*_KINDS, "vector"):
+    if type_name not in (*_KINDS, "vector"):
         raise BadInput(
-            f"`{text}`: there is no type `{word}`; there are {', '.join(_KINDS)}, vector"
+            f"`{text}`: unknown type `{type_name}`; expected one of {', '.join(_KINDS)}, vector"
         )
     if not name:
         raise BadInput(f"`{text}`: the property has no name")
-    if word == "vector":
+    if type_name == "vector":
         return _vector_field(text, name, options, is_list=bool(brackets))
     default = options.get("crs") or options.get("timezone")
-    is_bytes = word + brackets == "byte[]"
-    return Field(text, name, "property", _KINDS[word], bool(brackets), is_bytes, default=default)
+    is_bytes = type_name + brackets == "byte[]"
+    return Field(
+        text, name, "property", _KINDS[type_name], bool(brackets), is_bytes, default=default
+    )
 
 
 def _vector_field(text: str, name: str, options: dict[str, str], *, is_list: bool) -> Field:
@@ -134,7 +139,7 @@ def _vector_field(text: str, name: str, options: dict[str, str], *, is_list: boo
     ):
         raise BadInput(
             f'`{text}`: write "{name}:vector{{coordinateType:float,dimensions:3}}", with the quotes;'
-            f" the types of coordinates are {', '.join(_COORDINATE_TYPES)}, and there are at most {_DIMENSIONS_MAX}"
+            f" coordinateType is one of {', '.join(_COORDINATE_TYPES)}, and dimensions is at most {_DIMENSIONS_MAX}"
         )
     return Field(
         text,

@@ -1,6 +1,6 @@
-"""Checks the quotes of a CSV file, as neo4j-admin does.
+"""Validates the quoting of a CSV file, as neo4j-admin does.
 
-pyarrow accepts any quotes: it reads ``"a"b`` as ``ab``, and a quote that is never closed takes the rest of the file.
+pyarrow accepts any quotes: it reads ``"a"b`` as ``ab``, and an unterminated quote consumes the rest of the file.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ import codecs
 import re
 from typing import IO
 
-from samyama._transfer.importer.header import BadInput
+from samyama._transfer.errors import BadInput
 
 __all__ = ["check_quotes"]
 
@@ -19,34 +19,34 @@ def check_quotes(
 ) -> bytes:
     """Read the whole stream, and return its last two bytes. A quoted field may be ``block_bytes`` long.
 
-    Raises: BadInput: a quoted field is not closed, goes on after its closing quote, or has a line break although
+    Raises: BadInput: a quoted field is unterminated, continues after its closing quote, or has a line break although
         ``multiline`` is false. The message names the line on which it begins.
     """
     q, ends = re.escape(quote), re.escape(delimiter) + r"\r\n"
     inside = f"[^{q}]*+" if multiline else rf"[^{q}\r\n]*+"
     opened = f"{q}{inside}(?:{q}{q}{inside})*"
     # A quote that does not begin a field is an ordinary character.
-    right = re.compile(f"(?:[^{q}]++|(?<![{ends}]){q}|{opened}{q}(?=[{ends}]))*".encode())
+    valid = re.compile(f"(?:[^{q}]++|(?<![{ends}]){q}|{opened}{q}(?=[{ends}]))*".encode())
     beginning = re.compile(opened.encode())
-    # The first byte of `text` has been checked already. It says whether a field begins behind it.
+    # The first byte of `text` has been checked already. It determines whether a field begins after it.
     text, line, block = b"\n", 1, stream.read(block_bytes).removeprefix(codecs.BOM_UTF8)
     ending = b""
     while True:
         ending = (ending + block[-2:])[-2:]
         text += block or b"\n"
-        at = _end(right, text, 1) if quote.encode() in text else len(text)
+        at = _end(valid, text, 1) if quote.encode() in text else len(text)
         line += _line_breaks(text[:at]) - _line_breaks(text[:1])
         text = text[at - 1 :]
         if len(text) > 1:
-            behind = text[_end(beginning, text, 1) :][:2]
-            if behind.startswith((b"\r", b"\n")):
-                why = "a field has a line break: close its quote, or give --multiline-fields"
-                raise BadInput(f"line {line}: {why}")
-            if len(behind) == 2:
-                why = "a field goes on after its closing quote: write a quote within a field twice"
-                raise BadInput(f"line {line}: {why}")
+            after = text[_end(beginning, text, 1) :][:2]
+            if after.startswith((b"\r", b"\n")):
+                reason = "a field has a line break: close its quote, or use --multiline-fields"
+                raise BadInput(f"line {line}: {reason}")
+            if len(after) == 2:
+                reason = "a field continues after its closing quote: escape a quote by doubling it"
+                raise BadInput(f"line {line}: {reason}")
             if not block or len(text) > block_bytes:
-                raise BadInput(f"line {line}: a quote is opened and not closed")
+                raise BadInput(f"line {line}: unterminated quoted field")
         if not block:
             return ending
         block = stream.read(block_bytes)

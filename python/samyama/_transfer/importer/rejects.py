@@ -1,4 +1,4 @@
-"""Writes the rows that cannot be imported into a file, one JSON object a line."""
+"""Logs rejected rows to a file, as JSON lines."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from pathlib import Path
 from typing import IO
 
 from samyama._base.directory import create_private
-from samyama._transfer.importer.header import BadInput
+from samyama._transfer.errors import BadInput
 
 __all__ = ["Rejects"]
 
-#: An import that will fail goes on for this many rejects, so that several mistakes can be corrected at once.
+#: A failing import continues for this many rejected rows, so that several errors can be fixed at once.
 EXCESS_MAX = 1000
 
 
 class Rejects:
-    """Counts rejected rows, for several threads. The file is only written if there is such a row.
+    """A thread-safe log of rejected rows. The file is created on the first one.
 
     Rows whose reason is of a kind in ``skipped_kinds`` are listed, but do not count against ``tolerated``.
     """
@@ -33,7 +33,7 @@ class Rejects:
         self._lock = threading.Lock()
 
     def add(self, path: Path, row: int, reason: str, content: object, kind: str = "other") -> bool:
-        """Note a row, and return whether it is worth going on."""
+        """Record a row, and return whether the import should continue."""
         record = {"file": str(path), "row": row, "reason": reason, "content": content}
         with self._lock:
             if self._file is None:

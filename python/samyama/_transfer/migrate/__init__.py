@@ -1,6 +1,5 @@
-"""``samyama migrate``: copies a database of Neo4j over Bolt, and says beforehand what will not work.
+"""``samyama migrate``: copies a Neo4j database over Bolt, and reports incompatibilities beforehand.
 
-:mod:`endpoint` reads either side. :mod:`plan` collects the :mod:`findings` about :mod:`schema` and :mod:`roles`, and
-:mod:`queries` those about an application. :mod:`seed` and :mod:`columns` give the graph to the encoder of
-``samyama import``. :mod:`comparison` reads both sides again, and :mod:`migration` runs the steps in their order.
+:mod:`endpoint` accesses either side. :mod:`plan` collects :mod:`findings` about the :mod:`schema` and :mod:`roles`,
+and :mod:`queries` about an application. :mod:`comparison` verifies the copy, and :mod:`migration` runs the steps.
 """

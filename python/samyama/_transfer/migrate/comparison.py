@@ -1,6 +1,6 @@
 """Compares two databases without their ids, which a migration changes.
 
-Each side is read by queries of its own, and nothing here uses the conversions of the copy. A node's hash covers its
+Both sides are scanned again, independently of the encoder. A node's hash covers its
 labels and properties. A relationship's hash covers its type, its properties, and the hashes of its start and its end.
 The hashes are added up for each set of labels and each type, so their order does not matter.
 
@@ -11,25 +11,26 @@ is therefore not noticed.
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Mapping
-from contextlib import closing
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from hashlib import blake2b
 
-from samyama._base.escaping import quoted_name
+from samyama._transfer.encoder import Row, grouped
 from samyama._transfer.migrate.endpoint import Endpoint
+from samyama._transfer.pipeline import Progress
+from samyama._transfer.selection import name_pattern
 
 __all__ = ["Digest", "Sum", "differences", "digest_of"]
 
 HASH_BYTES = 16
 _MODULUS = 1 << 8 * HASH_BYTES
-#: Stands for the hash of a node that was created after the nodes were read.
+#: Placeholder for the hash of a node that was created after the nodes were read.
 _UNKNOWN = bytes(HASH_BYTES)
 
 
 @dataclass(frozen=True)
 class Sum:
-    """The number of some nodes or relationships, and the sum of their hashes."""
+    """A count of nodes or relationships, and the sum of their hashes."""
 
     count: int = 0
     hashes: int = 0
@@ -42,41 +43,51 @@ class Sum:
 Digest = dict[str, Sum]
 
 
-def digest_of(endpoint: Endpoint, progress: Callable[[str], None]) -> Digest:
-    """Read a whole database. It keeps the hash of every node in memory.
+def digest_of(endpoint: Endpoint, progress: Progress) -> Digest:
+    """Hash a whole database. Keeps the hash of every node in memory.
 
-    ``repr`` tells all values apart that Cypher can store: 1 from 1.0, 0.0 from -0.0, and a zone from its offset.
+    ``repr`` distinguishes all property values: 1 from 1.0, 0.0 from -0.0, and a zone from its offset.
     """
     sums: defaultdict[str, Sum] = defaultdict(Sum)
     nodes: dict[int, bytes] = {}
-    with closing(endpoint.scan("nodes", "comparing", progress)) as batches:
-        for rows in batches:
-            by_labels: defaultdict[tuple[str, ...], list[bytes]] = defaultdict(list)
-            for id, labels, properties in rows:
-                labels.sort()
-                text = f"{labels}{properties}".encode()
-                nodes[id] = own = blake2b(text, digest_size=HASH_BYTES).digest()
-                by_labels[tuple(labels)].append(own)
-            for some, hashes in by_labels.items():
-                sums[f"({''.join(f':{quoted_name(label)}' for label in some)})"] += _sum(hashes)
-    with closing(endpoint.scan("relationships", "comparing", progress)) as batches:
-        for rows in batches:
-            by_type: defaultdict[str, list[bytes]] = defaultdict(list)
-            for start, end, type, properties in rows:
-                ends = nodes.get(start, _UNKNOWN) + nodes.get(end, _UNKNOWN)
-                text = ends + f"{type!r}{properties}".encode()
-                by_type[type].append(blake2b(text, digest_size=HASH_BYTES).digest())
-            for type, hashes in by_type.items():
-                sums[f"[:{quoted_name(type)}]"] += _sum(hashes)
+    with endpoint.graph() as source:
+        batches = source.batches(lambda text: progress(f"hashing {endpoint.title}: {text}"))
+        for of_nodes, rows in batches:
+            for pattern, hashes in (_hash_nodes if of_nodes else _hash_relationships)(rows, nodes):
+                sums[pattern] += Sum(len(hashes), sum(map(int.from_bytes, hashes)))
     return dict(sums)
 
 
-def _sum(hashes: list[bytes]) -> Sum:
-    return Sum(len(hashes), sum(map(int.from_bytes, hashes)))
+def _hash_nodes(rows: list[Row], nodes: dict[int, bytes]) -> Iterator[tuple[str, list[bytes]]]:
+    """Also adds the hashes to ``nodes``. The client sorts property keys, so ``repr`` is canonical."""
+    for labels, group in grouped(rows, lambda row: tuple(sorted(row[1]))).items():
+        prefix = repr(list(labels))
+        hashes = {id: _hash(f"{prefix}{properties}".encode()) for id, _, properties in group}
+        nodes |= hashes
+        yield f"({name_pattern(labels)})", list(hashes.values())
+
+
+def _hash_relationships(
+    rows: list[Row], nodes: dict[int, bytes]
+) -> Iterator[tuple[str, list[bytes]]]:
+    for type, group in grouped(rows, lambda row: row[1]).items():
+        hashes = [
+            _hash(
+                nodes.get(start, _UNKNOWN)
+                + nodes.get(end, _UNKNOWN)
+                + f"{type!r}{properties}".encode()
+            )
+            for _, _, properties, start, end in group
+        ]
+        yield f"[{name_pattern([type])}]", hashes
+
+
+def _hash(data: bytes) -> bytes:
+    return blake2b(data, digest_size=HASH_BYTES).digest()
 
 
 def differences(source: Mapping[str, Sum], target: Mapping[str, Sum]) -> list[str]:
-    """Return a sentence for each set of labels and each type that differs.
+    """Describe each label set and relationship type that differs.
 
     >>> differences({"()": Sum(2, 7)}, {"()": Sum(1, 3)})
     ['(): 2 in the source, 1 in the target']

@@ -1,40 +1,32 @@
-"""One database of Neo4j or of Samyama, on a server or embedded. Only ``write`` changes it."""
+"""A Neo4j or Samyama database, remote or embedded. Only ``write`` modifies it."""
 
 from __future__ import annotations
 
 import gc
-from collections.abc import Callable, Generator, Iterable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterable, Iterator
+from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from typing import Any
+from typing import IO, Any
 
 from samyama._client.base import BaseDatabase
-from samyama._client.session import AccessMode, Query, Session
+from samyama._client.session import AccessMode, Session
+from samyama._transfer.encoder import EncodedSeed, InconsistentIds
+from samyama._transfer.graph_source import BATCH_ROWS_FIRST, COUNT_NODES, GraphSource
+from samyama._transfer.migrate.findings import CannotMigrate, SourceChanged
+from samyama._transfer.pipeline import Progress, Row
+from samyama._transfer.visibility import PartialView, is_samyama, privileges_cover_graph
 from samyama.errors import AuthError, SamyamaError
 
-__all__ = ["SOURCE", "SYSTEM", "TARGET", "Endpoint", "Row"]
+__all__ = ["SOURCE", "SYSTEM", "TARGET", "Endpoint"]
 
 SYSTEM = "system"
 #: The titles of the two sides.
 SOURCE, TARGET = "the source", "the target"
-#: Takes the place of Neo4j's ``db.transaction.timeout``, because one query reads all relationships.
+#: Overrides Neo4j's ``db.transaction.timeout``, because one query reads all relationships.
 SCAN_TIMEOUT_S = 7 * 24 * 3600
-#: A batch has as many rows as take about ``BATCH_CHARACTERS`` when they are printed.
-BATCH_CHARACTERS, BATCH_ROWS_FIRST, BATCH_ROWS_MAX = 8 << 20, 100, 20_000
-#: The size of a batch is estimated from one row in so many.
-SAMPLE_STEP_ROWS = 200
 
 #: The default language of a source may be Cypher 25, which names the types of constraints differently.
 _LANGUAGE = "CYPHER 5 "
-_SCANS = {
-    "nodes": ("MATCH (n) RETURN count(n) AS n", "MATCH (n) RETURN id(n), labels(n), properties(n)"),
-    "relationships": (
-        "MATCH ()-[r]->() RETURN count(r) AS n",
-        "MATCH (a)-[r]->(b) RETURN id(a), id(b), type(r), properties(r)",
-    ),
-}
-
-Row = tuple[Any, ...]
 
 
 class Endpoint:
@@ -59,7 +51,9 @@ class Endpoint:
         except SamyamaError as error:
             error.add_note(f"This error comes from {self.title}.")
             if self.title == SOURCE and isinstance(error, AuthError):
-                error.add_note("Give --source-user, and --source-password-file or NEO4J_PASSWORD.")
+                error.add_note(
+                    "Specify --source-user, and --source-password-file or NEO4J_PASSWORD."
+                )
             if "does not speak Bolt" in str(error):
                 error.add_note("Neo4j must have version 5.26 or later. Upgrade a copy of it first.")
             raise
@@ -87,53 +81,74 @@ class Endpoint:
             transaction.run(statement).consume()
 
     def name(self) -> str:
-        """Return the name of the database, also if it was given by an alias."""
+        """Return the name of the database, resolving an alias."""
         return str(self.read("CALL db.info() YIELD name RETURN name")[0]["name"])
 
     def bookmark(self) -> str:
-        """Return a text that changes with every transaction that writes to the database."""
+        """Return a string that changes with every transaction that writes to the database."""
         with self._session("READ") as session:
             transaction = session.begin_transaction()
-            transaction.run(_LANGUAGE + _SCANS["nodes"][0]).consume()
+            transaction.run(_LANGUAGE + COUNT_NODES).consume()
             return transaction.commit()
 
-    def scan(
-        self, what: str, verb: str, progress: Callable[[str], None]
-    ) -> Generator[list[Row], None, None]:
-        """Yield all ``nodes`` or ``relationships`` in batches, as the result of one query.
+    @contextmanager
+    def graph(self) -> Iterator[GraphSource]:
+        """Open the graph for scanning."""
+        with _rare_garbage_collection(), self._session("READ") as session:
+            kind = _PrefetchingSource if is_samyama(session) else _Neo4jSource
+            with closing(kind(session)) as source:
+                self.require_complete_view()
+                yield source
 
-        A node is its id, labels and properties. A relationship is the ids of its start and its end, its type and its
-        properties. The keys of properties are sorted. The server computes the next batch while the caller works.
-        """
-        count_query, query = _SCANS[what]
-        total, done = self.read(count_query)[0]["n"], 0
-        with (
-            _rare_garbage_collection(),
-            self._session("READ") as session,
-            ThreadPoolExecutor(1) as thread,
-        ):
-            result = session.run(Query(_LANGUAGE + query, timeout=SCAN_TIMEOUT_S))
-            fetching = thread.submit(result._take_rows, BATCH_ROWS_FIRST)
+    def require_complete_view(self) -> str:
+        """Return the name of the database. Raises: PartialView. CannotMigrate: it is ``system``."""
+        name = self.name()
+        if name == SYSTEM:
+            raise CannotMigrate("`system` has no graph; choose a database with --source-database")
+        if not privileges_cover_graph(self.read_system, name):
+            raise PartialView.of(self.title)
+        return name
+
+    def encode(self, spool: IO[bytes], progress: Progress) -> EncodedSeed:
+        """Encode the graph into the empty file ``spool``. Raises: BadInput, SourceChanged."""
+        with self.graph() as source:
             try:
-                while rows := fetching.result():
-                    fetching = thread.submit(result._take_rows, _next_batch_rows(rows))
-                    yield rows
-                    done += len(rows)
-                    progress(f"{verb} {what} of {self.title}: {done:,} of {total:,}")
-            finally:
-                if not fetching.done():
-                    session._interrupt()
+                return source.encode(spool, lambda text: progress(f"copying: {text}"))
+            except InconsistentIds:
+                raise SourceChanged from None
 
 
-def _next_batch_rows(rows: list[Row]) -> int:
-    sample = rows[::SAMPLE_STEP_ROWS]
-    fitting = BATCH_CHARACTERS * len(sample) // len(repr(sample))
-    return max(1, min(fitting, 2 * len(rows), BATCH_ROWS_MAX))
+class _PrefetchingSource(GraphSource):
+    """Lets the server compute the next batch while the caller processes the current one."""
+
+    batch_rows_max = 20_000
+
+    def __init__(self, session: Session) -> None:
+        super().__init__(session.begin_transaction(timeout=SCAN_TIMEOUT_S))
+        self._session, self._thread = session, ThreadPoolExecutor(1)
+        self._pending: Future[tuple[bool, list[Row]] | None] | None = None
+
+    def _batches(self) -> Iterator[tuple[bool, list[Row]]]:
+        batches = super()._batches()
+        self._pending = self._thread.submit(next, batches, None)
+        while batch := self._pending.result():
+            self._pending = self._thread.submit(next, batches, None)
+            yield batch
+
+    def close(self) -> None:
+        if self._pending is not None and not self._pending.done():
+            self._session._interrupt()
+        self._thread.shutdown()
+
+
+class _Neo4jSource(_PrefetchingSource):
+    def _check(self) -> None:
+        """Neo4j fixes a transaction's privileges when it begins, and :meth:`Endpoint.graph` checks them then."""
 
 
 @contextmanager
 def _rare_garbage_collection() -> Iterator[None]:
-    """Rows have no cycles, but by default Python looks for some many times in each batch."""
+    """Rows contain no cycles, but would trigger many collections per batch."""
     thresholds = gc.get_threshold()
     gc.set_threshold(1_000_000)
     try:

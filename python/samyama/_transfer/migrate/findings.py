@@ -1,4 +1,4 @@
-"""What a check reports, and the error that ends a migration."""
+"""The results of a compatibility check, and the errors that abort a migration."""
 
 from __future__ import annotations
 
@@ -7,11 +7,21 @@ from dataclasses import dataclass
 
 from samyama.errors import CheckFailed
 
-__all__ = ["CannotMigrate", "Finding", "has_problems", "note", "problem"]
+__all__ = ["CannotMigrate", "Finding", "SourceChanged", "has_problems", "note", "problem"]
 
 
 class CannotMigrate(CheckFailed):
-    """The copy would not be right. The message says why, and what to do."""
+    """The copy would be incorrect or incomplete."""
+
+
+class SourceChanged(CannotMigrate):
+    """Neo4j has no snapshot isolation: a long read sees some concurrent writes."""
+
+    def __init__(self) -> None:
+        super().__init__(
+            "the source has changed while it was read, so the copy may be inconsistent."
+            " Stop all writers, or make the source read-only, and retry"
+        )
 
 
 @dataclass(frozen=True)

@@ -1,154 +1,108 @@
-"""Runs the steps of a migration in their order. If any of them fails, the new database is removed."""
+"""Runs the steps of a migration. If any of them fails, the new database is removed."""
 
 from __future__ import annotations
 
 import tempfile
 import time
-from collections.abc import Callable
 from dataclasses import dataclass, field
-from pathlib import Path
 
-from samyama._base.escaping import quoted_name
-from samyama._client.client import Client
-from samyama._engine.admin.cluster import DEFAULT_DATABASE
+from samyama._client.base import BaseDatabase
 from samyama._ops.cluster.seeding import Unfinished
-from samyama._transfer.importer.encoder import Seed
-from samyama._transfer.importer.targets import NewDatabase, NewDirectory
 from samyama._transfer.migrate.comparison import Digest, differences, digest_of
 from samyama._transfer.migrate.endpoint import TARGET, Endpoint
-from samyama._transfer.migrate.findings import CannotMigrate, has_problems
+from samyama._transfer.migrate.findings import CannotMigrate, SourceChanged, has_problems
 from samyama._transfer.migrate.plan import Choices, Plan, make_plan
 from samyama._transfer.migrate.schema import read_schema, schema_differences
-from samyama._transfer.migrate.seed import SourceChanged, read_seed
-from samyama.errors import OutcomeUnknown, SamyamaError
+from samyama._transfer.pipeline import Progress
+from samyama._transfer.schema import SchemaStatement
+from samyama._transfer.snapshot_sink import SnapshotSink
+from samyama.errors import OutcomeUnknown
 
 __all__ = ["Migration", "Outcome"]
 
 
 @dataclass
 class Outcome:
-    """What a migration has done. ``digest`` is the same on both sides, and ``steps_s`` has the time of each step."""
+    """The result of a migration. ``digest`` is the same on both sides, and ``steps_s`` has each step's duration."""
 
-    place: str = ""
     nodes: int = 0
     relationships: int = 0
     digest: Digest = field(default_factory=dict)
     steps_s: dict[str, float] = field(default_factory=dict)
 
 
+class _RolesUnknown(Exception):
+    """The roles may have been created. Unlike other unknown outcomes, dropping the database does not resolve it."""
+
+
 class Migration:
-    """The constructor checks both sides and makes the plan. It changes nothing.
+    """The constructor checks both sides and makes the plan, without changing anything."""
 
-    ``to`` is a directory to be made, or with ``database`` the URI of a server.
-    """
-
-    def __init__(
-        self,
-        source: Endpoint,
-        to: Client | Path,
-        database: str | None,
-        choices: Choices,
-        timeout_s: float,
-    ) -> None:
-        self._source, self._to, self._choices = source, to, choices
-        self._name = DEFAULT_DATABASE if database is None else database.lower()
-        self._server = None if isinstance(to, Path) else Endpoint(TARGET, to, self._name)
-        self._target = (
-            NewDirectory(to) if isinstance(to, Path) else NewDatabase(to, self._name, timeout_s)
-        )
+    def __init__(self, source: Endpoint, sink: SnapshotSink, choices: Choices) -> None:
+        self._source, self._sink, self._choices = source, sink, choices
         self._bookmark = source.bookmark()
         if not self._bookmark:
-            raise CannotMigrate("the source gives no bookmarks, so a change would not be noticed")
+            raise CannotMigrate(
+                "the source returns no bookmarks, so concurrent writes cannot be detected"
+            )
         self.plan = self._make_plan()
         self._outcome = Outcome()
         self._step_started = 0.0
 
     def _make_plan(self) -> Plan:
-        return make_plan(self._source, self._server, self._name, self._choices)
+        client, name = self._sink.client, self._sink.name
+        server = None if client is None else Endpoint(TARGET, client, name)
+        return make_plan(self._source, server, name, self._choices)
 
-    def run(self, progress: Callable[[str], None]) -> Outcome:
-        """Raises: CannotMigrate. Unfinished: the new database could not be removed after a failure."""
+    def run(self, progress: Progress) -> Outcome:
+        """Raises: CannotMigrate, BadInput. Unfinished: a failure could not be rolled back."""
         if has_problems(self.plan.findings):
-            raise CannotMigrate("solve the problems above first")
+            raise CannotMigrate("fix the problems above first")
         self._step_started, outcome = time.monotonic(), self._outcome
-        with tempfile.TemporaryFile() as records:
-            seed = read_seed(self._source, records, progress)
+        with tempfile.TemporaryFile() as spool:
+            seed = self._source.encode(spool, progress)
             outcome.nodes, outcome.relationships = seed.nodes, seed.relationships
             self._require_unchanged()
             self._end_step("copy")
             outcome.digest = digest_of(self._source, progress)
             self._require_unchanged()
             self._end_step("hash the source")
-            if isinstance(self._target, NewDatabase):
-                self._into_server(self._target, seed, progress)
-                outcome.place = self._target.place
-            else:
-                with self._target.staged(seed, progress) as database:
-                    copy = Endpoint(TARGET, database)
-                    self._compare_graph(copy, progress)
-                    self._complete(copy, progress)
-                outcome.place = str(self._to)
+            try:
+                with self._sink.staged(seed, progress) as server:
+                    self._end_step("load")
+                    self._verify_and_complete(server, progress)
+            except _RolesUnknown as error:
+                raise Unfinished(str(error)) from None
         return outcome
 
-    def _into_server(
-        self, target: NewDatabase, seed: Seed, progress: Callable[[str], None]
-    ) -> None:
-        """The database stays read-only until its graph is known to be right."""
-        assert self._server is not None, "a new database is on a server"
-        try:
-            target.create(seed, progress)
-            self._compare_graph(self._server, progress)
-            target.allow_writes()
-            self._complete(self._server, progress)
-        except BaseException as error:
-            if target.is_created is not False:
-                self._remove(target, error)
-            raise
-
-    def _remove(self, target: NewDatabase, cause: BaseException) -> None:
-        name, reason = quoted_name(self._name), str(cause) or "interrupted"
-        advice = f"It is not complete: run DROP DATABASE {name}, and repeat this command"
-        if not target.is_created:
-            raise Unfinished(f"{reason}\n{name} may have been created. {advice}") from None
-        try:
-            target.drop()
-        except (SamyamaError, OSError, KeyboardInterrupt) as error:
-            raise Unfinished(f"{reason}\n{name} could not be dropped: {error}\n{advice}") from None
-        if isinstance(cause, OutcomeUnknown) and not isinstance(cause, _RolesUnknown):
-            raise CannotMigrate(f"{reason}\n{name} has been dropped") from None
-
-    def _compare_graph(self, copy: Endpoint, progress: Callable[[str], None]) -> None:
-        self._end_step("load")
-        _require_equal(differences(self._outcome.digest, digest_of(copy, progress)))
+    def _verify_and_complete(self, server: BaseDatabase, progress: Progress) -> None:
+        target = Endpoint(TARGET, server, self._sink.name)
+        _require_equal(differences(self._outcome.digest, digest_of(target, progress)))
         self._end_step("hash the target")
-
-    def _complete(self, copy: Endpoint, progress: Callable[[str], None]) -> None:
-        """Create the schema and the roles. The roles are last, because dropping the database does not remove them."""
-        for definition in self.plan.schema:
-            progress(f"creating the {definition}")
-            copy.write([definition.statement])
-        _require_equal(schema_differences(self.plan.schema, read_schema(copy)))
-        # Privileges are kept in `system`, so the bookmark does not cover them.
-        present = self._make_plan().roles
-        if present.roles != self.plan.roles.roles or has_problems(present.findings):
-            raise CannotMigrate("roles have changed in the meantime; repeat the command")
+        schema = [SchemaStatement(item.kind, item.statement) for item in self.plan.schema]
+        self._sink.complete(server, schema, progress)
+        _require_equal(schema_differences(self.plan.schema, read_schema(target)))
+        # Privileges are stored in `system`, so the bookmark does not cover them.
+        current = self._make_plan().roles
+        if current.roles != self.plan.roles.roles or has_problems(current.findings):
+            raise CannotMigrate("roles have changed during the migration; run it again")
         self._require_unchanged()
+        # Roles come last, because dropping the database does not remove them.
         if self.plan.roles.roles:
-            self._create_roles(copy)
+            self._create_roles(target)
         self._end_step("schema and roles")
 
-    def _create_roles(self, copy: Endpoint) -> None:
+    def _create_roles(self, target: Endpoint) -> None:
         plan = self.plan.roles
+        statements = [text for role in plan.roles for text in plan.statements(role)]
         try:
-            copy.write(
-                [one for role in plan.roles for one in plan.statements(role)], in_system=True
-            )
-        except (OutcomeUnknown, OSError, KeyboardInterrupt) as error:
-            if self._server is None:
+            target.write(statements, in_system=True)
+        except (OutcomeUnknown, KeyboardInterrupt) as error:
+            if self._sink.client is None:
                 raise
             raise _RolesUnknown(
                 f"{str(error) or 'interrupted'}\nThese roles may have been created: {', '.join(plan.roles)}."
-                " Drop them, and repeat this command"
+                " Drop them before you retry."
             ) from None
 
     def _require_unchanged(self) -> None:
@@ -160,11 +114,7 @@ class Migration:
         self._outcome.steps_s[name], self._step_started = now - self._step_started, now
 
 
-class _RolesUnknown(Unfinished):
-    """The transaction that creates the roles may have been committed."""
-
-
 def _require_equal(found: list[str]) -> None:
     if found:
         lines = "".join(f"\n  {line}" for line in found)
-        raise CannotMigrate(f"the copy differs from the source; please report this:{lines}")
+        raise CannotMigrate(f"the copy differs from the source; please report this bug:{lines}")

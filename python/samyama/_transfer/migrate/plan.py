@@ -1,6 +1,6 @@
-"""Finds out, before anything is copied, what the target will get and what will not work.
+"""Plans the target's schema and roles, and finds incompatibilities, before anything is copied.
 
-Every statement for the target is first run in an empty database in memory.
+Every statement for the target is first tried in an empty in-memory database.
 """
 
 from __future__ import annotations
@@ -11,9 +11,8 @@ from dataclasses import dataclass
 
 from samyama._base.escaping import quoted_name
 from samyama._client.database import Database
-from samyama._transfer.backup.visibility import sees_everything
 from samyama._transfer.migrate.endpoint import SYSTEM, Endpoint
-from samyama._transfer.migrate.findings import CannotMigrate, Finding, note, problem
+from samyama._transfer.migrate.findings import Finding, note, problem
 from samyama._transfer.migrate.privileges import read_roles
 from samyama._transfer.migrate.roles import RolePlan, plan_roles, read_scope
 from samyama._transfer.migrate.schema import Definition, read_schema, try_schema
@@ -23,7 +22,6 @@ __all__ = [
     "Choices",
     "Plan",
     "make_plan",
-    "require_complete_view",
     "trial_database",
 ]
 
@@ -32,7 +30,7 @@ _FORBIDDEN = "Neo.ClientError.Security.Forbidden"
 
 @dataclass(frozen=True)
 class Choices:
-    """The options that say what is copied. ``skipped`` has names of indexes and constraints."""
+    """What to copy. ``skipped`` names indexes and constraints."""
 
     skipped: tuple[str, ...] = ()
     skips_roles: bool = False
@@ -41,7 +39,7 @@ class Choices:
 
 @dataclass(frozen=True)
 class Plan:
-    """What the target gets apart from the graph."""
+    """Everything to create in the target besides the graph."""
 
     schema: list[Definition]
     roles: RolePlan
@@ -51,34 +49,21 @@ class Plan:
 @contextmanager
 def trial_database() -> Iterator[Endpoint]:
     with Database(None) as database:
-        yield Endpoint("a trial in memory", database)
-
-
-def require_complete_view(source: Endpoint) -> str:
-    """Return the name of the source's database. Raises: CannotMigrate: its graph cannot be read completely."""
-    name = source.name()
-    if name == SYSTEM:
-        raise CannotMigrate("`system` has no graph to copy; name another with --source-database")
-    if not sees_everything(source.read_system, name):
-        raise CannotMigrate(
-            f"the user's privileges hide a part of {source.title}. Use one who has"
-            " MATCH {*} on all of its graph, and no DENY of TRAVERSE, READ or MATCH"
-        )
-    return name
+        yield Endpoint("the trial database", database)
 
 
 def make_plan(
     source: Endpoint, server: Endpoint | None, database: str | None, choices: Choices
 ) -> Plan:
-    """Plan the migration into ``database`` of ``server``. None stands for a new server, and for the source's name.
+    """Plan a migration into ``database`` (default: the source's name) on ``server`` (default: a new one).
 
     Raises: CannotMigrate.
     """
-    name = require_complete_view(source)
+    name = source.require_complete_view()
     database = database or name
     with trial_database() as trial:
         schema, findings = try_schema(read_schema(source), choices.skipped, trial)
-        roles = RolePlan(findings=[note("roles", "they are left out, as --skip-roles says")])
+        roles = RolePlan(findings=[note("roles", "skipped (--skip-roles)")])
         if not choices.skips_roles:
             roles = _plan_roles(source, server or trial, (name, database), choices.role_prefix)
         findings += roles.findings
@@ -88,11 +73,13 @@ def make_plan(
             findings += filter(None, (_try_role(roles, role, trial) for role in roles.roles))
     listed = source.read_system("SHOW DATABASES")
     if others := sorted({row["name"] for row in listed} - {name, SYSTEM}):
-        findings.append(note("other databases", f"they are not copied: {', '.join(others)}"))
-    if aliases := sorted({one for row in listed if row["name"] == name for one in row["aliases"]}):
-        findings.append(note("aliases", f"they are not copied: {', '.join(aliases)}"))
-    findings.append(note("users", "they are not copied, because passwords cannot be read"))
-    findings.append(note("ids", "`id()` and `elementId()` will give other values"))
+        findings.append(note("other databases", f"not copied: {', '.join(others)}"))
+    if aliases := sorted(
+        {alias for row in listed if row["name"] == name for alias in row["aliases"]}
+    ):
+        findings.append(note("aliases", f"not copied: {', '.join(aliases)}"))
+    findings.append(note("users", "not copied, because passwords cannot be read"))
+    findings.append(note("ids", "`id()` and `elementId()` will return different values"))
     return Plan(schema, roles, findings)
 
 
@@ -103,14 +90,14 @@ def _plan_roles(
         if (roles := read_roles(source)) is None:
             found = problem("--role-prefix", "the source has no roles") if prefix else None
             return RolePlan(findings=[found or note("roles", "the source has none")])
-        present = read_roles(server)
-        assert present is not None, "Samyama has roles"
-        return plan_roles(roles, present, read_scope(source, server, *names), prefix)
+        existing = read_roles(server)
+        assert existing is not None, "Samyama has roles"
+        return plan_roles(roles, existing, read_scope(source, server, *names), prefix)
     except ClientError as error:
         if error.code != _FORBIDDEN:
             raise
         advice = (
-            "Both users need SHOW ROLE, SHOW USER and SHOW PRIVILEGE, unless you give --skip-roles"
+            "Both users need SHOW ROLE, SHOW USER and SHOW PRIVILEGE, unless you use --skip-roles"
         )
         return RolePlan(findings=[problem("roles", f"{error.message} {advice}")])
 

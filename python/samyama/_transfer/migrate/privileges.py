@@ -1,4 +1,4 @@
-"""Reads the roles of a server as data. No text of a source is ever run: commands are parsed, and written anew."""
+"""Reads a server's roles. The source's commands are untrusted, so they are parsed and regenerated, never run."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from samyama._cypher import CypherError, ast
 from samyama._cypher.parser import parse
 from samyama._cypher.privileges import PRIVILEGES
 from samyama._engine.admin.show_accounts import privilege_command
-from samyama._transfer.backup.visibility import shown_accounts
 from samyama._transfer.migrate.endpoint import Endpoint
+from samyama._transfer.visibility import show_if_supported
 
 __all__ = ["ALL", "HOME", "Privilege", "Roles", "parse_commands", "read_roles"]
 
 ALL, HOME = "*", "HOME"
-_ON = {one.action: one.on for one in PRIVILEGES}
+_ON = {privilege.action: privilege.on for privilege in PRIVILEGES}
 _IMMUTABLE = re.compile(r"^(GRANT|DENY) IMMUTABLE ")
 
 
 @dataclass(frozen=True)
 class Privilege:
-    """The fields are those of ``ast.PrivilegeRow``, with names in the place of its expressions."""
+    """The fields are those of ``ast.PrivilegeRow``, with names in place of its expressions."""
 
     denied: bool
     action: str
@@ -35,7 +35,7 @@ class Privilege:
 
     @property
     def on(self) -> str:
-        """``GRAPH`` or ``DATABASE``; or ``DBMS`` or ``DATA``, which stand for the whole server."""
+        """``GRAPH`` or ``DATABASE``; or ``DBMS`` or ``DATA``, which apply to the whole server."""
         return _ON[self.action]
 
     @property
@@ -60,7 +60,7 @@ class Roles:
 
 def read_roles(endpoint: Endpoint) -> Roles | None:
     """Return None if the server has no roles."""
-    if (names := shown_accounts(endpoint.read_system, "SHOW ROLES")) is None:
+    if (names := show_if_supported(endpoint.read_system, "SHOW ROLES")) is None:
         return None
     rows = endpoint.read_system("SHOW PRIVILEGES AS COMMANDS")
     return parse_commands([row["role"] for row in names], [row["command"] for row in rows])
@@ -84,7 +84,7 @@ def parse_commands(names: list[str], commands: list[str]) -> Roles:
 def _parsed(command: str) -> Iterator[tuple[str, Privilege]]:
     body = parse(command).body
     if not isinstance(body, ast.ChangePrivileges) or body.change not in ("grant", "deny"):
-        raise ValueError("the command grants and denies nothing")
+        raise ValueError("expected GRANT or DENY")
     for row in body.rows:
         graph = row.graph if row.database is None else _name(row.database).lower()
         pattern = row.pattern if row.user is None else _name(row.user)
@@ -95,5 +95,5 @@ def _parsed(command: str) -> Iterator[tuple[str, Privilege]]:
 
 def _name(expression: ast.Expr) -> str:
     if not isinstance(expression, ast.Literal):
-        raise ValueError("a name is a parameter")
+        raise ValueError("expected a literal name")
     return str(expression.value)

@@ -1,4 +1,4 @@
-"""Finds the queries and procedures of an application that Samyama does not have. No query is run on any data."""
+"""Finds an application's unsupported queries and procedures, without running them on any data."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ __all__ = ["check_queries", "missing_extensions", "queries_in", "recent_queries"
 #: The suffixes of files with one JSON object in each line, as in Neo4j's query log.
 LOG_SUFFIXES = (".log", ".json", ".jsonl")
 EXCERPT_CHARACTERS = 100
-#: So many names of a namespace are listed.
+#: How many names to list per namespace.
 NAMES_SHOWN = 5
-#: Neo4j's own procedures begin like this. A missing one matters only if a query calls it.
+#: Neo4j's built-in namespaces. A missing one matters only if a query calls it.
 _OWN_NAMESPACES = ("db", "dbms", "tx", "cdc", "fleetManagement")
-#: Neo4j's record of recent queries cuts a text off at this length.
+#: Neo4j truncates recent queries to this length.
 _RECENT_CHARACTERS_MAX = 10_000
 #: The procedures and functions whose strings are queries, and the functions whose second argument is a pattern.
 _TAKE_QUERIES = (
@@ -50,7 +50,7 @@ _TAKE_PATTERNS = (
 
 
 def queries_in(path: Path) -> Iterator[tuple[str, str]]:
-    """Yield the place and the text of each query in a script or a query log. Raises: ValueError: it is neither."""
+    """Yield the location and the text of each query in a script or a query log. Raises: ValueError: it is neither."""
     try:
         with path.open(encoding="utf-8-sig") as lines:
             read = _logged if path.suffix in LOG_SUFFIXES else _scripted
@@ -61,7 +61,7 @@ def queries_in(path: Path) -> Iterator[tuple[str, str]]:
 
 def _scripted(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
     splitter = Splitter()
-    statements = [one for line in lines for one in splitter.feed(line)]
+    statements = [statement for line in lines for statement in splitter.feed(line)]
     for statement in filter(None, [*statements, splitter.finish()]):
         if statement.text.startswith(":auto"):
             yield statement.line, statement.text.removeprefix(":auto")
@@ -77,7 +77,7 @@ def _logged(lines: Iterable[str]) -> Iterator[tuple[int, str]]:
             entry = None
         if not isinstance(entry, dict):
             raise ValueError(
-                f"line {number} is no JSON object; a query log must have the JSON format"
+                f"line {number} is not a JSON object; query logs must be in JSON format"
             )
         if isinstance(entry.get("query"), str):
             yield number, entry["query"]
@@ -88,11 +88,17 @@ def recent_queries(source: Endpoint) -> tuple[list[tuple[str, str]], list[Findin
     try:
         rows = source.read("CALL db.stats.retrieve('QUERIES') YIELD data RETURN data.query AS text")
     except ClientError:
-        return [], [note("recent queries", "the source does not tell them; give files of queries")]
+        return [], [
+            note("recent queries", "not available from the source; pass query files instead")
+        ]
     texts = sorted({row["text"] for row in rows if "db.stats.retrieve" not in row["text"]})
     whole = [text for text in texts if len(text) < _RECENT_CHARACTERS_MAX]
-    cut = len(texts) - len(whole)
-    findings = [note("recent queries", f"{cut} are cut off, and were not checked")] if cut else []
+    truncated = len(texts) - len(whole)
+    findings = (
+        [note("recent queries", f"{truncated} are truncated and were not checked")]
+        if truncated
+        else []
+    )
     return [(f"recent query {_excerpt(text)}", text) for text in whole], findings
 
 
@@ -104,14 +110,14 @@ def _excerpt(text: str) -> str:
 
 
 def check_queries(queries: Iterable[tuple[str, str]], trial: Endpoint) -> tuple[int, list[Finding]]:
-    """Return the number of different queries, and a problem for each that Samyama refuses."""
+    """Return the number of distinct queries, and a problem for each that Samyama rejects."""
     seen, findings = set(), []
-    for place, text in queries:
+    for location, text in queries:
         if text not in seen:
             seen.add(text)
             if (failure := _failure(text, trial)) is not None:
-                hidden = "it is refused, perhaps because its password is masked. The error could show a password"
-                findings.append(problem(place, hidden if may_set_password(text) else failure))
+                hidden = "rejected, possibly because its password is masked. The error is hidden to protect it"
+                findings.append(problem(location, hidden if may_set_password(text) else failure))
     return len(seen), findings
 
 
@@ -132,7 +138,7 @@ def _failure(text: str, trial: Endpoint) -> str | None:
 
 
 def _failures_in_strings(statement: ast.Statement, trial: Endpoint) -> Iterator[str]:
-    """Yield what is wrong with the queries and regular expressions that are literals in a statement."""
+    """Yield the errors in queries and regular expressions that appear as string literals."""
     for node in walk(statement.body):
         name = node.name.lower() if isinstance(node, ast.Call | ast.ProcedureCall) else ""
         arguments = (node.arguments or []) if isinstance(node, ast.Call | ast.ProcedureCall) else []
@@ -147,14 +153,20 @@ def _failures_in_strings(statement: ast.Statement, trial: Endpoint) -> Iterator[
             trial.read(query, pattern=pattern, language=language)
         elif fnmatchcase(name, "apoc.export.*") and any(_strings(_file_argument(name, arguments))):
             yield f"{name} cannot write a file; pass null and `stream: true`"
-        elif any(fnmatchcase(name, one) for one in _TAKE_QUERIES):
+        elif any(fnmatchcase(name, glob) for glob in _TAKE_QUERIES):
             for text in _strings(arguments):
-                yield from (f"in a query of {name}: {why}" for why in _inner_failures(text, trial))
+                yield from (
+                    f"in a query of {name}: {reason}" for reason in _inner_failures(text, trial)
+                )
 
 
 def _file_argument(name: str, arguments: list[ast.Expr]) -> list[ast.Expr]:
     declared = procedure.arguments if (procedure := built_in().find(name)) else ()
-    return [given for one, given in zip(declared, arguments, strict=False) if one.name == "file"]
+    return [
+        given
+        for parameter, given in zip(declared, arguments, strict=False)
+        if parameter.name == "file"
+    ]
 
 
 def _strings(expressions: Iterable[ast.Expr]) -> Iterator[str]:
@@ -174,9 +186,9 @@ def _inner_failures(text: str, trial: Endpoint) -> Iterator[str]:
         return
     for node in walk(statement.body):
         if isinstance(node, ast.ProcedureCall) and built_in().find(node.name) is None:
-            yield f"there is no procedure {node.name}{advice_for(node.name)}"
+            yield f"unknown procedure {node.name}{advice_for(node.name)}"
         elif isinstance(node, ast.Call) and "." in node.name and node.name.lower() not in BY_NAME:
-            yield f"there is no function {node.name}{advice_for(node.name)}"
+            yield f"unknown function {node.name}{advice_for(node.name)}"
     yield from _failures_in_strings(statement, trial)
 
 
@@ -184,9 +196,9 @@ def missing_extensions(source: Endpoint, trial: Endpoint) -> list[Finding]:
     """Return a note for each namespace with procedures or functions that only the source has."""
     missing = defaultdict(list)
     for query in ("SHOW PROCEDURES YIELD name", "SHOW USER DEFINED FUNCTIONS YIELD name"):
-        present = {row["name"].lower() for row in trial.read(query.replace("USER DEFINED ", ""))}
+        available = {row["name"].lower() for row in trial.read(query.replace("USER DEFINED ", ""))}
         for name in sorted({row["name"] for row in source.read(query)}):
-            if name.lower() not in present and name.partition(".")[0] not in _OWN_NAMESPACES:
+            if name.lower() not in available and name.partition(".")[0] not in _OWN_NAMESPACES:
                 missing[".".join(name.split(".")[:-1][:2])].append(name)
     return [
         note(

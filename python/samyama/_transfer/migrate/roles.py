@@ -1,7 +1,7 @@
 """Decides which roles the target gets, so that no role allows more than it did in the source.
 
 - A privilege on the source's database, or on all databases, becomes one on the new database alone.
-- A GRANT on the whole server is left out, because the target has other databases and users. A DENY is kept.
+- A GRANT on the whole server is omitted, because the target has other databases and users. A DENY is kept.
 - Every role also gets what PUBLIC has in the source. No existing role is changed, and nobody is given a role.
 - A DENY that cannot be copied is a problem. It also limits the other roles of its users, so no role is safe without it.
 """
@@ -30,31 +30,35 @@ class Scope:
 
     source: str
     target: str
-    #: These two are about the users of the source.
+    #: These two refer to the users of the source.
     is_home_of_all: bool
     is_home_of_some: bool
     is_home_in_target: bool
 
-    def covers(self, one: Privilege) -> bool:
+    def covers(self, privilege: Privilege) -> bool:
         """Return whether a privilege of the source can apply to the database."""
-        return one.graph in (ALL, self.source) or (one.graph == HOME and self.is_home_of_some)
+        return privilege.graph in (ALL, self.source) or (
+            privilege.graph == HOME and self.is_home_of_some
+        )
 
-    def is_certain(self, one: Privilege) -> bool:
+    def is_certain(self, privilege: Privilege) -> bool:
         """Return false for a GRANT of the source that gives the database to only some of the role's users."""
-        return one.denied or one.graph != HOME or self.is_home_of_all
+        return privilege.denied or privilege.graph != HOME or self.is_home_of_all
 
-    def counts_in_target(self, one: Privilege) -> bool:
+    def applies_in_target(self, privilege: Privilege) -> bool:
         """Return whether a GRANT of the target may apply to the new database, or a DENY always does."""
-        return one.graph == ALL or (one.graph == HOME and self.is_home_in_target and not one.denied)
+        return privilege.graph == ALL or (
+            privilege.graph == HOME and self.is_home_in_target and not privilege.denied
+        )
 
-    def translated(self, one: Privilege) -> Privilege | None:
+    def translated(self, privilege: Privilege) -> Privilege | None:
         """Return the privilege for the target, or None if that might allow more."""
-        if one.is_global:
-            return one if one.denied else None
-        names_a_user = one.segment == "USER" and one.pattern != ALL
-        if not self.is_certain(one) or (names_a_user and not one.denied):
+        if privilege.is_global:
+            return privilege if privilege.denied else None
+        names_a_user = privilege.segment == "USER" and privilege.pattern != ALL
+        if not self.is_certain(privilege) or (names_a_user and not privilege.denied):
             return None
-        return replace(one, graph=self.target)
+        return replace(privilege, graph=self.target)
 
 
 @dataclass
@@ -82,37 +86,37 @@ def read_scope(source: Endpoint, target: Endpoint, name: str, target_name: str) 
 
 def plan_roles(source: Roles, target: Roles, scope: Scope, prefix: str) -> RolePlan:
     """Return the roles to be created, whose names begin with ``prefix``."""
-    plan = RolePlan(findings=_about_unsupported(source))
+    plan = RolePlan(findings=_check_unsupported(source))
     before = {role: set(filter(scope.covers, own)) for role, own in source.privileges.items()}
     after = {
-        role: set(filter(scope.counts_in_target, own)) for role, own in target.privileges.items()
+        role: set(filter(scope.applies_in_target, own)) for role, own in target.privileges.items()
     }
     public_before, public_after = before.get(PUBLIC, set()), after.get(PUBLIC, set())
-    plan.findings += _about_public(set(filter(scope.is_certain, public_before)), public_after)
+    plan.findings += _check_public(set(filter(scope.is_certain, public_before)), public_after)
     for role in sorted(before):
         name, held = prefix + role, before[role] | public_before
         subject = f"role {quoted_name(name)}"
         if name not in after:
-            translated = {one: scope.translated(one) for one in held}
+            translated = {privilege: scope.translated(privilege) for privilege in held}
             plan.roles[name] = _commands(filter(None, translated.values()))
-            lost = {one for one in held if translated[one] is None} - public_after
-        elif _can_stand_in(
+            lost = {privilege for privilege in held if translated[privilege] is None} - public_after
+        elif _can_substitute(
             role, name, set(filter(scope.is_certain, held)), after[name] | public_after
         ):
             lost = before[role] - after[name] - public_after
         else:
-            advice = f"Give the copied roles other names (--role-prefix), or {_WITHOUT_ROLES}"
+            advice = f"Rename the copied roles (--role-prefix), or {_WITHOUT_ROLES}"
             plan.findings.append(
-                problem(subject, f"the target has another role of this name. {advice}")
+                problem(subject, f"a different role with this name exists in the target. {advice}")
             )
             continue
         if lost:
-            plan.findings.append(note(subject, f"it does not get {'; '.join(_commands(lost))}"))
-    plan.findings += _about_wide_roles(target)
+            plan.findings.append(note(subject, f"not copied: {'; '.join(_commands(lost))}"))
+    plan.findings += _check_wildcard_roles(target)
     return plan
 
 
-def _about_wide_roles(target: Roles) -> list[Finding]:
+def _check_wildcard_roles(target: Roles) -> list[Finding]:
     """Name the roles of the target that can give access to the new graph without naming it."""
     findings = []
     for graph, effect in [
@@ -122,7 +126,10 @@ def _about_wide_roles(target: Roles) -> list[Finding]:
         roles = [
             role
             for role, own in sorted(target.privileges.items())
-            if any(one.on == "GRAPH" and one.graph == graph and not one.denied for one in own)
+            if any(
+                privilege.on == "GRAPH" and privilege.graph == graph and not privilege.denied
+                for privilege in own
+            )
         ]
         if roles:
             findings.append(
@@ -132,24 +139,25 @@ def _about_wide_roles(target: Roles) -> list[Finding]:
 
 
 def _commands(privileges: Iterable[Privilege]) -> list[str]:
-    return sorted({one.command for one in privileges})
+    return sorted({privilege.command for privilege in privileges})
 
 
-def _can_stand_in(role: str, name: str, before: set[Privilege], after: set[Privilege]) -> bool:
+def _can_substitute(role: str, name: str, before: set[Privilege], after: set[Privilege]) -> bool:
     """Return whether a built-in role of the target allows no more than the same one of the source."""
     if role != name or role not in BUILT_IN_ROLES:
         return False
-    gained = {one for one in after - before if not one.denied}
-    return not gained and not any(one.denied for one in before - after)
+    gained = {privilege for privilege in after - before if not privilege.denied}
+    return not gained and not any(privilege.denied for privilege in before - after)
 
 
-def _about_public(before: set[Privilege], after: set[Privilege]) -> list[Finding]:
+def _check_public(before: set[Privilege], after: set[Privilege]) -> list[Finding]:
     """Every user of the target has its role PUBLIC, whichever other roles they get."""
-    has_lost_denial = any(one.denied for one in before - after)
+    has_lost_denial = any(privilege.denied for privilege in before - after)
     gained = [
-        one
-        for one in after
-        if not one.denied and (one not in before or (has_lost_denial and one.on == "GRAPH"))
+        privilege
+        for privilege in after
+        if not privilege.denied
+        and (privilege not in before or (has_lost_denial and privilege.on == "GRAPH"))
     ]
     if not gained:
         return []
@@ -157,13 +165,13 @@ def _about_public(before: set[Privilege], after: set[Privilege]) -> list[Finding
     return [problem(f"role {quoted_name(PUBLIC)}", f"{message}: {'; '.join(_commands(gained))}")]
 
 
-def _about_unsupported(source: Roles) -> list[Finding]:
+def _check_unsupported(source: Roles) -> list[Finding]:
     findings = [
-        note(command, "Samyama has no such privilege, so it is left out")
+        note(command, "unsupported privilege; skipped")
         if command.startswith("GRANT ")
         else problem(
             command,
-            "Samyama has no such privilege, and without it the roles would allow more."
+            "unsupported privilege; omitting it would widen access."
             f" Replace it in the source, or {_WITHOUT_ROLES}",
         )
         for command in source.unsupported

@@ -1,4 +1,4 @@
-"""Reads the indexes and constraints of a database, tries them out, and compares them."""
+"""Reads the indexes and constraints of a database, tests them on Samyama, and compares them."""
 
 from __future__ import annotations
 
@@ -7,91 +7,87 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from samyama._base.escaping import quoted_name
-from samyama._transfer.backup.records import check_record
 from samyama._transfer.migrate.endpoint import Endpoint
 from samyama._transfer.migrate.findings import Finding, note, problem
+from samyama._transfer.schema import SchemaStatement, show_schema
 from samyama.errors import ClientError
 
 __all__ = ["Definition", "read_schema", "schema_differences", "try_schema"]
 
-#: The settings of an index that decide what it finds. The others only tune it.
-_MEANINGFUL = ("fulltext.analyzer", "vector.dimensions", "vector.similarity_function")
+#: The index settings that affect results. The others only affect performance.
+_SEMANTIC_SETTINGS = ("fulltext.analyzer", "vector.dimensions", "vector.similarity_function")
 
 
 @dataclass(frozen=True)
 class Definition:
-    """An index or a constraint. ``meaning`` is what SHOW says about it apart from its statement."""
+    """An index or a constraint. ``signature`` summarizes its SHOW row, independently of statement syntax."""
 
-    what: str
+    kind: str
     name: str
-    meaning: str
+    signature: str
     statement: str = field(compare=False)
 
     def __str__(self) -> str:
-        return f"{self.what} {quoted_name(self.name)}"
+        return f"{self.kind} {quoted_name(self.name)}"
 
 
 def read_schema(endpoint: Endpoint) -> list[Definition]:
-    """Return the constraints, and then the indexes that neither belong to one nor are part of every store."""
-    constraints, indexes = (
-        endpoint.read(f"SHOW {what} YIELD * ORDER BY name") for what in ("CONSTRAINTS", "INDEXES")
-    )
-    own = [one for one in indexes if one["type"] != "LOOKUP" and not one["owningConstraint"]]
-    return [
-        *(_definition("constraint", row) for row in constraints),
-        *(_definition("index", row) for row in own),
-    ]
+    return [_definition(kind, row) for kind, row in show_schema(endpoint.read)]
 
 
-def _definition(what: str, row: dict[str, Any]) -> Definition:
+def _definition(kind: str, row: dict[str, Any]) -> Definition:
     settings = (row["options"] or {}).get("indexConfig", {})
     parts = [row["type"], row["entityType"], sorted(row["labelsOrTypes"]), row["properties"]]
     parts += [row["propertyType"]] if row.get("propertyType") else []
-    parts += [f"{key}={str(settings[key]).lower()}" for key in _MEANINGFUL if key in settings]
-    return Definition(what, row["name"], " ".join(map(str, parts)), row["createStatement"] or "")
+    parts += [
+        f"{key}={str(settings[key]).lower()}" for key in _SEMANTIC_SETTINGS if key in settings
+    ]
+    return Definition(kind, row["name"], " ".join(map(str, parts)), row["createStatement"] or "")
 
 
 def try_schema(
     schema: list[Definition], skipped: Collection[str], trial: Endpoint
 ) -> tuple[list[Definition], list[Finding]]:
-    """Create the definitions in the empty database ``trial``. Return those that work, and what was found."""
+    """Create the definitions in the empty database ``trial``. Return those that work, and the findings."""
     findings = [
         problem(f"--skip {name}", "the source has no index or constraint with this name")
-        for name in sorted({*skipped} - {one.name for one in schema})
+        for name in sorted({*skipped} - {definition.name for definition in schema})
     ]
     created, failures = [], {}
-    for one in schema:
-        if one.name in skipped:
-            findings.append(note(str(one), "it is left out, as --skip says"))
+    for definition in schema:
+        if definition.name in skipped:
+            findings.append(note(str(definition), "skipped (--skip)"))
             continue
-        if failure := _failure(one, trial):
-            failures[one] = failure
+        if failure := _failure(definition, trial):
+            failures[definition] = failure
         else:
-            created.append(one)
-    present = read_schema(trial)
-    failures |= {one: f"it would not be {one.meaning}" for one in created if one not in present}
-    for one, failure in failures.items():
-        advice = "To migrate without it, give its name with --skip"
-        findings.append(problem(str(one), f"{failure.rstrip('.')}. {advice}"))
-    return [one for one in created if one not in failures], findings
+            created.append(definition)
+    actual = read_schema(trial)
+    failures |= {
+        definition: f"the result would differ from {definition.signature}"
+        for definition in created
+        if definition not in actual
+    }
+    for definition, failure in failures.items():
+        advice = "To migrate without it, pass its name to --skip"
+        findings.append(problem(str(definition), f"{failure.rstrip('.')}. {advice}"))
+    return [definition for definition in created if definition not in failures], findings
 
 
-def _failure(one: Definition, trial: Endpoint) -> str | None:
+def _failure(definition: Definition, trial: Endpoint) -> str | None:
     try:
-        # The text comes from another server, and an administrator will run it.
-        check_record({one.what: one.statement})
-        trial.write([one.statement])
+        trial.write([SchemaStatement.parse({definition.kind: definition.statement}).text])
     except ValueError:
-        return f"Samyama has no such {one.what}: {one.statement or one.meaning}"
+        return f"unsupported {definition.kind}: {definition.statement or definition.signature}"
     except ClientError as error:
         return error.message.partition("\n")[0]
     return None
 
 
 def schema_differences(source: Iterable[Definition], target: Iterable[Definition]) -> list[str]:
-    """Return a sentence for each definition that only one side has."""
+    """Describe each definition that only one side has."""
     left, right = set(source), set(target)
     return sorted(
-        f"{one}: only the {'source' if one in left else 'target'} has it as {one.meaning}"
-        for one in left ^ right
+        f"{definition}: only the {'source' if definition in left else 'target'} has it as {definition.signature}"
+        for definition in left ^ right
     )

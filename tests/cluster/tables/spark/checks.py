@@ -254,8 +254,8 @@ def test_values_come_back_as_they_were_written(spark: Any, cluster: Cluster) -> 
 
 def test_wrong_options_are_refused(spark: Any, cluster: Cluster) -> None:
     for options, words in [
-        ({"labels": "A"}, "there is no option `labels`"),
-        ({"label": "A", "partitions": "many"}, "is an integer"),
+        ({"labels": "A"}, "unsupported option `labels`"),
+        ({"label": "A", "partitions": "many"}, "expected an integer"),
         ({"label": "A", "ca": "ca.pem"}, "neo4j\\+s"),
     ]:
         with pytest.raises(Exception, match=words):

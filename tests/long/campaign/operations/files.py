@@ -30,7 +30,9 @@ def keep_or_drop(run: Run, database: Database, is_complete: bool) -> None:
         run.wait_caught_up()
 
 
-def _copy(run: Run, save: Callable[..., bool], load: Callable[..., bool]) -> None:
+def _copy(
+    run: Run, save: Callable[..., bool], load: Callable[..., bool], *, creates_target: bool = True
+) -> None:
     """Copy a database through a file. The copy may have or lack what is written in the meantime."""
     source = run.pick(filter(_is_small, run.model.started()))
     copy, before = Database(f"db{run.model.number()}"), source.batches.copy()
@@ -41,7 +43,8 @@ def _copy(run: Run, save: Callable[..., bool], load: Callable[..., bool]) -> Non
     after = source.batches.copy()
     copy.batches = {number: after[number] | before.get(number, {None}) for number in after}
     copy.schema = dict(source.schema)
-    run.administer("CREATE DATABASE $name IF NOT EXISTS WAIT", name=copy.name)
+    if creates_target:
+        run.administer("CREATE DATABASE $name IF NOT EXISTS WAIT", name=copy.name)
     keep_or_drop(run, copy, load(copy.name, f"{copy.name}.file"))
 
 
@@ -54,6 +57,7 @@ def back_up_and_restore(run: Run) -> None:
             "backup create", uri, "--logical", "--database", name, "--to", file
         ),
         lambda name, file: run.command("restore", file, "--into", uri, "--database", name),
+        creates_target=run.pick([False, True]),
     )
 
 

@@ -20,7 +20,7 @@ from tests.support.mirror import GRAPH, Mirror, entities
 from samyama import Change, ChangeFeed, Point, SamyamaError, Vector, connect
 from samyama._transfer.archive import Archive, Until, layout, open_store
 from samyama._transfer.archive.store import Store
-from samyama._transfer.backup import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
 from samyama.errors import Rejected
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.packstream import Structure
@@ -291,7 +291,7 @@ class _AnyMember:
 def _follow(run: Run, database: Database) -> None:
     """Take the changes so far, and compare the copy with the graph at its last transaction."""
     copies = _state(run).copies
-    mirror, position, number = copies.pop(database, (Mirror(), "copy", -1))
+    mirror, position, number = copies.pop(database, (Mirror(), "snapshot", -1))
     with ExitStack() as stack:
         try:
             retry_s = 1 if run.has_fault else run.timeout_s
@@ -314,7 +314,7 @@ def _follow(run: Run, database: Database) -> None:
                 run.has_fault or word in run.refusals()
             ):
                 raise Finding("the feed has failed", f"{database.name}: {word} {error}") from None
-            elif position != "copy":
+            elif position != "snapshot":
                 copies.setdefault(database, (mirror, position, number))
             raise Skip from None
     copies[database] = (mirror, feed.position, number)

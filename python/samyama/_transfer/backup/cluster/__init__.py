@@ -6,7 +6,7 @@
 - ``download`` gets the snapshot of one database from the members of a cluster.
 - ``create`` takes a backup.
 - ``commands`` computes the commands that give a new cluster the catalog of a backup.
-- ``restore`` brings back a cluster or one database.
+- ``restore`` restores a cluster or one database.
 """
 
 from samyama._transfer.backup.cluster.create import create_backup

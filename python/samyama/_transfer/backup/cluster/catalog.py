@@ -22,17 +22,20 @@ class Catalog:
     databases: dict[str, DatabaseNode]
     aliases: list[dict[str, Any]]
     users: dict[str, dict[str, Any]]
-    #: The former names of each role, by its present name.
+    #: The former names of each role, by its current name.
     roles: dict[str, list[str]]
     privileges: list[dict[str, Any]]
 
     @classmethod
     def read(cls, file: Path) -> Catalog:
-        """Read a graph in the format of ``docs/format/snapshot_content.md``. Raises: OSError: it is damaged."""
+        """Read a graph in the format of ``docs/format/snapshot_content.md``. Raises: OSError: it is corrupt."""
         nodes = load_graph(file).system_nodes
         databases = msgspec.convert(nodes("Database"), list[DatabaseNode])
         return cls(
-            {one.name: one for one in sorted(databases, key=lambda one: one.name)},
+            {
+                database.name: database
+                for database in sorted(databases, key=lambda database: database.name)
+            },
             nodes("Alias"),
             {user["name"]: user for user in nodes("User")},
             {role["name"]: role.get("formerNames", []) for role in nodes("Role")},
@@ -42,15 +45,19 @@ class Catalog:
     @property
     def standard(self) -> dict[str, DatabaseNode]:
         """The databases that have a graph, which composite ones do not."""
-        return {name: one for name, one in self.databases.items() if one.group is not None}
+        return {
+            name: database
+            for name, database in self.databases.items()
+            if database.group is not None
+        }
 
     @property
     def homes(self) -> set[str]:
-        """The databases that ``HOME`` in a privilege stands for, for one user or another."""
+        """The databases that ``HOME`` in a privilege resolves to for at least one user."""
         return {self.home_of(user) for user in ({}, *self.users.values())}
 
     def home_of(self, user: dict[str, Any]) -> str:
-        """Return the name of a user's home database, also if the user names it by an alias."""
+        """Return the name of a user's home database, resolving aliases."""
         name = user.get("home", "").lower() or DEFAULT_DATABASE
         targets = (alias["database"] for alias in self.aliases if alias["name"] == name)
         return str(next(targets, name))

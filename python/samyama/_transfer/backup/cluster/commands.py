@@ -1,4 +1,4 @@
-"""Computes the administration commands that bring back the catalog of a backup.
+"""Computes the administration commands that restore the catalog of a backup.
 
 A restore uses ordinary commands, so that privileges, checks and the audit log apply to it as to any other change.
 """
@@ -35,15 +35,19 @@ def without(catalog: Catalog, names: Collection[str]) -> Catalog:
     """Return the catalog as it would be after these databases were dropped with their aliases."""
     return replace(
         catalog,
-        databases={name: one for name, one in catalog.databases.items() if name not in names},
+        databases={
+            name: database for name, database in catalog.databases.items() if name not in names
+        },
         aliases=[alias for alias in catalog.aliases if alias["database"] not in names],
-        privileges=[one for one in catalog.privileges if one["graph"] not in names],
+        privileges=[
+            privilege for privilege in catalog.privileges if privilege["graph"] not in names
+        ],
     )
 
 
 def _held(privileges: Iterable[dict[str, Any]]) -> set[tuple[str, str]]:
     """Return each privilege as its command up to ``TO``, and its role."""
-    return {(privilege_command(one), one["roles"][0]) for one in privileges}
+    return {(privilege_command(privilege), privilege["roles"][0]) for privilege in privileges}
 
 
 def _grants(held: set[tuple[str, str]]) -> list[str]:
@@ -51,13 +55,17 @@ def _grants(held: set[tuple[str, str]]) -> list[str]:
 
 
 def _built_in() -> list[dict[str, Any]]:
-    return [{**one, "roles": [role]} for role, own in BUILT_IN_ROLES.items() for one in own]
+    return [
+        {**privilege, "roles": [role]} for role, own in BUILT_IN_ROLES.items() for privilege in own
+    ]
 
 
 def _built_in_access() -> set[tuple[str, str]]:
-    """Return the privileges with which others than administrators get into the databases of a new cluster."""
+    """Return the privileges that let non-administrators access the databases of a new cluster."""
     return _held(
-        one for one in _built_in() if one["action"] == "access" and one["roles"] != ["admin"]
+        privilege
+        for privilege in _built_in()
+        if privilege["action"] == "access" and privilege["roles"] != ["admin"]
     )
 
 
@@ -80,44 +88,48 @@ def _revocations(held: set[tuple[str, str]]) -> list[Command]:
 
 
 def denials(
-    saved: list[Catalog], present: Catalog, source: str, copy: str
+    saved: list[Catalog], current: Catalog, source: str, copy: str
 ) -> tuple[list[str], list[str]]:
-    """Return the statements that deny on ``copy`` what is denied on ``source``, today or in the backup.
+    """Return the statements that deny on ``copy`` what is denied on ``source``, now or in the backup.
 
     A DENY of the backup goes to every role that has its name, or had it before a RENAME. The second list has
     the statements for which there is no such role. If ``source`` is a home database, the copy also gets the DENYs on
     ``HOME``, as with the option ``copyOf``, unless it has the same name and they still apply to it.
     """
-    applied, left_out = set(), set()
-    for catalog in (present, *saved):
-        is_covered = copy == source and _home_denials_still_apply(catalog, present, source)
+    applied, skipped = set(), set()
+    for catalog in (current, *saved):
+        is_covered = copy == source and _home_denials_still_apply(catalog, current, source)
         graphs = {source, "HOME"} if source in catalog.homes and not is_covered else {source}
         denied = [
-            one | {"graph": copy}
-            for one in catalog.privileges
-            if one["denied"] and one["graph"] in graphs
+            privilege | {"graph": copy}
+            for privilege in catalog.privileges
+            if privilege["denied"] and privilege["graph"] in graphs
         ]
         for command, role in _held(denied):
             names = [
                 name
-                for name, former in present.roles.items()
-                if name == role or (catalog is not present and role in former)
+                for name, former in current.roles.items()
+                if name == role or (catalog is not current and role in former)
             ]
             applied |= {(command, name) for name in names}
             if not names:
-                left_out.add((command, role))
-    return _grants(applied), _grants(left_out)
+                skipped.add((command, role))
+    return _grants(applied), _grants(skipped)
 
 
-def _home_denials_still_apply(saved: Catalog, present: Catalog, name: str) -> bool:
+def _home_denials_still_apply(saved: Catalog, current: Catalog, name: str) -> bool:
     """Return whether the DENYs on ``HOME`` still exist, and the database ``name`` is still the home of its users."""
     before, now = (
-        _held(one for one in catalog.privileges if one["denied"] and one["graph"] == "HOME")
-        for catalog in (saved, present)
+        _held(
+            privilege
+            for privilege in catalog.privileges
+            if privilege["denied"] and privilege["graph"] == "HOME"
+        )
+        for catalog in (saved, current)
     )
     # A user who is missing may have been renamed.
     return before <= now and all(
-        user_name in present.users and present.home_of(present.users[user_name]) == name
+        user_name in current.users and current.home_of(current.users[user_name]) == name
         for user_name, user in saved.users.items()
         if saved.home_of(user) == name
     )
@@ -126,52 +138,54 @@ def _home_denials_still_apply(saved: Catalog, present: Catalog, name: str) -> bo
 def nested_composites(catalog: Catalog) -> list[dict[str, Any]]:
     """Return the aliases that make a composite database a part of another one.
 
-    No query can use them, and CREATE ALIAS refuses them. They arise when a composite database is created later.
+    No query can use them, and CREATE ALIAS rejects them. They arise when a composite database is created later.
     """
     composites = catalog.databases.keys() - catalog.standard.keys()
     return [
-        one
-        for one in catalog.aliases
-        if {one["database"], one["name"].partition(".")[0]} <= composites
+        alias
+        for alias in catalog.aliases
+        if {alias["database"], alias["name"].partition(".")[0]} <= composites
     ]
 
 
-def _kept_roles(saved: Catalog, present: Catalog) -> set[str]:
+def _kept_roles(saved: Catalog, current: Catalog) -> set[str]:
     """Return the roles that the backup lacks, and that a user who stays in the new cluster needs."""
-    staying = (user for name, user in present.users.items() if name not in saved.users)
+    staying = (user for name, user in current.users.items() if name not in saved.users)
     return {role for user in staying for role in user["roles"]} - saved.roles.keys()
 
 
-def _wanted(saved: Catalog, present: Catalog) -> set[tuple[str, str]]:
-    kept = _kept_roles(saved, present)
-    return _held(saved.privileges) | {one for one in _held(present.privileges) if one[1] in kept}
+def _wanted(saved: Catalog, current: Catalog) -> set[tuple[str, str]]:
+    kept = _kept_roles(saved, current)
+    return _held(saved.privileges) | {
+        grant for grant in _held(current.privileges) if grant[1] in kept
+    }
 
 
-def expected_privileges(saved: Catalog, present: Catalog) -> set[str]:
+def expected_privileges(saved: Catalog, current: Catalog) -> set[str]:
     """Return the rows of SHOW PRIVILEGES AS COMMANDS after :func:`catalog_commands`."""
-    return set(_grants(_wanted(saved, present)))
+    return set(_grants(_wanted(saved, current)))
 
 
-def catalog_commands(saved: Catalog, present: Catalog) -> Iterator[Command]:
-    """Yield the commands of the one transaction that turns ``present`` into ``saved``.
+def catalog_commands(saved: Catalog, current: Catalog) -> Iterator[Command]:
+    """Yield the commands of the one transaction that turns ``current`` into ``saved``.
 
     The standard databases must exist. Everything is granted before anything is revoked, because no command may
     remove the last administrator.
     """
     yield from _composites_and_aliases(saved)
-    for role in sorted(saved.roles.keys() - present.roles.keys()):
+    for role in sorted(saved.roles.keys() - current.roles.keys()):
         yield "CREATE ROLE $role", {"role": role}
     for name, user in saved.users.items():
-        yield from _user(user, present.users.get(name))
-    held, wanted = _held(present.privileges), _wanted(saved, present)
+        yield from _user(user, current.users.get(name))
+    held, wanted = _held(current.privileges), _wanted(saved, current)
     # A DENY to a role of the first user is only safe once the other administrators have their privileges.
     for grant in sorted(_grants(wanted - held), key=lambda grant: grant.startswith("DENY")):
         yield grant, {}
     yield from _revocations(held - wanted)
-    for name in present.users.keys() & saved.users.keys():
-        for role in set(present.users[name]["roles"]) - set(saved.users[name]["roles"]):
+    for name in current.users.keys() & saved.users.keys():
+        for role in set(current.users[name]["roles"]) - set(saved.users[name]["roles"]):
             yield "REVOKE ROLE $role FROM $user", {"role": role, "user": name}
-    for role in sorted(present.roles.keys() - saved.roles.keys() - _kept_roles(saved, present)):
+    for role in sorted(current.roles.keys() - saved.roles.keys() - _kept_roles(saved, current)):
         yield "DROP ROLE $role", {"role": role}
     for name, database in saved.databases.items():
         if database.group is not None or database.read_only:
@@ -187,7 +201,7 @@ def _composites_and_aliases(saved: Catalog) -> Iterator[Command]:
     for name in sorted(saved.databases.keys() - saved.standard.keys()):
         yield "CREATE COMPOSITE DATABASE $name", {"name": name}
     nested = nested_composites(saved)
-    for alias in (one for one in saved.aliases if one not in nested):
+    for alias in (alias for alias in saved.aliases if alias not in nested):
         properties = {
             key.removeprefix(ALIAS_PROPERTY): value
             for key, value in alias.items()
@@ -197,13 +211,13 @@ def _composites_and_aliases(saved: Catalog) -> Iterator[Command]:
         yield "CREATE ALIAS $name FOR DATABASE $target PROPERTIES $properties", parameters
 
 
-def _user(user: dict[str, Any], present: dict[str, Any] | None) -> Iterator[Command]:
+def _user(user: dict[str, Any], current: dict[str, Any] | None) -> Iterator[Command]:
     # Only a suspended user can be created with any name.
     is_activated_later = (
-        present is None and not user.get("suspended") and not is_plain_name(user["name"])
+        current is None and not user.get("suspended") and not is_plain_name(user["name"])
     )
     clauses = [
-        "CREATE USER $name" if present is None else "ALTER USER $name REMOVE HOME DATABASE",
+        "CREATE USER $name" if current is None else "ALTER USER $name REMOVE HOME DATABASE",
         f"SET ENCRYPTED PASSWORD $password CHANGE {'' if user['passwordChangeRequired'] else 'NOT '}REQUIRED",
         "SET STATUS SUSPENDED" if user.get("suspended") or is_activated_later else "",
         "SET HOME DATABASE $home" if "home" in user else "",

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 
 from samyama import __version__
-from samyama._base.directory import make_private_directory, sync_directory
+from samyama._base.directory import staged_directory
 from samyama._client.admin import DatabaseGone, list_members
 from samyama._client.client import Client
 from samyama._client.status import SYSTEM_DATABASE
@@ -17,11 +16,12 @@ from samyama._engine.admin.cluster import DatabaseNode
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.directory import BackupDirectory, graph_path, write_manifest
 from samyama._transfer.backup.cluster.download import Download
+from samyama._transfer.pipeline import Progress
 from samyama.errors import Rejected
 
 __all__ = ["create_backup"]
 
-#: How often the backup goes on with the databases that were created while it copied the others.
+#: The maximum number of passes to pick up databases that were created during the backup.
 ROUNDS_MAX = 10
 
 
@@ -29,26 +29,20 @@ def create_backup(
     client: Client,
     target: Path,
     names: Sequence[str],
-    progress: Callable[[str], None],
+    progress: Progress,
     timeout_s: float,
 ) -> BackupDirectory:
     """Copy ``system``, and the databases with these names or else all, into a new directory.
 
-    The directory gets its name when it is complete and on the disk.
+    The directory appears atomically.
 
     Raises: FileExistsError: ``target`` exists. Rejected: a database cannot be copied. SamyamaError, OSError.
     """
-    if target.exists() or target.is_symlink():
-        raise FileExistsError(f"{target} exists; give a directory to be made")
     began = datetime.now(UTC)
-    with tempfile.TemporaryDirectory(".part", f"{target.name}.", target.parent) as parent:
-        directory = Path(parent, "backup")
-        make_private_directory(directory)
+    with staged_directory(target) as directory:
         databases = _copy_all(client, directory, names, progress, timeout_s)
         progress("syncing the files")
         write_manifest(directory, [SYSTEM_DATABASE, *databases], f"samyama {__version__}", began)
-        directory.rename(target)
-    sync_directory(target.parent)
     return BackupDirectory(target)
 
 
@@ -56,35 +50,37 @@ def _copy_all(
     client: Client,
     directory: Path,
     names: Sequence[str],
-    progress: Callable[[str], None],
+    progress: Progress,
     timeout_s: float,
 ) -> list[str]:
     """Copy the databases, and last a ``system`` that lists exactly these. Returns their names."""
     system = graph_path(directory, SYSTEM_DATABASE)
-    # A database is copied again if it was replaced, started or stopped, because its copies may have moved meanwhile.
+    # A database is copied again if it was replaced, started or stopped, because its replicas may have moved meanwhile.
     copied: dict[str, tuple[int | None, int]] = {}
     for _ in range(ROUNDS_MAX):
         members = list_members(client)
         Download(SYSTEM_DATABASE, 0, system, timeout_s, progress).run(members)
         wanted = _chosen(Catalog.read(system), names)
         missing = [
-            one
-            for one in wanted.values()
-            if copied.get(one.name) != (one.group, one.changed_millis)
+            database
+            for database in wanted.values()
+            if copied.get(database.name) != (database.group, database.changed_millis)
         ]
         if not missing:
             for name in {path.stem for path in directory.iterdir()} - {SYSTEM_DATABASE, *wanted}:
                 graph_path(directory, name).unlink()
             return list(wanted)
-        for one in missing:
-            if not {*one.primaries, *one.secondaries} <= {member.id for member in members}:
+        for database in missing:
+            if not {*database.primaries, *database.secondaries} <= {
+                member.id for member in members
+            }:
                 continue  # The members have changed, and the next round knows the new ones.
             with suppress(DatabaseGone):
-                path = graph_path(directory, one.name)
-                Download(one.name, one.group or 0, path, timeout_s, progress).run(members)
-                copied[one.name] = (one.group, one.changed_millis)
+                path = graph_path(directory, database.name)
+                Download(database.name, database.group or 0, path, timeout_s, progress).run(members)
+                copied[database.name] = (database.group, database.changed_millis)
     raise Rejected(
-        "databases or members change faster than they are copied: name some with --database"
+        "databases or members change faster than they are copied: select some with --database"
     )
 
 
@@ -93,7 +89,11 @@ def _chosen(catalog: Catalog, names: Sequence[str]) -> dict[str, DatabaseNode]:
     wanted = {name.lower() for name in names}
     if unknown := wanted - {SYSTEM_DATABASE, *catalog.standard}:
         raise Rejected(
-            f"`{min(unknown)}` is no database with a graph of its own;"
-            f" there are {', '.join([SYSTEM_DATABASE, *catalog.standard])}"
+            f"`{min(unknown)}` is not a standard database;"
+            f" expected one of {', '.join([SYSTEM_DATABASE, *catalog.standard])}"
         )
-    return {name: one for name, one in catalog.standard.items() if name in wanted or not wanted}
+    return {
+        name: database
+        for name, database in catalog.standard.items()
+        if name in wanted or not wanted
+    }

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
@@ -19,7 +19,8 @@ from samyama._ops.inspect import Damage
 from samyama._ops.inspect.snapshot import GraphFile
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.graphs import load_graph
-from samyama._transfer.backup.file import BackupDamaged
+from samyama._transfer.errors import BackupDamaged
+from samyama._transfer.pipeline import Progress
 
 __all__ = ["BackupDirectory", "SavedGraph", "graph_path", "open_sealed", "sealed", "write_manifest"]
 
@@ -30,9 +31,9 @@ T = TypeVar("T")
 
 
 class SavedGraph(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """What the manifest says about the file of one database."""
+    """The manifest entry of one database."""
 
-    #: The pattern keeps a manifest from naming a file outside of its directory.
+    #: The pattern keeps a manifest from naming a file outside its directory.
     database: Annotated[str, msgspec.Meta(pattern=r"^[^/\x00]+$")]
     transaction_number: int
     nodes: int
@@ -56,12 +57,12 @@ class SavedGraph(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
             )
 
 
-class _Head(msgspec.Struct, kw_only=True):
+class _Header(msgspec.Struct, kw_only=True):
     format: str
     version: int
 
 
-class _Manifest(_Head, kw_only=True, forbid_unknown_fields=True):
+class _Manifest(_Header, kw_only=True, forbid_unknown_fields=True):
     program: str
     #: When the backup began. It has every write that was acknowledged before.
     began: datetime
@@ -82,15 +83,15 @@ def sealed(content: msgspec.Struct) -> bytes:
 
 
 def open_sealed(content: bytes, type: type[T], expected: tuple[str, int], name: object) -> T:
-    """Read what :func:`sealed` has made, if it has this format and version. Raises: BackupDamaged."""
+    """Parse the output of :func:`sealed`, checking its format and version. Raises: BackupDamaged."""
     text = content.rpartition(b"\nsha256 ")[0]
     if _with_checksum(text) != content:
-        raise BackupDamaged(f"{name}: its checksum is wrong")
+        raise BackupDamaged(f"{name}: checksum mismatch")
     try:
-        head = msgspec.json.decode(text, type=_Head)
-        if (head.format, head.version) != expected:
+        header = msgspec.json.decode(text, type=_Header)
+        if (header.format, header.version) != expected:
             raise BackupDamaged(
-                f"{name}: {head.format} {head.version}; this program reads {expected[0]} {expected[1]}"
+                f"{name}: expected format {expected[0]} {expected[1]}, got {header.format} {header.version}"
             )
         return msgspec.json.decode(text, type=type)
     except msgspec.DecodeError as error:
@@ -116,7 +117,7 @@ def _read_manifest(path: Path) -> _Manifest:
     try:
         return open_sealed(path.read_bytes(), _Manifest, (FORMAT, VERSION), path)
     except FileNotFoundError:
-        raise BackupDamaged(f"{path} is missing, so this is no complete backup") from None
+        raise BackupDamaged(f"{path} is missing, so this is not a complete backup") from None
 
 
 @dataclass(frozen=True)
@@ -143,7 +144,7 @@ class BackupDirectory:
         self.location = str(path)
         #: For one database of an archive: ``system`` at other times. A restore also copies their DENYs.
         self.other_catalogs: list[Catalog] = []
-        #: By the names of their databases. ``system`` is among them.
+        #: By database name, including ``system``.
         self.graphs = {graph.database: graph for graph in manifest.graphs}
         if SYSTEM_DATABASE not in self.graphs:
             raise BackupDamaged(f"{path / MANIFEST} does not list `{SYSTEM_DATABASE}`")
@@ -164,10 +165,10 @@ class BackupDirectory:
             raise BackupDamaged(str(damage)) from None
         if found.size_bytes != listed.size_bytes:
             raise BackupDamaged(
-                f"{path} has {found.size_bytes:,} bytes, and should have {listed.size_bytes:,}"
+                f"{path} has {found.size_bytes:,} bytes, expected {listed.size_bytes:,}"
             )
         if found != listed:
-            raise BackupDamaged(f"{path} differs from what {MANIFEST} says about it")
+            raise BackupDamaged(f"{path} does not match {MANIFEST}")
         return GraphSeed(path, found.fingerprint, found.size_bytes)
 
     def catalog(self) -> Catalog:
@@ -181,8 +182,8 @@ class BackupDirectory:
             raise BackupDamaged(f"{path} does not list the database `{min(unknown)}`")
         return catalog
 
-    def verify(self, progress: Callable[[str], None]) -> list[str]:
-        """Load each graph as a node would, and compute its fingerprint again. Returns what is damaged."""
+    def verify(self, progress: Progress) -> list[str]:
+        """Load each graph as a node would, and recompute its fingerprint. Returns the problems found."""
         problems = []
         for name in self.graphs:
             progress(f"loading {name}")

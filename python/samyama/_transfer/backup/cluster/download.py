@@ -1,10 +1,9 @@
-"""Gets the graph of one database from the members of a cluster, with every write that was acknowledged before."""
+"""Downloads one database from a cluster, including every write acknowledged before the download."""
 
 from __future__ import annotations
 
 import os
 import tempfile
-from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -14,6 +13,7 @@ from samyama._client.retry import RetryPolicy
 from samyama._client.status import SYSTEM_DATABASE
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.graphs import check_checksums, replay_in_place
+from samyama._transfer.pipeline import Progress
 from samyama.errors import Unavailable
 
 __all__ = ["Download", "download_catalog"]
@@ -30,17 +30,17 @@ class Download:
     group: int
     path: Path
     timeout_s: float
-    progress: Callable[[str], None]
-    #: A transaction, and afterwards the fingerprint after it, if the copy of a stopped database has that.
+    progress: Progress
+    #: For a stopped database, ``run`` sets ``earlier_fingerprint`` to the fingerprint after transaction ``earlier``.
     earlier: int | None = None
     earlier_fingerprint: int | None = None
-    #: Afterwards: when its last transaction was committed, in microseconds. None if the database is stopped.
+    #: Set by ``run``: the time of the last commit, in microseconds. None if the database is stopped.
     commit_us: int | None = None
 
     def run(self, members: list[Member], *, retries: bool = True) -> None:
-        """Ask the members in turns, until one has sent the graph, or ``timeout_s`` have passed after the first turn.
+        """Try each member until one sends the graph, retrying for ``timeout_s``.
 
-        Raises: Unavailable: it says what each member has answered. DatabaseGone. OSError: the file cannot be written.
+        Raises: Unavailable: with each member's error. DatabaseGone. OSError: the file cannot be written.
         """
 
         def attempt() -> None:
@@ -53,16 +53,18 @@ class Download:
         RetryPolicy(self.timeout_s if retries else 0).call(attempt)
 
     def _ask_all(self, members: list[Member]) -> list[str]:
-        """Return nothing if the graph is in the file, and otherwise why it is not."""
+        """Return the errors, or an empty list on success."""
         problems: list[str] = []
         stopped: dict[Member, tuple[int, ...]] = {}
         for member in members:
             try:
-                with member.admin.open_replica(self.database, self.group, self.timeout_s) as copy:
-                    if copy is not None and copy.last_entry is not None:
-                        stopped[member] = copy.last_entry
-                    elif copy is not None:
-                        self._save(member, copy)
+                with member.admin.open_replica(
+                    self.database, self.group, self.timeout_s
+                ) as replica:
+                    if replica is not None and replica.last_entry is not None:
+                        stopped[member] = replica.last_entry
+                    elif replica is not None:
+                        self._save(member, replica)
                         return []
             except Unavailable as error:
                 problems.append(str(error))
@@ -76,37 +78,39 @@ class Download:
         problems = []
         for member in [member for member, last in stopped.items() if last == max(stopped.values())]:
             try:
-                with member.admin.open_replica(self.database, self.group, self.timeout_s) as copy:
-                    if copy is not None and copy.last_entry in (None, stopped[member]):
-                        self._save(member, copy)
+                with member.admin.open_replica(
+                    self.database, self.group, self.timeout_s
+                ) as replica:
+                    if replica is not None and replica.last_entry in (None, stopped[member]):
+                        self._save(member, replica)
                         return []
-                problems.append(f"{member.http}: its copy has changed")
+                problems.append(f"{member.http}: its replica has changed")
             except Unavailable as error:
                 problems.append(str(error))
-        return problems or ["none of them has a copy"]
+        return problems or ["none of them has a replica"]
 
-    def _save(self, member: Member, copy: ReplicaStream) -> None:
-        self.commit_us = copy.commit_us
+    def _save(self, member: Member, replica: ReplicaStream) -> None:
+        self.commit_us = replica.commit_us
         with create_private(self.path, may_exist=True) as file:
             unsynced_bytes = 0
-            for piece in copy.pieces:
+            for piece in replica.pieces:
                 unsynced_bytes += file.write(piece)
                 if unsynced_bytes >= UNSYNCED_BYTES_MAX:
                     os.fsync(file.fileno())
                     unsynced_bytes = 0
                 self.progress(f"{self.database}: {file.tell() / 1e6:,.0f} MB from {member.http}")
         try:
-            if copy.last_entry is None:
+            if replica.last_entry is None:
                 check_checksums(self.path)
             else:
                 self.progress(f"{self.database}: replaying its log")
                 self.earlier_fingerprint = replay_in_place(self.path, self.earlier)
         except OSError as error:
-            raise Unavailable(f"{member.http}: its copy cannot be used: {error}") from None
+            raise Unavailable(f"{member.http}: its replica cannot be used: {error}") from None
 
 
 def download_catalog(members: list[Member], timeout_s: float) -> Catalog:
-    """Return the present catalog of a cluster. Raises: as :meth:`Download.run`."""
+    """Return the current catalog of a cluster. Raises: as :meth:`Download.run`."""
     with tempfile.TemporaryDirectory() as directory:
         path = Path(directory, SYSTEM_DATABASE)
         Download(SYSTEM_DATABASE, 0, path, timeout_s, lambda _: None).run(members)

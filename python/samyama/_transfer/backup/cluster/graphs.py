@@ -1,6 +1,6 @@
-"""What the engine does with the graph files of a backup (``docs/format/snapshot_content.md``).
+"""Verifies, loads and replays the graph files of a backup (``docs/format/snapshot_content.md``).
 
-All functions raise OSError for a file that is damaged or cannot be read.
+All functions raise OSError for a file that is corrupt or cannot be read.
 """
 
 from __future__ import annotations
@@ -22,12 +22,12 @@ def check_checksums(path: Path) -> None:
 
 
 def load_graph(path: Path) -> LoadedGraph:
-    """Load a graph as a node would, which computes its fingerprint again."""
+    """Load a graph as a node would, which recomputes its fingerprint."""
     return _core.LoadedGraph.read(path)
 
 
 def replay_in_place(path: Path, earlier: int | None) -> int | None:
-    """Replace the snapshot and the log of a stopped database by the graph that they amount to.
+    """Replace the snapshot and the log of a stopped database with the graph that results from replaying them.
 
     Returns the fingerprint after the transaction ``earlier``, if they have it.
     """

@@ -1,12 +1,12 @@
-"""Brings back a whole cluster, or one database, from a backup.
+"""Restores a whole cluster, or one database, from a backup.
 
-Each database begins with its file as a seed, and is read-only until the last step. So a restore that was interrupted
-has accepted no writes, and its repetition goes on with the databases that are missing.
+Each database is seeded from its file, and stays read-only until the last step. An interrupted restore has therefore
+accepted no writes, and running it again continues with the missing databases.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
@@ -29,14 +29,15 @@ from samyama._transfer.backup.cluster.commands import (
 )
 from samyama._transfer.backup.cluster.directory import BackupDirectory
 from samyama._transfer.backup.cluster.download import download_catalog
-from samyama._transfer.backup.load import NotEmpty, require_empty
+from samyama._transfer.cypher_sink import NotEmpty, require_empty
+from samyama._transfer.pipeline import Progress
 from samyama.errors import Rejected, SamyamaError
 
 __all__ = ["Restore"]
 
 
 class Restore:
-    """One restore into a running cluster, all of whose members have to answer.
+    """One restore into a running cluster, all of whose members must be reachable.
 
     The constructor and the methods raise BackupDamaged, SamyamaError or OSError if nothing
     was changed, and Unfinished otherwise.
@@ -46,7 +47,7 @@ class Restore:
         self,
         backup: BackupDirectory,
         client: Client,
-        progress: Callable[[str], None],
+        progress: Progress,
         timeout_s: float,
     ) -> None:
         self._backup, self._client, self._progress = backup, client, progress
@@ -55,40 +56,40 @@ class Restore:
         self._saved = backup.catalog()
         self._seeder = Seeder(client, timeout_s)
         self._has_changed = False
-        #: Sentences about what differs from the backup.
+        #: Warnings about differences from the backup.
         self.notes: list[str] = []
 
     def whole_cluster(self) -> None:
         """Give a new cluster the databases, aliases, users, roles and privileges of the backup."""
         seeds = {name: self._checked_seed(name) for name in self._backup.databases}
         absent = self._saved.standard.keys() - seeds.keys()
-        saved, present = without(self._saved, absent), self._present()
-        unfinished = self._check_new(saved, present, seeds)
-        self._try_last_step(saved, present, unfinished)
+        saved, current = without(self._saved, absent), self._current_catalog()
+        unfinished = self._check_new(saved, current, seeds)
+        self._dry_run_catalog(saved, current, unfinished)
         with self._changing():
-            if DEFAULT_DATABASE in present.databases.keys() - unfinished:
+            if DEFAULT_DATABASE in current.databases.keys() - unfinished:
                 self._drop_default()
             self._commit(access_revocations())
-            # The cluster spreads databases by their number, so the large ones only avoid each other if they come first.
+            # Placement balances by count, so large databases are only spread out if they are created first.
             for name, seed in sorted(seeds.items(), key=lambda item: -item[1].size_bytes):
                 if name not in unfinished:
                     self._create(name, saved.databases[name], seed, keeps_uuid=True)
                 self._wait(name, seed)
             self._progress("users, roles and privileges")
-            present = self._present()
-            self._check_new(saved, present, seeds)
-            # Afterwards the password of this user may be another one.
-            self._note_shortcomings(present, saved.databases)
-            self._commit(catalog_commands(saved, present), expected_privileges(saved, present))
+            current = self._current_catalog()
+            self._check_new(saved, current, seeds)
+            # Afterwards the password of this user may be different.
+            self._warn_about_capacity(current, saved.databases)
+            self._commit(catalog_commands(saved, current), expected_privileges(saved, current))
         for name in sorted(absent):
             self.notes.append(
-                f"The backup has no graph of `{name}`, so its aliases and privileges are left out."
+                f"The backup has no graph of `{name}`, so its aliases and privileges were skipped."
             )
         for alias in nested_composites(saved):
             self.notes.append(
-                f"The alias `{alias['name']}` is left out, because it nests composite databases."
+                f"The alias `{alias['name']}` was skipped, because it nests composite databases."
             )
-        for name in present.users.keys() - saved.users.keys():
+        for name in current.users.keys() - saved.users.keys():
             self.notes.append(
                 f"The backup has no user `{name}`. The user of the new cluster stays, with its roles."
             )
@@ -97,80 +98,82 @@ class Restore:
         """Create the database ``name`` with the graph that ``source`` has in the backup."""
         check_database_name(name)
         seed, saved = self._checked_seed(source), self._saved.databases[source]
-        present = self._present()
-        if any(alias["name"] == name for alias in present.aliases):
+        current = self._current_catalog()
+        if any(alias["name"] == name for alias in current.aliases):
             raise Rejected(f"an alias has the name `{name}`: choose another one with --as")
-        if name in present.databases and not self._is_unfinished(present.databases[name], seed):
-            raise Rejected(_exists(present.databases[name]))
+        if name in current.databases and not self._is_unfinished(current.databases[name], seed):
+            raise Rejected(_exists(current.databases[name]))
         # A GRANT on all databases applies to the copy, so it must have the DENYs of its source.
-        denied, left_out = denials(
-            [self._saved, *self._backup.other_catalogs], present, source, name
+        denied, skipped = denials(
+            [self._saved, *self._backup.other_catalogs], current, source, name
         )
         with self._changing():
-            if name not in present.databases:
-                is_free = all(one.uuid != saved.uuid for one in present.databases.values())
+            if name not in current.databases:
+                is_free = all(
+                    database.uuid != saved.uuid for database in current.databases.values()
+                )
                 self._create(name, saved, seed, denied, keeps_uuid=is_free and name == source)
             self._wait(name, seed)
-            self._note_shortcomings(self._present(), {name: saved})
+            self._warn_about_capacity(self._current_catalog(), {name: saved})
             access = "ONLY" if saved.read_only else "WRITE"
             self._run_system(f"ALTER DATABASE $name SET ACCESS READ {access} WAIT", name=name)
         if denied:
             self.notes.append(f"`{name}` has the DENYs of `{source}`, and none of its GRANTs.")
-        self.notes += [f"Left out, because there is no such role: {one}" for one in left_out]
+        self.notes += [f"Skipped, because the role does not exist: {denial}" for denial in skipped]
 
     def _checked_seed(self, name: str) -> Seed:
         self._progress(f"checking the file of {name}")
         return self._backup.seed(name)
 
-    def _present(self) -> Catalog:
+    def _current_catalog(self) -> Catalog:
         return download_catalog(self._seeder.members, self._timeout_s)
 
     def _is_unfinished(self, database: DatabaseNode, seed: Seed) -> bool:
         """Return whether an earlier restore has created a database from this seed, and nobody has used it since."""
         return bool(database.seeding) and self._seeder.has_copy(database.name, seed.fingerprint)
 
-    def _check_new(self, saved: Catalog, present: Catalog, seeds: dict[str, Seed]) -> set[str]:
-        """Refuse a cluster that has anything to lose. Returns the databases that this restore has created before."""
+    def _check_new(self, saved: Catalog, current: Catalog, seeds: dict[str, Seed]) -> set[str]:
+        """Reject a cluster that has anything to lose. Returns the databases that this restore has created before."""
         unfinished = set()
-        for name, one in present.databases.items():
-            if name in seeds and one.uuid == saved.databases[name].uuid and one.seeding:
-                if not self._is_unfinished(one, seeds[name]):
-                    raise Rejected(_exists(one))
+        for name, database in current.databases.items():
+            if name in seeds and database.uuid == saved.databases[name].uuid and database.seeding:
+                if not self._is_unfinished(database, seeds[name]):
+                    raise Rejected(_exists(database))
                 unfinished.add(name)
-            elif name == DEFAULT_DATABASE and one.group == 1 and not one.stopped:
+            elif name == DEFAULT_DATABASE and database.group == 1 and not database.stopped:
                 self._check_default_is_empty()
             else:
                 raise _not_new(f"it has the database `{name}`")
-        if len(present.users) > 1 or present.aliases or not has_built_in_roles(present):
+        if len(current.users) > 1 or current.aliases or not has_built_in_roles(current):
             raise _not_new("it has users, roles, privileges or aliases of its own")
-        for name in present.users:
+        for name in current.users:
             if saved.users.get(name, {}).get("suspended"):
                 raise Rejected(
                     f"the user `{name}` is suspended in the backup, and nobody can suspend themselves:"
-                    " give the user of the new cluster another name with RENAME USER"
+                    " rename the new cluster's user with RENAME USER"
                 )
         return unfinished
 
-    def _try_last_step(self, saved: Catalog, present: Catalog, unfinished: set[str]) -> None:
+    def _dry_run_catalog(self, saved: Catalog, current: Catalog, unfinished: set[str]) -> None:
         """Run the last transaction with empty databases and roll it back, so that it cannot fail hours later."""
         self._progress("trying users, roles and privileges")
-        dropped, created = present.databases.keys() - unfinished, saved.standard.keys() - unfinished
+        dropped, created = current.databases.keys() - unfinished, saved.standard.keys() - unfinished
         commands: list[Command] = [("DROP DATABASE $name", {"name": name}) for name in dropped]
         commands += [("CREATE DATABASE $name", {"name": name}) for name in created]
-        commands += catalog_commands(saved, present)
+        commands += catalog_commands(saved, current)
         with (
             self._client.session(database=SYSTEM_DATABASE) as session,
             session.begin_transaction() as transaction,
         ):
-            _run(transaction, commands, expected_privileges(saved, present))
+            _run(transaction, commands, expected_privileges(saved, current))
             transaction.rollback()
 
     def _check_default_is_empty(self) -> None:
         try:
             with self._client.session(database=DEFAULT_DATABASE) as session:
                 require_empty(session)
-        except (NotEmpty, ValueError) as error:
-            raise _not_new(f"`{DEFAULT_DATABASE}` is not empty: {error}") from None
+        except NotEmpty as error:
+            raise _not_new(f"`{DEFAULT_DATABASE}`: {error}") from None
 
     def _drop_default(self) -> None:
         """Drop the empty database of a new cluster, unless a client writes to it at the last moment."""
@@ -195,7 +198,7 @@ class Restore:
     ) -> None:
         new = self._fitted(name, saved)
         id = self._seeder.send(
-            seed, lambda text: self._progress(f"{name}: {text}"), self._keeper(new)
+            seed, lambda text: self._progress(f"{name}: {text}"), self._future_host(new)
         )
         options = "seed: $seed, txLogEnrichment: $mode, defaultIsolation: $isolation"
         options += ", uuid: $uuid" * keeps_uuid
@@ -208,7 +211,7 @@ class Restore:
             "mode": saved.tx_log_enrichment or "OFF",
             "isolation": saved.default_isolation or "serializable",
         }
-        self._commit([(statement, parameters), *((one, {}) for one in denied)])
+        self._commit([(statement, parameters), *((denial, {}) for denial in denied)])
 
     def _fitted(self, name: str, saved: DatabaseNode) -> DatabaseNode:
         """Return a new database with the saved topology, as far as this cluster has the members for it."""
@@ -219,22 +222,24 @@ class Restore:
         secondaries = min(saved.secondaries_count or 0, len(members) - primaries)
         return DatabaseNode(name, primaries_count=primaries, secondaries_count=secondaries)
 
-    def _keeper(self, new: DatabaseNode) -> int | None:
-        """Return a member on which the cluster will place a new database, so that no other one needs room for it."""
-        by_age = sorted(self._present().standard.values(), key=lambda one: one.group or 0)
+    def _future_host(self, new: DatabaseNode) -> int | None:
+        """Return a member on which the cluster will place a new database, so that no other needs memory for it."""
+        by_age = sorted(
+            self._current_catalog().standard.values(), key=lambda database: database.group or 0
+        )
         votes = {member.id: member.is_voter for member in self._seeder.members}
-        placed = place([one.demand() for one in (*by_age, new)], votes, set())[-1]
+        placed = place([database.demand() for database in (*by_age, new)], votes, set())[-1]
         return next(iter(placed.primaries), None)
 
-    def _note_shortcomings(self, present: Catalog, saved: dict[str, DatabaseNode]) -> None:
-        """Note what the cluster lacks for the restored databases, which are given by their new names."""
-        for name, created in present.databases.items():
+    def _warn_about_capacity(self, current: Catalog, saved: dict[str, DatabaseNode]) -> None:
+        """Warn if the cluster has too few members or too little memory. ``saved`` is keyed by the new names."""
+        for name, created in current.databases.items():
             if name in saved and _topology(created) != _topology(saved[name]):
                 self.notes.append(
-                    f"`{name}` has {_topology(created)}, because this cluster was too small for its own."
+                    f"`{name}` has {_topology(created)}, because this cluster is too small for its original topology."
                 )
         self.notes += [
-            f"The memory of node {id} is full, so its databases refuse writes. Raise limits.memory_bytes_max."
+            f"The memory of node {id} is full, so its databases reject writes. Raise limits.memory_bytes_max."
             for id in self._seeder.full_members()
         ]
 
@@ -263,12 +268,12 @@ class Restore:
                 raise
             raise Unfinished(
                 f"{str(error) or 'interrupted'}\nThe restore may be incomplete. Its databases are read-only until"
-                " its last step. The same command goes on where this one has ended."
+                " its last step. Run the same command again to resume."
             ) from None
 
 
 def _topology(database: DatabaseNode) -> str:
-    """Return the clause of CREATE DATABASE, which is empty if all members keep the database."""
+    """Return the clause of CREATE DATABASE, which is empty if all members host the database."""
     primaries, secondaries = database.primaries_count, database.secondaries_count
     return "" if primaries is None else f"TOPOLOGY {primaries} PRIMARIES {secondaries} SECONDARIES"
 
@@ -282,7 +287,7 @@ def _run(
     if privileges is not None:
         shown = transaction.run("SHOW PRIVILEGES AS COMMANDS YIELD command").value()
         if different := privileges ^ set(shown):
-            raise Rejected(f"this privilege cannot be brought back: {min(different)}")
+            raise Rejected(f"this privilege cannot be restored: {min(different)}")
 
 
 def _not_new(why: str) -> Rejected:
@@ -295,7 +300,7 @@ def _not_new(why: str) -> Rejected:
 def _exists(database: DatabaseNode) -> str:
     if database.seeding:
         return (
-            f"the database `{database.name}` is left from an unfinished restore or import, and no member has the"
+            f"the database `{database.name}` is left over from an unfinished restore or import, and no member has the"
             " graph of this backup in it. It may come from another backup, be stopped, or still be opening."
             f" If no other restore is running, run DROP DATABASE `{database.name}`"
         )

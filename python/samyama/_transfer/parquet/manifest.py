@@ -1,4 +1,4 @@
-"""The file that says what an export contains. ``docs/format/export.md`` describes it."""
+"""The manifest of an export (``docs/format/export.md``)."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from typing import Literal
 
 import msgspec
 
-from samyama._transfer.backup.records import check_record
-from samyama._transfer.importer.header import BadInput
+from samyama._transfer.errors import BadInput
+from samyama._transfer.schema import SchemaStatement
 
 __all__ = ["MANIFEST", "File", "Manifest", "Property", "checksum", "encode", "read_manifest"]
 
@@ -18,7 +18,7 @@ VERSION = 1
 
 
 class Property(msgspec.Struct, forbid_unknown_fields=True):
-    """What a column means. ``type`` is that of a header, or None if the cells are the values."""
+    """A property column. ``type`` is the header type with which to parse it, if any."""
 
     key: str
     type: str | None
@@ -32,7 +32,7 @@ class File(msgspec.Struct, forbid_unknown_fields=True):
     names: list[str]
     rows: int
     sha256: str
-    #: By the names of their columns.
+    #: By column name.
     properties: dict[str, Property]
 
 
@@ -49,9 +49,9 @@ class Manifest(msgspec.Struct, forbid_unknown_fields=True):
         """Return the number of ``nodes`` or of ``relationships``."""
         return sum(file.rows for file in self.files if file.of == of)
 
-    def statements(self) -> list[str]:
-        """Return the statements that create the constraints and indexes."""
-        return [text for record in self.schema for text in record.values()]
+    def statements(self) -> list[SchemaStatement]:
+        """Return the schema. Raises: ValueError: a statement does something else."""
+        return [SchemaStatement.parse(record) for record in self.schema]
 
 
 class _Envelope(msgspec.Struct):
@@ -74,25 +74,23 @@ def encode(manifest: Manifest) -> bytes:
 
 
 def read_manifest(directory: Path) -> Manifest:
-    """Return the manifest of an export. Raises: BadInput: it is missing, damaged or of a later version."""
+    """Return the manifest of an export. Raises: BadInput: it is missing, corrupt or too new."""
     path = directory / MANIFEST
     if not path.is_file():
-        raise BadInput(f"{directory} has no {MANIFEST}; give a directory of `samyama export`")
+        raise BadInput(f"{directory} has no {MANIFEST}; expected the output of `samyama export`")
     try:
         envelope = msgspec.json.decode(path.read_bytes(), type=_Envelope)
         if envelope.samyama_export != VERSION:
-            raise ValueError(f"its version is {envelope.samyama_export}; use a newer Samyama")
+            raise ValueError(
+                f"unsupported format version {envelope.samyama_export}; upgrade Samyama"
+            )
         if hashlib.sha256(envelope.contents).hexdigest() != envelope.sha256:
-            raise ValueError("its checksum is wrong; copy the export again")
+            raise ValueError("checksum mismatch; copy the export again")
         manifest = msgspec.json.decode(envelope.contents, type=Manifest)
-        # An export may come from anybody, and an administrator runs its statements.
-        for record in manifest.schema:
-            if record.keys() - {"index", "constraint"}:
-                raise ValueError(f"{record} is no index or constraint")
-            check_record(record)
+        manifest.statements()
         for file in manifest.files:
             if Path(file.path).is_absolute() or ".." in Path(file.path).parts:
-                raise ValueError(f"{file.path} is outside of the export")
+                raise ValueError(f"{file.path} is outside the export")
     except (ValueError, msgspec.DecodeError) as error:
         raise BadInput(f"{path}: {error}") from None
     return manifest

@@ -1,7 +1,7 @@
-"""Decides which columns the properties become. No value is changed on the way.
+"""Maps properties to Arrow columns, without loss.
 
-A column of Arrow has one type, so a key gets one column for each type that its values have. A value that no common type
-of Parquet holds exactly becomes the text that ``samyama import`` reads. The names are fields of that command's header.
+A key gets one column for each type among its values. Values that no common Parquet type represents exactly are
+written as the strings that ``samyama import`` parses. Column names use that command's header syntax.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ import pyarrow as pa
 
 from samyama._base.escaping import quoted_name
 
-__all__ = ["SURVEY", "Column", "property_columns", "structural_column"]
+__all__ = ["PROPERTY_TYPES", "Column", "property_columns"]
 
 #: Follows a query that binds ``e``. It finds the types of each key, and whether all its times fit Parquet's types.
-SURVEY = """
+PROPERTY_TYPES = """
 UNWIND keys(e) AS key WITH key, e[key] AS v WHERE v IS NOT NULL
 RETURN key, valueType(v) AS type, min(CASE
     WHEN v IS :: DATE THEN 1 <= v.year <= 9999
@@ -26,7 +26,7 @@ RETURN key, valueType(v) AS type, min(CASE
     WHEN v IS :: ZONED DATETIME THEN 1 <= v.year <= 9999 AND v.nanosecond % 1000 = 0 AND v.timezone = 'Z'
     ELSE true END) AS fits"""
 
-#: For each type of Cypher, its name in a header and its type in Arrow. None stands for a text.
+#: The header type and the Arrow type of each Cypher type. None means that values are written as strings.
 _TYPES = {
     "INTEGER": ("long", pa.int64()),
     "FLOAT": ("double", pa.float64()),
@@ -62,26 +62,21 @@ class Column:
     name: str
     type: Any
     expression: str
-    #: The key of the property. None for ids, labels and types.
+    #: The property key. None for ids, labels and types.
     key: str | None = None
-    #: The type in a header that turns the cells into the values. None if the cells are the values.
+    #: The header type with which to parse the cells, or None if they need no parsing.
     header_type: str | None = None
-    #: Cypher for about the size of a cell that is not null.
+    #: A Cypher estimate of the size of a non-null cell.
     size_bytes: str = "8"
 
 
-def structural_column(name: str, expression: str, type: Any = None) -> Column:
-    """Return a column that is no property. Its default type is that of ids."""
-    return Column(name, type or pa.int64(), expression)
-
-
-def property_columns(survey: list[list[Any]]) -> list[Column]:
-    """Return the columns for the rows of ``SURVEY``, ordered by key. Their names differ in more than their case.
+def property_columns(rows: list[list[Any]]) -> list[Column]:
+    """Return the columns for the rows of ``PROPERTY_TYPES``, ordered by key. Names are unique even if case is ignored.
 
     Raises: ValueError: no column can hold the values of a key.
     """
     types: dict[str, dict[str, bool]] = {}
-    for key, type, fits in sorted(survey):
+    for key, type, fits in sorted(rows):
         types.setdefault(key, {})[type.replace(" NOT NULL", "")] = fits
     spellings = Counter(key.lower() for key in types)
     columns: list[Column] = []
@@ -95,32 +90,29 @@ def property_columns(survey: list[list[Any]]) -> list[Column]:
             value = f"e.{quoted_name(key)}"
             if len(groups) > 1:
                 value = f"CASE WHEN replace(valueType({value}), ' NOT NULL', '') IN {members} THEN {value} END"
-            word, arrow, expression, size = _layout(key, type, value, found.get(type, True))
-            name = key if expression == value and len(groups) == 1 else f"{key}:{word}"
+            type_name, arrow, expression, size = _layout(key, type, value, found.get(type, True))
+            name = key if expression == value and len(groups) == 1 else f"{key}:{type_name}"
             if not is_plain:
                 # No header can name this key. The option makes an import without the manifest fail.
-                name = f"{key}:{word}{{column:{len(columns)}}}"
-            header_type = None if expression == value else word
+                name = f"{key}:{type_name}{{column:{len(columns)}}}"
+            header_type = None if expression == value else type_name
             columns.append(Column(name, arrow, expression, key, header_type, size))
     return columns
 
 
 def _layout(key: str, type: str, value: str, fits: bool) -> tuple[str, Any, str, str]:
-    """Return the type in a header, the type in Arrow, and Cypher for a cell and for its size."""
+    """Return the header type, the Arrow type, and Cypher for a cell and for its size."""
     if vector := re.fullmatch(r"VECTOR<(\w+)>\((\d+)\)", type):
-        word, arrow = _COORDINATES[vector[1]]
+        type_name, arrow = _COORDINATES[vector[1]]
         function = "toFloatList" if pa.types.is_floating(arrow) else "toIntegerList"
-        header = f"vector{{coordinateType:{word},dimensions:{vector[2]}}}"
+        header = f"vector{{coordinateType:{type_name},dimensions:{vector[2]}}}"
         return header, pa.list_(arrow), f"{function}({value})", f"8 * size({value})"
     item = type.removeprefix("LIST<").removesuffix(">") if type.startswith("LIST<") else type
     if item not in _TYPES:
-        advice = (
-            "make its numbers floats with toFloatList()"
-            if item == "INTEGER | FLOAT"
-            else "return its parts instead"
+        raise ValueError(
+            f"{quoted_name(key)} has type {type}, which no column can hold: return its parts instead"
         )
-        raise ValueError(f"{quoted_name(key)} is a {type}, which no column holds exactly: {advice}")
-    word, arrow = _TYPES[item]
+    type_name, arrow = _TYPES[item]
     is_list = item != type
     is_text = arrow is None or not fits or (is_list and pa.types.is_temporal(arrow))
     item_bytes = _BYTE_ARRAY_BYTES if item == "BYTES" else 64 if is_text else 8
@@ -129,16 +121,16 @@ def _layout(key: str, type: str, value: str, fits: bool) -> tuple[str, Any, str,
     if not is_list:
         size = f"size({value})" if item == "STRING" else str(item_bytes)
         if is_text:
-            return word, pa.string(), text.format(value), size
-        return word, arrow, value, size
+            return type_name, pa.string(), text.format(value), size
+        return type_name, arrow, value, size
     size = f"{item_bytes} * size({value})"
     if item == "STRING":
         size = f"reduce(total = 0, item IN {value} | total + 8 + coalesce(size(item), 0))"
     if is_text:
         return (
-            f"{word}[]",
+            f"{type_name}[]",
             pa.list_(pa.string()),
             f"[item IN {value} | {text.format('item')}]",
             size,
         )
-    return f"{word}[]", pa.list_(arrow), value, size
+    return f"{type_name}[]", pa.list_(arrow), value, size

@@ -1,0 +1,78 @@
+"""Opens the sources and sinks of the transfer commands."""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+import click
+
+from samyama._cli.connection import check_local, connect, reject_options
+from samyama._client.base import BaseDatabase
+from samyama._client.database import Database, open_lost_member
+from samyama._transfer.graph_source import GraphSource
+from samyama._transfer.snapshot_sink import NewDatabase, NewDirectory, SnapshotSink
+from samyama.errors import Rejected
+
+__all__ = ["check_target", "interruptible", "open_graph", "snapshot_sink", "writing_to"]
+
+
+@contextmanager
+def open_graph(
+    uri: str | None, path: str | None, database: str | None, *, rescue: bool = False
+) -> Iterator[GraphSource]:
+    """Read a database on a server or in a directory. The server's ``limits.query_timeout_ms`` applies."""
+    server: BaseDatabase
+    if path is None:
+        server = connect(uri)
+    else:
+        check_local()
+        server = open_lost_member(path) if rescue else Database(path)
+    with server, server.session(database=database, default_access_mode="READ") as session:
+        yield GraphSource(session.begin_transaction())
+
+
+def check_target(target: str, database: str | None) -> None:
+    """Reject options that do not apply to this kind of target."""
+    if ("://" in target) != (database is not None):
+        raise click.UsageError("specify a URI together with --database, or a directory without it")
+    if database is None:
+        reject_options(("user", "password_file", "ca", "timeout_s"), "needs a URI as the target")
+
+
+def snapshot_sink(target: str, database: str | None, timeout_s: float) -> SnapshotSink:
+    """Return a new database on the server at ``target``, or in a new directory."""
+    check_target(target, database)
+    if database is None:
+        return NewDirectory(Path(target))
+    return NewDatabase(connect(target, timeout_s), database, timeout_s)
+
+
+@contextmanager
+def writing_to(target: Path | None) -> Iterator[None]:
+    """Name the target in disk errors, and reject values that it cannot represent."""
+    try:
+        yield
+    except (ValueError, TypeError) as error:
+        raise Rejected(str(error)) from None
+    except OSError as error:
+        if error.strerror:
+            error.filename = target or "standard output"
+        raise
+
+
+@contextmanager
+def interruptible() -> Iterator[None]:
+    """Treat SIGTERM and SIGHUP like Ctrl-C, so that cleanup runs. Under ``nohup``, SIGHUP stays ignored."""
+    handlers = {
+        number: signal.signal(number, signal.default_int_handler)
+        for number in (signal.SIGTERM, signal.SIGHUP)
+        if signal.getsignal(number) is not signal.SIG_IGN
+    }
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, handler)

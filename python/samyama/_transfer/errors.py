@@ -1,0 +1,13 @@
+"""The errors that several sources and sinks share."""
+
+from samyama.errors import CheckFailed
+
+__all__ = ["BackupDamaged", "BadInput"]
+
+
+class BackupDamaged(CheckFailed):
+    """A backup or an archive is corrupt or incomplete."""
+
+
+class BadInput(CheckFailed):
+    """The source contains data that cannot be loaded."""
