@@ -130,7 +130,9 @@ class NewDatabase(SnapshotSink):
     def _roll_back(self, cause: BaseException) -> None:
         """Drop the database, unless that could lose somebody else's data."""
         try:
-            if self._id not in self._listed_ids():
+            if not (ids := self._listed_ids()):
+                raise Rejected("it is not visible to this user, or no longer exists")
+            if self._id not in ids:
                 return
             if self._was_writable:
                 self._run("ALTER DATABASE $name SET ACCESS READ ONLY WAIT")
@@ -148,10 +150,11 @@ class NewDatabase(SnapshotSink):
         )
 
     def _check_not_replaced(self) -> None:
-        if self._id not in self._listed_ids():
-            raise Rejected(f"database `{self.name}` was dropped or replaced during the transfer")
+        if (ids := self._listed_ids()) and self._id not in ids:
+            raise Rejected(f"database `{self.name}` was replaced during the transfer")
 
     def _listed_ids(self) -> list[str]:
+        """Return nothing if the user lacks ACCESS to the database, which an import does not require."""
         return self._run(
             "SHOW DATABASES YIELD name, databaseID WHERE name = $name RETURN databaseID"
         )

@@ -11,6 +11,7 @@ from typing import Any
 import pyarrow.parquet
 import pytest
 from tests.cluster.migration import graphs
+from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
 from tests.support.transfer import command, content, write_backup
 
 import samyama
@@ -228,6 +229,21 @@ def test_a_rollback_never_drops_the_writes_of_others(
     with pytest.raises(Rejected if is_replaced else Unfinished, match=r"replaced|another client"):
         NewDatabase(server, "target", 120).write(source, interfere)
     assert server.execute("USE target MATCH (n:Acknowledged) RETURN count(n)").value() == [1]
+
+
+def test_a_user_without_access_can_load_a_graph_and_is_told_what_remains() -> None:
+    privileges = ("SERVER MANAGEMENT", "SHOW SERVERS", "CREATE DATABASE", "SET DATABASE ACCESS")
+    grants = [f"GRANT {privilege} ON DBMS TO loader" for privilege in privileges]
+    plain = logical.BackupSource(write_backup(Path("plain"), [NODE]))
+    indexed = logical.BackupSource(write_backup(Path("indexed"), [INDEX, NODE]))
+    with secured(1, None) as cluster:
+        administer(node := cluster.node(1), "CREATE ROLE loader", *grants)
+        create_user(node, "ada", "loader")
+        with samyama.connect(cluster.uri, auth=("ada", PASSWORD)) as client:
+            NewDatabase(client, "plain", 120).write(plain, print)
+            with pytest.raises(Unfinished, match="was not dropped"):
+                NewDatabase(client, "indexed", 120).write(indexed, print)
+        assert administer(node, "MATCH (n) SET n.x = 1 RETURN count(n)", db="plain").value == 1
 
 
 @pytest.mark.parametrize("scan", ["nodes", "relationships", "groups", "arrow_batches"])

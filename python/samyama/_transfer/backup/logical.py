@@ -10,8 +10,9 @@ import gzip
 import hashlib
 import zlib
 from collections.abc import Callable, Iterable, Iterator
+from io import BufferedReader
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import msgspec
 
@@ -157,7 +158,7 @@ class _Reader:
 
     def __iter__(self) -> Iterator[tuple[bool, list[Row]]]:
         try:
-            file = gzip.open(self._path, "rb")  # noqa: SIM115
+            file = BufferedReader(gzip.GzipFile(self._path))
         except OSError as error:
             raise BackupDamaged(f"{self._path}: {error.strerror or error}") from None
         with file:
@@ -166,25 +167,27 @@ class _Reader:
             except (ValueError, TypeError, OverflowError, msgspec.DecodeError) as error:
                 raise BackupDamaged(f"{self._path}, line {self._line_number}: {error}") from None
 
-    def _read(self, file: gzip.GzipFile) -> Iterator[tuple[bool, list[Row]]]:
+    def _read(self, file: IO[bytes]) -> Iterator[tuple[bool, list[Row]]]:
         rows: list[Row] = []
         of_nodes, size_bytes = True, 0
-        for record, line_bytes in self._records(file):
+        for record, line in self._records(file):
             is_full = len(rows) >= BATCH_ROWS_MAX or size_bytes >= BATCH_BYTES_MAX
             if rows and (is_full or (of_nodes and "r" in record)):
                 yield of_nodes, rows
                 rows, size_bytes = [], 0
-            size_bytes += line_bytes
+            size_bytes += len(line)
+            # Most lines have no object besides the record and its properties, and so nothing to decode.
+            if line.count(b"{") > 2 and isinstance(record.get("p"), dict):
+                record["p"] = _map(decode, record["p"])
             if "n" in record:
                 node = msgspec.convert(record, _Node)
                 if not of_nodes:
                     raise ValueError("nodes must precede relationships")
-                rows.append((node.id, node.labels, _map(decode, node.properties)))
+                rows.append((node.id, node.labels, node.properties))
                 self.counts.nodes += 1
             elif "r" in record:
                 edge, of_nodes = msgspec.convert(record, _Relationship), False
-                properties = _map(decode, edge.properties)
-                rows.append((edge.id, edge.type, properties, edge.start, edge.end))
+                rows.append((edge.id, edge.type, edge.properties, edge.start, edge.end))
                 self.counts.relationships += 1
             else:
                 self.schema.append(SchemaStatement.parse(record))
@@ -192,8 +195,8 @@ class _Reader:
         if rows:
             yield of_nodes, rows
 
-    def _records(self, file: gzip.GzipFile) -> Iterator[tuple[dict[str, Any], int]]:
-        """Yield each record between the header and the trailer, with its size."""
+    def _records(self, file: IO[bytes]) -> Iterator[tuple[dict[str, Any], bytes]]:
+        """Yield each record between the header and the trailer, with its line."""
         line = self._next_line(file)
         self.header, digest = _parse_header(line), hashlib.sha256(line)
         parse = msgspec.json.Decoder(dict[str, Any]).decode
@@ -201,7 +204,7 @@ class _Reader:
             if "end" in (record := parse(line)):
                 break
             digest.update(line)
-            yield record, len(line)
+            yield record, line
         else:
             raise ValueError("missing trailer: the file is truncated")
         trailer = msgspec.convert(record, _Trailer)
@@ -212,7 +215,7 @@ class _Reader:
         if self._next_line(file):
             raise ValueError("unexpected data after the trailer")
 
-    def _next_line(self, file: gzip.GzipFile) -> bytes:
+    def _next_line(self, file: IO[bytes]) -> bytes:
         self._line_number += 1
         try:
             line = file.readline(LINE_BYTES_MAX)
