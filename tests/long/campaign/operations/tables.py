@@ -24,7 +24,7 @@ WAIT_MS_MAX = 10_000
 
 
 @contextmanager
-def _server(run: Run, database: Database) -> Iterator[Server]:
+def server_for(run: Run, database: Database) -> Iterator[Server]:
     """Give the address of a database. An error in the block is a finding, unless a fault or a limit explains it."""
     if not any(node.alive for node in run.cluster):
         raise Skip
@@ -73,7 +73,7 @@ def read_in_partitions(run: Run) -> None:
         narrow = reader.select([name for name in names if name in reader.schema.names])
         return pa.concat_tables(map(narrow.read, narrow.partitions(count))).to_pylist()
 
-    with _server(run, database) as server:
+    with server_for(run, database) as server:
         items = TableReader(server, label="Item")
         nodes = rows(items, ":ID", "batch", "text", "version")
         relationships = rows(TableReader(server, type="OF", as_of=items.as_of), ":START_ID")
@@ -101,7 +101,7 @@ def write_a_partition_twice(run: Run) -> None:
     batch_rows, stop = run.magnitude(1, 4), run.random.randint(0, len(rows))
     run.trace(f"batches {[one.batch for one in writes]} into {database.name}, as a partition")
 
-    with _server(run, database) as server:
+    with server_for(run, database) as server:
         writer = TableWriter(server, statement, batch_rows=batch_rows)
         writer.write(0, rows[:stop])
         writer.write(0, rows)

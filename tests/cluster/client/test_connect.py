@@ -1,0 +1,157 @@
+"""``samyama.connect`` behaves like ``samyama.open``, and never repeats a write that may have committed."""
+
+from __future__ import annotations
+
+import select
+import socket
+import socketserver
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from datetime import date
+from typing import Any
+
+import pytest
+
+import samyama
+from samyama.errors import OutcomeUnknown, Unreachable
+from samyama.testing import Cluster
+
+pytestmark = pytest.mark.cluster
+
+#: The first two bytes of Bolt requests.
+RUN, PULL, COMMIT = b"\xb3\x10", b"\xb1\x3f", b"\xb0\x12"
+INCREMENT = "MATCH (c:Counter) SET c.n = c.n + 1 RETURN c.n"
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[Cluster]:
+    with Cluster(3) as shared:
+        yield shared
+
+
+def program(db: samyama.BaseDatabase, disrupt: Callable[[], None]) -> Iterator[Any]:
+    db.execute("CREATE CONSTRAINT FOR (c:Counter) REQUIRE c.id IS UNIQUE")
+    yield dict(db.execute_query("CREATE (:Counter {id: 1, n: 0})-[:OF]->()").summary.counters)
+    yield db.execute("RETURN $x", x=[1, 2.5, b"\0", date(2020, 2, 29), {"a": None}]).value()
+    for invalid in ("CREATE (:Counter {id: 1})", "RETURN 1 +"):
+        with pytest.raises(samyama.SamyamaError) as error:
+            db.execute(invalid)
+        yield error.type, error.value.code, error.value.position
+    with suppress(KeyError), db.begin() as transaction:
+        transaction.run(INCREMENT)
+        raise KeyError
+    first, second = (db.execute("UNWIND range(1, 2500) AS i RETURN i") for _ in range(2))
+    yield sum(a[0] * b[0] for a, b in zip(first, second, strict=True))
+    disruptions = [disrupt]
+
+    def increment_twice(transaction: samyama.Transaction) -> list[int]:
+        transaction.run(INCREMENT)
+        if disruptions:
+            disruptions.pop()()
+        return transaction.run(INCREMENT).value()
+
+    with db.session() as session:
+        session.run("UNWIND range(1, 2500) AS i RETURN i")
+        yield session.execute_write(increment_twice)
+        with ThreadPoolExecutor(4) as threads:
+            yield sorted(
+                threads.map(lambda _: db.execute_query(INCREMENT).records[0][0], range(40))
+            )
+        yield session.run("MATCH p = (:Counter)-->() RETURN p").data()
+    transaction = db.begin()
+    db.close()
+    for use in (transaction.commit, lambda: db.execute(INCREMENT)):
+        with pytest.raises(RuntimeError):
+            use()
+
+
+def test_a_program_gives_the_same_results_embedded_and_across_a_failover(cluster: Cluster) -> None:
+    leader = cluster.leader()
+    client = samyama.connect(leader.neo4j_uri)
+    assert client.server_address() == leader.bolt
+    try:
+        assert list(program(client, leader.kill)) == list(program(samyama.open(), lambda: None))
+    finally:
+        cluster.start()
+
+
+class LossyProxy(socketserver.ThreadingTCPServer):
+    """Forwards Bolt, but closes the connection instead of delivering the reply to each request in ``lose``."""
+
+    def __init__(self, target: str) -> None:
+        super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        host, port = target.split(":")
+        self.target = host, int(port)
+        self.uri = f"bolt://127.0.0.1:{self.server_address[1]}"
+        self.lose: list[bytes] = []
+
+    def finish_request(self, client: Any, _: Any) -> None:
+        with socket.create_connection(self.target) as server, suppress(ConnectionError):
+            while data := (ready := select.select([client, server], [], [])[0][0]).recv(1 << 16):
+                (server if ready is client else client).sendall(data)
+                if ready is client and [data[2:4]] == self.lose[:1]:
+                    del self.lose[0]
+                    server.recv(1)
+                    return
+
+
+@pytest.fixture(params=["leader", "follower"])
+def proxy(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[LossyProxy]:
+    node = cluster.leader() if request.param == "leader" else cluster.followers()[0]
+    with LossyProxy(node.bolt) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        yield server
+        server.shutdown()
+
+
+CREATE = "CREATE (:Order {id: $id})"
+WRITES: dict[str, Callable[[samyama.Client, str], object]] = {
+    "plain": lambda db, id: db.execute_query(CREATE, id=id),
+    "batched": lambda db, id: db.execute(f"CALL () {{ {CREATE} }} IN TRANSACTIONS", id=id),
+    "keyed": lambda db, id: db.execute_query(
+        samyama.Query(CREATE, {"samyama.idempotency_key": id}), id=id
+    ),
+    "managed": lambda db, id: db.session().execute_write(lambda tx: tx.run(CREATE, id=id)),
+}
+
+
+@pytest.mark.parametrize(
+    ("write", "lost", "is_unknown"),
+    [
+        ("plain", RUN, False),
+        ("batched", RUN, False),
+        ("plain", PULL, True),
+        ("keyed", PULL, False),
+        ("managed", PULL, False),
+        ("managed", COMMIT, True),
+    ],
+)
+def test_a_write_whose_reply_is_lost_is_applied_once(
+    proxy: LossyProxy, write: str, lost: bytes, is_unknown: bool, request: pytest.FixtureRequest
+) -> None:
+    id = request.node.name
+    with samyama.connect(proxy.uri) as db:
+        proxy.lose = [lost]
+        with pytest.raises(OutcomeUnknown) if is_unknown else suppress():
+            WRITES[write](db, id)
+        # The read loses its first reply too.
+        proxy.lose.append(PULL)
+        found = db.execute_query("MATCH (o:Order {id: $id}) RETURN o", id=id, routing_="r")
+        assert (len(found.records), proxy.lose) == (1, [])
+
+
+def test_failed_retries_do_not_hide_an_unknown_outcome(proxy: LossyProxy) -> None:
+    with samyama.connect(proxy.uri, retry_s=0.1) as db:
+        proxy.lose = [PULL] + [RUN] * 100
+        with pytest.raises(OutcomeUnknown):
+            WRITES["keyed"](db, proxy.uri)
+        with pytest.raises(Unreachable):
+            WRITES["plain"](db, proxy.uri)
+
+
+@pytest.mark.parametrize("option", [{"auth": "ab"}, {"ca": "ca.pem"}, {"retry_s": -1}])
+def test_invalid_options_are_rejected(option: dict[str, Any]) -> None:
+    with pytest.raises(ValueError, match=f"`{next(iter(option))}`"):
+        samyama.connect("bolt://127.0.0.1:1", **option)
