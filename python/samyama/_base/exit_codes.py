@@ -21,12 +21,12 @@ class Exit(IntEnum):
 
 
 MEANINGS = {
-    Exit.DONE: "Done; or the answer is yes.",
-    Exit.NO: "The answer is no: unhealthy, different, not in time; or it was broken off.",
-    Exit.WRONG_USE: "Wrong use: an option, an argument, a configuration or a file that cannot be.",
-    Exit.UNREACHABLE: "No node answers.",
-    Exit.REFUSED: "A node, or the engine, refused: a statement failed, a directory is damaged or in use.",
-    Exit.UNKNOWN: "The outcome is not known: the write may have happened. Look before you repeat it.",
-    Exit.DISK_FAILED: "A running node has stopped because its disk failed: make room or replace it, then start it.",
-    Exit.BUG: "Something that should not happen; please report it.",
+    Exit.DONE: "Success.",
+    Exit.NO: "A check failed (unhealthy, different, corrupt), or the command timed out or was interrupted.",
+    Exit.WRONG_USE: "Invalid option, argument or configuration.",
+    Exit.UNREACHABLE: "A server is unreachable.",
+    Exit.REFUSED: "Rejected: a login or statement failed, or a directory is corrupt or in use.",
+    Exit.UNKNOWN: "The outcome is unknown or incomplete. Check before you retry.",
+    Exit.DISK_FAILED: "The node stopped because its disk failed.",
+    Exit.BUG: "Internal error. Please report it.",
 }

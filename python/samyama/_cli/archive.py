@@ -29,7 +29,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
     if text is None:
         return None
     if not (match := re.fullmatch(r"([1-9][0-9]{0,8})(ms|s|m|h|d)", text)):
-        raise click.BadParameter("write a number with its unit, such as 500ms, 90s, 15m, 12h or 7d")
+        raise click.BadParameter("expected a duration, such as 500ms, 90s, 15m, 12h or 7d")
     return int(match[1]) * _SECONDS[match[2]]
 
 
@@ -39,19 +39,19 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
     "--to",
     "target",
     required=True,
-    help="A directory, or s3://BUCKET/PREFIX. It is empty, or this cluster's archive.",
+    help="Directory or s3://BUCKET/PREFIX: empty, or this cluster's archive.",
 )
 @click.option(
     "--keep",
     callback=_seconds,
-    help="Every moment of this period can be restored. The archive stores it for later runs. A new archive keeps 7d.",
+    help="Retention period, stored in the archive (initially 7d).",
 )
 @click.option(
     "--snapshot-every",
     default="1d",
     show_default=True,
     callback=_seconds,
-    help="How often a database that changes gets a new snapshot, at least.",
+    help="Maximum time between snapshots of a changing database.",
 )
 @click.option(
     "--interval",
@@ -60,7 +60,7 @@ def _seconds(_: click.Context, __: click.Parameter, text: str | None) -> float |
     callback=_seconds,
     help="How often new transactions are stored.",
 )
-@click.option("--once", is_flag=True, help="End when everything from before the start is archived.")
+@click.option("--once", is_flag=True, help="Exit after catching up, or with 1 if that fails.")
 def command(
     uri: str | None,
     target: str,
@@ -69,13 +69,11 @@ def command(
     interval: float,
     once: bool,
 ) -> None:
-    """Copy all databases of a cluster and then all their transactions, until it is stopped.
+    """Archive continuously for point-in-time recovery.
 
-    URI is bolt://HOST:PORT or neo4j://HOST:PORT, by default bolt://127.0.0.1:7687. `samyama restore --until`
-    brings back any moment of the archive. Failures of members and of the store are logged and tried again.
-    The user needs the privilege BACKUP, and the HTTP ports of the members have to be reachable. S3 takes
-    its keys from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Exit code 1: with --once, something was
-    not archived.
+    Stores snapshots and then every transaction of all databases, for `samyama restore --until`. Failures are
+    logged and retried, except a rejected password. Needs the BACKUP privilege and access to the members' HTTP
+    ports. S3 uses AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
 
     \b
     Examples:
@@ -97,5 +95,4 @@ def command(
             f"{database.name}: transaction {progress.last}, complete until {time_text(progress.complete_us)}"
         )
     if once and not is_complete:
-        echo("samyama archive: not everything was archived", err=True)
-        sys.exit(Exit.NO)
+        raise TimeoutError("not everything was archived")

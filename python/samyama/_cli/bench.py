@@ -9,6 +9,9 @@ import click
 import msgspec
 from rich.table import Table
 
+from samyama._base.exit_codes import Exit
+from samyama.errors import Unreachable
+from samyama._cli.connection import usage_errors
 from samyama._cli.output import echo
 from samyama._cli.terminal import Console
 from samyama._ops.load_generator import (
@@ -38,50 +41,45 @@ def command() -> None:
     multiple=True,
     default=["127.0.0.1:7687"],
     show_default=True,
-    help="host:port.",
+    help="Bolt address, as HOST:PORT. Repeatable.",
 )
-@click.option("--connections", default=64, show_default=True)
+@click.option("--connections", default=64, show_default=True, help="Number of connections.")
 @click.option(
-    "--depth", default=1, show_default=True, help="Requests on their way on each connection."
+    "--depth", default=1, show_default=True, help="Pipelined requests per connection."
 )
-@click.option("--threads", default=1, show_default=True, help="Of the generator.")
-@click.option("--seconds", default=5.0, show_default=True)
-@click.option("--warm-up-seconds", default=1.0, show_default=True)
+@click.option("--threads", default=1, show_default=True, help="Load generator threads.")
+@click.option("--duration-s", default=5.0, show_default=True, help="How long to measure.")
+@click.option("--warmup-s", default=1.0, show_default=True, help="How long to warm up first.")
 @click.option(
     "--read-level",
     type=click.Choice(["linearizable", "lease", "bookmark", "stale"]),
-    help="What reads promise.",
+    help="Read consistency level.",
 )
 @click.option(
-    "--parameter",
+    "--param",
     "parameters",
     multiple=True,
     metavar="NAME=VALUE",
-    help="sequence:FROM, random:FROM:UNTIL, bytes:LENGTH, a number, or a text.",
+    help="VALUE is sequence:FROM, random:FROM:UNTIL, bytes:LENGTH, an integer or a string. Repeatable.",
 )
-@click.option(
-    "--json",
-    "json_file",
-    type=click.Path(dir_okay=False, path_type=Path),
-    help="Write the report there, too.",
-)
+@json_option
 def run(
     statement: str,
     addresses: tuple[str, ...],
     connections: int,
     depth: int,
     threads: int,
-    seconds: float,
-    warm_up_seconds: float,
+    duration_s: float,
+    warmup_s: float,
     read_level: str | None,
     parameters: tuple[str, ...],
-    json_file: Path | None,
+    as_json: bool,
 ) -> None:
-    """Send one STATEMENT to a running server again and again, and print throughput and latency.
+    """Measure the throughput and latency of a statement.
 
     \b
     Example:
-      samyama bench run 'MATCH (n:U {id: $id}) RETURN n.name' --parameter id=random:0:100000 --depth 16
+      samyama bench run 'MATCH (n:U {id: $id}) RETURN n.name' --param id=random:0:100000 --depth 16
     """
     load = Load(
         addresses=list(addresses),
@@ -90,27 +88,28 @@ def run(
         connections=connections,
         depth=depth,
         threads=threads,
-        warmup_ms=round(warm_up_seconds * 1000),
-        duration_ms=round(seconds * 1000),
+        warmup_ms=round(warmup_s * 1000),
+        duration_ms=round(duration_s * 1000),
         read_level=read_level,
     )
-    try:
-        report = run_load(load)
-    except (OSError, ValueError) as error:
-        echo(f"samyama bench: {error}", err=True)
-        sys.exit(2)
-    _print_report(report)
-    if json_file is not None:
-        json_file.write_bytes(
+    with usage_errors():
+        try:
+            report = run_load(load)
+        except OSError as error:
+            raise Unreachable(str(error)) from None
+    if as_json:
+        echo(
             msgspec.json.format(msgspec.json.encode({"load": load, "report": report}))
         )
-    sys.exit(1 if report.errors else 0)
+    else:
+        _print_report(report)
+    sys.exit(Exit.NO if report.errors else Exit.DONE)
 
 
 def _parameter(text: str) -> tuple[str, Generator]:
     name, equals, value = text.partition("=")
     if not equals:
-        raise click.BadParameter(f"{text}: write NAME=VALUE")
+        raise click.BadParameter(f"{text}: expected NAME=VALUE")
     kind, *rest = value.split(":")
     try:
         match kind, rest:

@@ -1,4 +1,4 @@
-"""``samyama cluster``: shows the state of a cluster, moves its leadership, and compares the graphs of its nodes."""
+"""``samyama cluster``: status, leadership and replica verification."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from rich.table import Table
 from rich.text import Text
 
 from samyama._base.exit_codes import Exit
-from samyama._cli import copies, creation
+from samyama._cli import replicas, creation
 from samyama._cli import members as members_commands
 from samyama._cli.connection import (
     cluster_options,
@@ -26,8 +26,8 @@ from samyama._client.admin import Admin
 from samyama._client.retry import Poll
 from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE
 from samyama._ops.cluster.databases import DatabaseSurvey, by_database
-from samyama._ops.cluster.diagnosis import Finding, diagnose, is_well
-from samyama._ops.cluster.survey import NodeAnswer, Survey, take_survey
+from samyama._ops.cluster.diagnosis import Finding, diagnose, is_healthy
+from samyama._ops.cluster.survey import NodeResponse, Survey, take_survey
 from samyama._ops.cluster.verification import Verdict, verify
 from samyama.errors import Rejected, Unreachable
 
@@ -35,34 +35,29 @@ __all__ = ["command"]
 
 _STYLES = {"critical": "bold red", "warning": "yellow", "note": "dim"}
 
-F = TypeVar("F", bound=Callable[..., Any])
 
 
-def _json_flag(function: F) -> F:
-    return click.option("--json", "as_json", is_flag=True, help="One JSON object.")(function)
+
+
 
 
 @click.group()
 def command() -> None:
-    """Create a cluster, inspect it, move its leadership, and change its members.
+    """Create, inspect and reconfigure a cluster.
 
-    Addresses are those of HTTP (listen.http). Without any, the command uses SAMYAMA_HTTP, or else
-    127.0.0.1:7474. One address is enough, because members name each other. Nodes with TLS are asked
-    at https://HOST:PORT. If clients have to log on, these commands do as well: as a user with the
-    role admin.
+    Commands take the HTTP address (listen.http) of any member: HOST:PORT, or https://HOST:PORT with TLS. The
+    default is SAMYAMA_HTTP, or 127.0.0.1:7474. With authentication on, they need the admin role.
     """
 
 
 @command.command()
 @cluster_options
-@click.option("--database", "name", metavar="NAME", help="The database whose copies are listed.")
-@_json_flag
+@click.option("--database", "name", metavar="NAME", help="List this database's replicas (default: neo4j if running, or system).")
+@json_option
 def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
-    """Show the status of every member and every database, and what is wrong.
+    """Show the health of all members and databases.
 
-    The first table lists the copies of one database: by default neo4j, or system if neo4j is stopped
-    or dropped. Exit code 0: the cluster is healthy. 1: it is not. 3: no node answers. 4: there is no
-    such database.
+    Exits with 1 if the cluster is unhealthy.
 
     \b
     Example: samyama cluster status 10.0.0.1:7474
@@ -71,21 +66,21 @@ def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
     database, findings = _database(survey, name), diagnose(survey)
     if as_json:
         _print_json(
-            {**_as_data(survey, database), "findings": findings, "healthy": is_well(findings)}
+            {**_as_data(survey, database), "findings": findings, "healthy": is_healthy(findings)}
         )
     else:
         console = _console()
-        _print_copies(console, survey, database)
+        _print_replicas(console, survey, database)
         _print_databases(console, survey)
         _print_findings(console, findings)
-    sys.exit(Exit.DONE if is_well(findings) else Exit.NO)
+    sys.exit(Exit.DONE if is_healthy(findings) else Exit.NO)
 
 
 @command.command()
 @cluster_options
-@_json_flag
+@json_option
 def members(addresses: tuple[str, ...], as_json: bool) -> None:
-    """List the members of the cluster with their addresses.
+    """List the members and their addresses.
 
     \b
     Example: samyama cluster members --json 10.0.0.1:7474
@@ -118,18 +113,16 @@ def members(addresses: tuple[str, ...], as_json: bool) -> None:
 @command.command("transfer-leader")
 @click.argument("target", required=False, metavar="[ID]")
 @cluster_options
-@click.option("--database", "name", metavar="NAME", help="Only this database; it may be system.")
-@_json_flag
+@click.option("--database", "name", metavar="NAME", help="Transfer only this database.")
+@json_option
 def transfer_leader(
     target: str | None, addresses: tuple[str, ...], name: str | None, as_json: bool
 ) -> None:
-    """Transfer leadership to member ID, or to the most advanced follower.
+    """Transfer leadership to another member.
 
-    By default this moves system and the oldest database, which is neo4j in a new cluster. The other
-    databases have preferred leaders, to which leadership returns by itself.
-
-    Open transactions on the leader fail with a retryable error, and drivers run them again. Exit
-    code 0: another node leads. 3: no node answers. 4: the request was refused.
+    ID defaults to the most up-to-date follower. Without --database, this moves system and the oldest
+    database; the others return to their preferred leaders automatically. Open transactions on the old leader
+    fail with a retryable error.
 
     \b
     Example: samyama cluster transfer-leader 2 10.0.0.1:7474
@@ -139,40 +132,41 @@ def transfer_leader(
         target = None
     if target is not None and not target.isdigit():
         raise click.UsageError(
-            f"a member's id is a number, an address is HOST:PORT; {target} is neither"
+            f"expected a node id or HOST:PORT, got {target}"
         )
     survey = _survey(addresses)
     leader = int(target) if target is not None else None
     chosen = [_database(survey, name)] if name else _transferable(survey, leader)
-    for one in chosen:
-        if one.leader is None:
-            raise Rejected(f"nobody leads {one.name} now")
-        leader = Admin(survey.addresses[one.leader], current_login()).transfer_leadership(
-            leader, database=one.name
+    for database in chosen:
+        if database.leader is None:
+            raise Rejected(f"{database.name} has no leader")
+        leader = Admin(survey.addresses[database.leader], current_login()).transfer_leadership(
+            leader, database=database.name
         )
         if not as_json:
-            echo(f"node {leader} leads {one.name}")
-        if one.preferred_leader not in (None, leader):
-            echo(f"it will return to its preferred leader, node {one.preferred_leader}", err=True)
+            echo(f"node {leader} leads {database.name}")
+        if database.preferred_leader not in (None, leader):
+            echo(f"it will return to its preferred leader, node {database.preferred_leader}", err=True)
     if as_json:
-        _print_json({"leader": leader, "databases": [one.name for one in chosen]})
+        _print_json({"leader": leader, "databases": [database.name for database in chosen]})
 
 
 def _transferable(survey: Survey, target: int | None) -> list[DatabaseSurvey]:
-    """Return the running databases whose leadership can go to the target and stays there, and then ``system``."""
+    """Return the running databases that the target can lead and that have no preferred leader, then ``system``."""
     *others, system = by_database(survey)
-    free = (one for one in others if not one.is_stopped and one.preferred_leader is None)
-    return [*(one for one in free if len(one.voters) > 1 and target in (None, *one.voters)), system]
+    free = (db for db in others if not db.is_stopped and db.preferred_leader is None)
+    return [*(db for db in free if len(db.voters) > 1 and target in (None, *db.voters)), system]
 
 
 @command.command()
 @cluster_options
-@click.option("--timeout", "timeout_s", default=60.0, show_default=True, help="Seconds.")
-@click.option("--leader", "leader_only", is_flag=True, help="Wait for a leader of each, no more.")
+@click.option("--timeout", "timeout_s", default=60.0, show_default=True, help="How long to wait.")
+@click.option("--leader", "leader_only", is_flag=True, help="Wait only until every database has a leader.")
 def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> None:
-    """Wait until every member answers, and every running database has a leader and all its copies.
+    """Wait until the cluster is healthy.
 
-    Exit code 0: all of this is reached. 1: it is not reached in time; what is wrong is printed.
+    Every member must respond, and every running database must have a leader and all its replicas. Exits with
+    1 on timeout.
 
     \b
     Example: samyama cluster wait --timeout 120 10.0.0.1:7474
@@ -180,9 +174,9 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
     for _ in Poll(timeout_s):
         survey = take_survey(http_addresses(addresses), current_login())
         findings = diagnose(survey)
-        are_led = all(one.is_stopped or one.leader is not None for one in by_database(survey))
+        have_leaders = all(db.is_stopped or db.leader is not None for db in by_database(survey))
         is_placed = survey.leader is not None and not survey.leader.is_placement_pending
-        if is_placed and (are_led if leader_only else is_well(findings)):
+        if is_placed and (have_leaders if leader_only else is_healthy(findings)):
             echo(_leadership(_database(survey, None)))
             return
     console = Console(stderr=True, highlight=False)
@@ -196,20 +190,19 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
 
 @command.command("verify")
 @cluster_options
-@click.option("--timeout", "timeout_s", default=10.0, show_default=True, help="Seconds.")
-@_json_flag
+@click.option("--timeout", "timeout_s", default=10.0, show_default=True, help="How long to wait for lagging replicas.")
+@json_option
 def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) -> None:
-    """Compare all copies of every database at one log index, while writes go on.
+    """Check that all replicas have the same data.
 
-    A stopped database cannot be compared, and is named. Exit code 0: all copies of all running
-    databases are equal. 1: a copy did not answer or is quarantined, or graphs differ. 3: no node
-    answers.
+    Compares each running database at one log index, without blocking writes. Exits with 1 if a replica
+    differs, is unreachable or is quarantined.
 
     \b
     Example: samyama cluster verify 10.0.0.1:7474
     """
     survey, deadline = _survey(addresses), time.monotonic() + timeout_s
-    https = {answer.id: answer.http for answer in survey.answers}
+    https = {response.id: response.http for response in survey.responses}
     results: dict[str, dict[str, Any]] = {}
     for database in by_database(survey):
         if database.is_stopped:
@@ -224,7 +217,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
             results[database.name] = {"equal": is_equal, **msgspec.to_builtins(verdict)}
             lines = list(_describe_verdict(verdict, missing))
         results[database.name]["quarantined"] = database.quarantined
-        lines += [f"QUARANTINED on node {id}: {why}" for id, why in database.quarantined.items()]
+        lines += [f"QUARANTINED on node {id}: {reason}" for id, reason in database.quarantined.items()]
         for line in [] if as_json else lines:
             echo(f"{database.name}: {line}")
     is_equal = all(result["equal"] for result in results.values())
@@ -233,36 +226,36 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
     sys.exit(Exit.DONE if is_equal else Exit.NO)
 
 
-for _each in (
+for _subcommand in (
     members_commands.add,
     members_commands.remove,
     members_commands.replace,
-    copies.can_stop,
-    copies.rebuild,
+    replicas.can_stop,
+    replicas.rebuild,
     creation.create,
     creation.renew,
 ):
-    command.add_command(_each)
+    command.add_command(_subcommand)
 
 
 # ------------------------------------------------------------------------------------------------- printing
 
 
 def _survey(addresses: tuple[str, ...]) -> Survey:
-    """Ask all members for their status. Exits the program if no node answers."""
+    """Survey all members. Raises: Unreachable: none responds."""
     survey = take_survey(http_addresses(addresses), current_login())
     survey.require_response()
     return survey
 
 
 def _database(survey: Survey, name: str | None) -> DatabaseSurvey:
-    """Return the named database, or exit. Without a name, return the default one if it runs, or else ``system``."""
-    databases = {one.name: one for one in by_database(survey)}
+    """Return the named database. The default is ``neo4j`` if it is running, otherwise ``system``."""
+    databases = {db.name: db for db in by_database(survey)}
     if name is None:
         default = databases.get(DEFAULT_DATABASE)
         return default if default and not default.is_stopped else databases[SYSTEM_DATABASE]
     if name.lower() not in databases:
-        raise Rejected(f"{name} is not among {', '.join(databases)}")
+        raise Rejected(f"unknown database {name}; expected any of {', '.join(databases)}")
     return databases[name.lower()]
 
 
@@ -281,7 +274,7 @@ def _as_data(survey: Survey, database: DatabaseSurvey) -> dict[str, Any]:
         "database": database.name,
         "leader": database.leader,
         "term": database.newest.term if database.newest else None,
-        "nodes": survey.answers,
+        "nodes": survey.responses,
     }
 
 
@@ -296,12 +289,12 @@ def _table(columns: Sequence[str], right: set[str]) -> Table:
 
 def _leadership(database: DatabaseSurvey) -> str:
     if database.leader is None:
-        return f"nobody leads {database.name}"
-    return f"node {database.leader} leads {database.name} in term {database.copies[database.leader].term}"
+        return f"{database.name} has no leader"
+    return f"node {database.leader} leads {database.name} in term {database.replicas[database.leader].term}"
 
 
-def _print_copies(console: Console, survey: Survey, database: DatabaseSurvey) -> None:
-    """Show the leader and the size of one database, and its copy on each node."""
+def _print_replicas(console: Console, survey: Survey, database: DatabaseSurvey) -> None:
+    """Show the leader and the size of one database, and its replica on each node."""
     heading = _leadership(database)
     if (newest := database.newest) is not None:
         nodes = f"{newest.nodes:,} node{'s' * (newest.nodes != 1)}"
@@ -313,42 +306,42 @@ def _print_copies(console: Console, survey: Survey, database: DatabaseSurvey) ->
         right={"id", "term", "applied", "behind", "for"},
     )
     lags = {m.id: (m.lag_entries, m.lag_ms) for m in database.members if m.id != database.leader}
-    for answer in survey.answers:
-        entries, ms = lags.get(answer.id or 0, (None, None))
+    for response in survey.responses:
+        entries, ms = lags.get(response.id or 0, (None, None))
         behind = "" if entries is None else f"{entries:,}"
-        table.add_row(*_cells(answer, database), behind, "" if ms is None else _duration(ms))
+        table.add_row(*_cells(response, database), behind, "" if ms is None else _duration(ms))
     console.print(table)
 
 
 def _print_databases(console: Console, survey: Survey) -> None:
-    """Show who leads which database, and where its copies are."""
+    """Show who leads which database, and where its replicas are."""
     columns = ["database", "leader", "on", "applied", "nodes", "relationships"]
     table = _table(columns, right=set(columns[3:]))
     for database in by_database(survey):
-        leader = "nobody" if database.leader is None else f"node {database.leader}"
+        leader = "none" if database.leader is None else f"node {database.leader}"
         newest = database.newest
         numbers = (newest.applied_index, newest.nodes, newest.relationships) if newest else ()
-        on = ", ".join(map(str, sorted(database.copies)))
+        on = ", ".join(map(str, sorted(database.replicas)))
         state = "stopped" if database.is_stopped else leader
         table.add_row(database.name, state, on, *(f"{number:,}" for number in numbers))
     console.print()
     console.print(table)
 
 
-def _cells(answer: NodeAnswer, database: DatabaseSurvey) -> list[Text | str]:
-    id = "?" if answer.id is None else str(answer.id)
-    status = answer.status
+def _cells(response: NodeResponse, database: DatabaseSurvey) -> list[Text | str]:
+    id = "?" if response.id is None else str(response.id)
+    status = response.status
     if status is None:
-        return [id, Text("no answer", "red"), answer.http, "", ""]
-    copy = database.copies.get(status.id)
+        return [id, Text("unreachable", "red"), response.http, "", ""]
+    replica = database.replicas.get(status.id)
     if status.fatal is not None or status.id in database.quarantined:
         role = Text("failed" if status.fatal else "quarantined", "bold red")
-    elif copy is None:
+    elif replica is None:
         role = Text("not served")
     else:
-        role = Text(copy.role, "bold green" if copy.role == "leader" else "")
-    numbers = (str(copy.term), f"{copy.applied_index:,}") if copy else ("", "")
-    return [id, role, answer.http, *numbers]
+        role = Text(replica.role, "bold green" if replica.role == "leader" else "")
+    numbers = (str(replica.term), f"{replica.applied_index:,}") if replica else ("", "")
+    return [id, role, response.http, *numbers]
 
 
 def _duration(ms: int) -> str:
@@ -367,12 +360,12 @@ def _print_findings(console: Console, findings: Sequence[Finding]) -> None:
 
 
 def _describe_verdict(verdict: Verdict, missing: Sequence[int]) -> Iterator[str]:
-    for address, why in verdict.silent.items():
-        yield f"no answer from {address}: {why}"
+    for address, reason in verdict.silent.items():
+        yield f"no response from {address}: {reason}"
     if missing and not verdict.silent:
         yield f"not compared: node {', '.join(map(str, missing))}"
     if verdict.index is None:
-        yield "no entry that all nodes remember was found in time: one of them is far behind"
+        yield "timed out finding a common log index: a replica is far behind"
         return
     groups: dict[str, list[int]] = {}
     for id, fingerprint in sorted(verdict.fingerprints.items()):
@@ -387,4 +380,4 @@ def _describe_verdict(verdict: Verdict, missing: Sequence[int]) -> Iterator[str]
     yield f"DIFFERENT graphs at log index {verdict.index}:"
     for fingerprint, ids in groups.items():
         yield f"  {fingerprint}  node {', '.join(map(str, ids))}"
-    yield "keep the data directories of all nodes, and report it"
+    yield "keep the data directories of all nodes, and report a bug"

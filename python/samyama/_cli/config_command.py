@@ -1,4 +1,4 @@
-"""``samyama config``: checks the configuration, and shows the values in force and their origins."""
+"""``samyama config``: validates and shows the effective configuration."""
 
 from __future__ import annotations
 
@@ -16,11 +16,9 @@ from samyama._engine.config import ConfigError, Loaded, load
 from samyama._engine.config.schema import Settings
 from samyama._engine.procedures.own import OwnProcedures
 
-__all__ = ["command"]
+__all__ = ["command", "config_option"]
 
-#: Hosts on which a listener accepts connections at every address, but which no other machine can
-#: dial.
-EVERY_ADDRESS = ("0.0.0.0", "[::]", "::", "")
+WILDCARD_HOSTS = ("0.0.0.0", "[::]", "::", "")
 
 
 @click.group()
@@ -28,11 +26,11 @@ def command() -> None:
     """Check or show the configuration."""
 
 
-_config_option = click.option(
+config_option = click.option(
     "--config",
     "config_file",
     type=click.Path(path_type=Path),
-    help="A TOML file (default: samyama.toml, if there is one).",
+    help="Configuration file (default: samyama.toml, if present).",
 )
 
 
@@ -46,12 +44,12 @@ def _load(config_file: Path | None) -> Loaded:
 
 
 @command.command()
-@_config_option
+@config_option
 def check(config_file: Path | None) -> None:
-    """Check whether a node would start with this configuration, and print warnings.
+    """Validate the configuration and print warnings.
 
-    The file, the environment and the procedures are read as the server reads them. Ports
-    and directories are not tested. Exit code 0: the configuration is accepted. 2: it is not.
+    Reads the file, environment and procedures as the server does, but does not test ports or directories.
+    Exits with 2 if the configuration is invalid.
 
     \b
     Example: samyama config check --config /etc/samyama.toml
@@ -70,42 +68,42 @@ def check(config_file: Path | None) -> None:
 
 def _warnings(settings: Settings) -> Iterator[str]:
     if not settings.storage.fsync:
-        yield "storage.fsync is off: a power cut loses acknowledged writes"
+        yield "storage.fsync is off: a power failure loses acknowledged writes"
     if settings.listen.insecure:
         yield (
             "listen.insecure: passwords and data may travel unencrypted, or clients may need no password"
         )
     if settings.security.authentication == "off":
         yield (
-            "security.authentication is off: whoever reaches the ports can read and change everything"
+            "security.authentication is off: anyone who can reach the ports can read and change everything"
         )
     cluster = settings.cluster
     if cluster.unproven_peers_allowed:
         yield (
-            "cluster.unproven_peers_allowed: nodes without the cluster's secret are heard;"
+            "cluster.unproven_peers_allowed: nodes without the cluster's secret are accepted;"
             " set it to false as soon as all members have the secret"
         )
     if len(cluster.members) <= 1 and not cluster.join and not cluster.id:
-        yield "a node alone: what is on its disk is on no other"
+        yield "standalone node: its data is not replicated"
     if not cluster.members:
-        # A node that is alone names the address by which the client came.
+        # A standalone node advertises the Bolt address that the client connected to.
         for kind in ("bolt", "peer", "http") if cluster.join or cluster.id else ("peer", "http"):
             address = getattr(settings.advertise, kind) or getattr(settings.listen, kind)
-            if address.rpartition(":")[0] in EVERY_ADDRESS:
+            if address.rpartition(":")[0] in WILDCARD_HOSTS:
                 yield (
-                    f"advertise.{kind}: others are told to dial {address}, which is every address of their own machine;"
-                    " set it to what they reach this one by"
+                    f"advertise.{kind}: {address} is a wildcard address;"
+                    " set it to an address that other machines can reach"
                 )
     if settings.log.slow_query_parameters:
-        yield "log.slow_query_parameters: values of your users stand in the log"
+        yield "log.slow_query_parameters: user data is written to the log"
 
 
 @command.command()
-@_config_option
-@click.option("--origin", is_flag=True, help="Say for each value where it was set.")
+@config_option
+@click.option("--origin", is_flag=True, help="Show where each value was set.")
 @click.option("--json", "as_json", is_flag=True, help="One JSON object.")
 def show(config_file: Path | None, origin: bool, as_json: bool) -> None:
-    """Show every key with its value.
+    """Show the effective value of every setting.
 
     \b
     Example: samyama config show --origin

@@ -1,4 +1,4 @@
-"""``samyama cluster create`` and ``renew``: make the certificates, the secret and the configuration of a cluster."""
+"""``samyama cluster create`` and ``renew``."""
 
 from __future__ import annotations
 
@@ -23,15 +23,14 @@ _days = click.option(
 @click.command()
 @_directory
 @click.option(
-    "--nodes", required=True, metavar="HOST,...", help="The nodes: names or IP addresses."
+    "--nodes", required=True, metavar="HOST,...", help="Host names or IP addresses of the nodes."
 )
 @_days
 def create(directory: Path, nodes: str, days: int) -> None:
-    """Create DIRECTORY with everything that the nodes of a new cluster need.
+    """Generate configuration and certificates for a cluster.
 
-    This is a directory for each node, with its configuration, its certificate and the secret of the
-    cluster. Copy each one to its machine. Everything is readable by you alone. Nothing is started.
-    Exit code 0: the directory is complete. 4: nothing was made, and the reason is printed.
+    DIRECTORY gets one subdirectory per node, with its configuration, certificate and the cluster secret. Copy
+    each to its machine. No node is started.
 
     \b
     Example: samyama cluster create ./people --nodes db1.example.org,db2.example.org,db3.example.org
@@ -39,10 +38,10 @@ def create(directory: Path, nodes: str, days: int) -> None:
     from samyama._ops.cluster.creation import create_cluster
 
     hosts = [host.strip() for host in nodes.split(",")]
-    made = create_cluster(directory, hosts, days)
-    echo(f"{directory} is complete. Copy each directory to its machine, and start the node in it:")
-    for node, host in zip(made, hosts, strict=True):
-        echo(f"  {node} to {host}, there: cd {node.name} && samyama server")
+    created = create_cluster(directory, hosts, days)
+    echo(f"Created {directory}. Copy each directory to its machine, and start the node in it:")
+    for node, host in zip(created, hosts, strict=True):
+        echo(f"  {node} to {host}, then: cd {node.name} && samyama server")
     echo(f"Clients need {directory}/authority.pem:")
     echo(f"  samyama shell --ca {directory}/authority.pem neo4j+s://{hosts[0]}")
     echo(
@@ -55,11 +54,10 @@ def create(directory: Path, nodes: str, days: int) -> None:
 @_directory
 @_days
 def renew(directory: Path, days: int) -> None:
-    """Make new certificates for the nodes in DIRECTORY, which `samyama cluster create` has made.
+    """Renew the nodes' TLS certificates.
 
-    The authority stays the same, so clients notice nothing. Copy the new files to the running
-    nodes, which use them within seconds, without a restart. Exit code 0: all are made. 4: none was
-    made, and the reason is printed.
+    DIRECTORY comes from `cluster create`. The CA is unchanged. Copy the new files to the nodes, which reload
+    them without a restart.
 
     \b
     Example: samyama cluster renew ./people

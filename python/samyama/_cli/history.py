@@ -37,23 +37,23 @@ _QUERY = """CALL samyama.history.transactions($after)
 @click.command()
 @click.argument("source", required=False, envvar=URI_VARIABLE)
 @login_options
-@click.option("--database", default=DEFAULT_DATABASE, show_default=True)
-@click.option("--since", callback=moment, help="From this transaction or time on.")
-@click.option("--until", callback=moment, help="Before this transaction or time.")
-@click.option("--by", help="Only those that ran as this user.")
+@click.option("--database", default=DEFAULT_DATABASE, show_default=True, help="Database name.")
+@click.option("--since", callback=moment, help="Start at this transaction or time.")
+@click.option("--until", callback=moment, help="Stop before this transaction or time.")
+@click.option("--by", help="Only transactions run as this user.")
 @click.option(
     "--min-deleted",
     "deleted",
     type=click.IntRange(0, 1 << 62),
     default=0,
-    help="Only those that deleted at least this many nodes and relationships.",
+    help="Minimum number of nodes and relationships deleted.",
 )
 @click.option(
     "--limit",
     type=click.IntRange(1, 1 << 62),
     default=20,
     show_default=True,
-    help="Only the newest this many.",
+    help="Show only the latest matches.",
 )
 @click.option("--json", "as_json", is_flag=True, help="Print a line of JSON for each.")
 def command(
@@ -66,10 +66,10 @@ def command(
     limit: int,
     as_json: bool,
 ) -> None:
-    """List transactions with their times, users and counts, oldest first.
+    """List committed transactions.
 
-    SOURCE is an archive, or the URI of a cluster, which keeps only the newest transactions. `samyama restore --until`
-    takes the number of the first transaction that is not wanted.
+    SOURCE is an archive, or the URI of a cluster, which retains only recent transactions. To undo one, pass
+    its number to `samyama restore --until`.
 
     \b
     Examples:
@@ -80,14 +80,14 @@ def command(
     if source.startswith(("bolt", "neo4j")) and "://" in source:
         filters = {"user": by, "deleted": deleted, "limit": limit}
         with connect(source).session(database=database) as session:
-            rows = session.execute_read(_of_cluster, since or Until(), until, filters)
+            rows = session.execute_read(_from_cluster, since or Until(), until, filters)
     else:
         check_local()
         archive = Archive(store_at(source), lambda _: None)
-        all = archive.transactions(database.lower(), since, until)
+        transactions = archive.transactions(database.lower(), since, until)
         wanted = (
             row
-            for row in all
+            for row in transactions
             if row["nodesDeleted"] + row["relationshipsDeleted"] >= deleted
             and by in (None, row["executingUser"])
         )
@@ -100,15 +100,15 @@ def command(
     elif rows:
         _print_table(rows[::-1])
     else:
-        echo("No transaction that is kept fits.", err=True)
+        echo("No retained transaction matches.", err=True)
 
 
-def _of_cluster(
+def _from_cluster(
     transaction: Transaction, since: Until, until: Until, filters: dict[str, Any]
 ) -> list[dict[str, Any]]:
     times = {
-        name: None if one.time_us is None else time_of(one.time_us)
-        for name, one in (("since", since), ("until", until))
+        name: None if bound.time_us is None else time_of(bound.time_us)
+        for name, bound in (("since", since), ("until", until))
     }
     parameters = filters | times | {"after": (since.number or 1) - 1, "before": until.number}
     return transaction.run(_QUERY, parameters).data()
@@ -132,12 +132,12 @@ def _print_table(rows: list[dict[str, Any]]) -> None:
         ]
     ]
     for row in rows:
-        user, logged_on = row["executingUser"], row["authenticatedUser"]
+        user, authenticated = row["executingUser"], row["authenticatedUser"]
         lines.append(
             [
                 str(row["txId"]),
                 f"{row['commitTime']:%Y-%m-%dT%H:%M:%S.%f}Z",
-                user if user == logged_on else f"{user} (by {logged_on})",
+                user if user == authenticated else f"{user} (by {authenticated})",
                 both(row["nodesCreated"], row["nodesDeleted"]),
                 both(row["relationshipsCreated"], row["relationshipsDeleted"]),
                 *(

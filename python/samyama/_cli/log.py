@@ -16,7 +16,7 @@ from samyama._base.exit_codes import Exit
 from samyama._cli.output import echo
 from samyama._cli.terminal import Console
 from samyama._ops.inspect import Damage, group_of, read_log, replay, verify
-from samyama._ops.inspect.directory import Progress as Note
+from samyama._ops.inspect.directory import Progress as OnProgress
 from samyama._ops.inspect.render import (
     Selection,
     describe_damage,
@@ -27,27 +27,27 @@ from samyama._ops.inspect.render import (
 )
 from samyama._ops.salvage import Refused, SalvagedDatabase, salvage
 
-__all__ = ["DATABASE", "command", "noting"]
+__all__ = ["DATABASE", "command", "progress_bar"]
 
 DIRECTORY = click.Path(exists=True, file_okay=False, path_type=Path)
 
 
-DATABASE = click.option("--database", help="The name or an alias of a database (default: neo4j).")
+DATABASE = click.option("--database", help="Database name or alias (default: neo4j).")
 
 
 @contextmanager
-def noting() -> Iterator[Note]:
-    """Show on a terminal how far reading has come."""
+def progress_bar() -> Iterator[OnProgress]:
+    """Show a progress bar on a terminal."""
     console = Console(stderr=True)
     with Progress(console=console, transient=True, disable=not console.is_terminal) as progress:
         tasks: dict[str, Any] = {}
 
-        def note(what: str, done: int, total: int) -> None:
+        def on_progress(what: str, done: int, total: int) -> None:
             if what not in tasks:
                 tasks[what] = progress.add_task(what, total=total)
             progress.update(tasks[what], completed=done)
 
-        yield note
+        yield on_progress
 
 
 def log_directory(directory: Path) -> Path:
@@ -55,53 +55,52 @@ def log_directory(directory: Path) -> Path:
     inner = directory / "log"
     found = inner if inner.is_dir() else directory
     if not any(found.glob("*.wal")):
-        raise click.BadParameter(f"{directory}: there is no log in it", param_hint="'DIRECTORY'")
+        raise click.BadParameter(f"{directory}: no log found", param_hint="'DIRECTORY'")
     return found
 
 
 @click.group()
 def command() -> None:
-    """Inspect a node's log on disk. Except for `move`, nothing in the directory is changed.
+    """Inspect, verify or salvage the write-ahead log.
 
-    DIRECTORY is the node's data directory (node.data_directory).
+    DIRECTORY is a node's data directory. Only `move` modifies it.
     """
 
 
 @command.command()
 @click.argument("directory", type=DIRECTORY)
-@click.option("--from", "first", type=int, help="First log index of the entries shown.")
-@click.option("--to", "last", type=int, help="Last log index of the entries shown.")
+@click.option("--from", "first", type=int, help="First log index to show.")
+@click.option("--to", "last", type=int, help="Last log index to show.")
 @DATABASE
-@click.option("--all", "of_all", is_flag=True, help="The records of all databases.")
-@click.option("--effects", is_flag=True, help="Below each entry what its transactions did.")
+@click.option("--all", "show_all", is_flag=True, help="Show all databases.")
+@click.option("--effects", is_flag=True, help="Show the changes made by each entry.")
 @click.option("--json", "as_json", is_flag=True, help="One JSON object a record, a line each.")
 def show(
     directory: Path,
     first: int | None,
     last: int | None,
     database: str | None,
-    of_all: bool,
+    show_all: bool,
     effects: bool,
     as_json: bool,
 ) -> None:
-    """Show the records of a database: votes, entries, truncations, purges, commit marks.
+    """Print a database's log records.
 
-    If no database is named, and the log is damaged or has no neo4j, all records are shown. A bar
-    before a record's number marks the end of a flush. Exit code 0: all records were read. 1:
-    there is damage, which is printed last.
+    A bar before a record number marks the end of a flush. Without --database, all records are shown if the
+    log is corrupt or has no neo4j. Exits with 1 on corruption.
 
     \b
     Example: samyama log show data --from 100 --to 120 --effects
     """
-    with noting() as note:
+    with progress_bar() as on_progress:
         log = read_log(
-            log_directory(directory), progress=lambda done, total: note("log", done, total)
+            log_directory(directory), progress=lambda done, total: on_progress("log", done, total)
         )
     try:
-        group = None if of_all else group_of(log.directory.resolve().parent, database, log)
-    except (Damage, ValueError) as problem:
+        group = None if show_all else group_of(log.directory.resolve().parent, database, log)
+    except (Damage, ValueError) as error:
         if database is not None:
-            raise click.BadParameter(str(problem), param_hint="'--database'") from None
+            raise click.BadParameter(str(error), param_hint="'--database'") from None
         group = None
     selection = Selection(first, last, group)
     if as_json:
@@ -119,23 +118,23 @@ def show(
 @click.argument("directory", type=DIRECTORY)
 @click.option("--json", "as_json", is_flag=True, help="One JSON object.")
 def verify_command(directory: Path, as_json: bool) -> None:
-    """Check the identity, every record and proposal of the log, and every snapshot with its fingerprint.
+    """Check a data directory for corruption.
 
-    Exit code 0: everything is right (a torn tail is not damage). 1: there is damage; what and where
-    is printed. A million nodes take about half a minute.
+    Verifies the identity file, the log and all snapshots, at about two million nodes a minute. Exits with 1
+    on corruption. A torn write at the end of the log is not corruption.
 
     \b
     Example: samyama log verify data
     """
-    with noting() as note:
-        verdict = verify(directory, note)
+    with progress_bar() as on_progress:
+        verdict = verify(directory, on_progress)
     if as_json:
         log = verdict.log
         document = {
             "identity": plain(verdict.identity),
             "groups": [
-                {"group": number, "database": verdict.names.get(number), "state": plain(one.state)}
-                for number, one in sorted(log.groups.items() if log else ())
+                {"group": number, "database": verdict.names.get(number), "state": plain(group.state)}
+                for number, group in sorted(log.groups.items() if log else ())
             ],
             "records": sum(len(segment.records) for segment in log.segments) if log else 0,
             "tear": plain(log.tear) if log else None,
@@ -155,25 +154,25 @@ def verify_command(directory: Path, as_json: bool) -> None:
 @command.command()
 @click.argument("directory", type=DIRECTORY)
 @click.option(
-    "--at", type=int, help="After this log index; else after all there is, committed or not."
+    "--at", type=int, help="Stop after this log index (default: the last, even if uncommitted)."
 )
 @DATABASE
 @click.option("--json", "as_json", is_flag=True, help="One JSON object.")
 def graph(directory: Path, at: int | None, database: str | None, as_json: bool) -> None:
-    """Rebuild a database from snapshot and log, and show its counts and the fingerprint that nodes show in /status.
+    """Replay a database and print its counts and fingerprint.
 
-    The directories of two nodes hold the same graph if the fingerprints at the same index are
-    equal. Exit code 1: there is damage, or the index is not there.
+    Two replicas are identical if their fingerprints match at the same index. Exits with 1 on corruption, or
+    if the index is not in the log.
 
     \b
     Example: samyama log graph data --at 1200
     """
     try:
-        with noting() as note:
+        with progress_bar() as on_progress:
             log = read_log(log_directory(directory))
-            found = replay(directory, at, note, group_of(directory, database, log), log)
-    except (Damage, ValueError) as problem:
-        echo(str(problem), err=True)
+            found = replay(directory, at, on_progress, group_of(directory, database, log), log)
+    except (Damage, ValueError) as error:
+        echo(str(error), err=True)
         sys.exit(Exit.NO)
     document = {
         "index": found.index,
@@ -205,24 +204,23 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
 @click.option(
     "--standalone",
     is_flag=True,
-    help="DIRECTORY belongs to a member of a cluster: make a new cluster of one node from it.",
+    help="Turn a cluster member's data into a new single-node cluster.",
 )
 @click.option("--json", "as_json", is_flag=True, help="One JSON object.")
 def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bool) -> None:
-    """Copy what can be saved of a damaged directory into a new one, and say what each database loses.
+    """Recover data from a corrupt directory into a new one.
 
-    Each database keeps its newest snapshot that is whole, and its entries up to the first one that
-    cannot be read. DIRECTORY is not changed, and no node may run on it. Exit code 0: the new
-    directory is complete, and a node can start on it. 4: nothing was written; the message says why.
+    Each database keeps its latest intact snapshot and its log up to the first unreadable entry. Losses are
+    reported. DIRECTORY is not modified, and its node must be stopped.
 
     \b
     Example: samyama log salvage data --to data-salvaged
     """
     try:
-        with noting() as note:
-            done = salvage(directory, target, standalone=standalone, progress=note)
-    except (Refused, Damage, OSError) as problem:
-        echo(f"samyama: {problem}", err=True)
+        with progress_bar() as on_progress:
+            done = salvage(directory, target, standalone=standalone, progress=on_progress)
+    except (Refused, Damage, OSError) as error:
+        echo(f"samyama: {error}", err=True)
         sys.exit(Exit.REFUSED)
     if as_json:
         echo(msgspec.json.format(msgspec.json.encode(done), indent=2))
@@ -249,13 +247,13 @@ def _describe_salvaged(database: SalvagedDatabase) -> str:
     elif database.may_lose_more:
         parts.append("later entries MAY BE LOST")
     elif database.kept_index is None:
-        parts.append("this node had no copy")
+        parts.append("this node had no replica")
     else:
         parts.append("nothing is lost")
     if database.name == "system" and (database.lost_entries or database.may_lose_more):
-        parts.append("so may be changes of users, privileges and databases")
+        parts.append("changes to users, privileges and databases may be lost too")
     if database.is_renamed:
-        parts.append("`system` did not list it, so it has got this name")
+        parts.append("`system` did not list it, so this name was generated")
     if database.unconfirmed_entries and database.kept_index is not None:
         parts.append(f"the last {database.unconfirmed_entries} are not known to be committed")
     return f"{name}{' (stopped)' * database.is_stopped}: {'; '.join(parts)}"
@@ -267,13 +265,12 @@ def _describe_salvaged(database: SalvagedDatabase) -> str:
     "--to",
     required=True,
     type=click.Choice(["files", "rocksdb"]),
-    help="Where the log is kept from now on.",
+    help="The new log storage.",
 )
 def move(directory: Path, to: str) -> None:
-    """Move the log of a stopped node from its own files into RocksDB, or back.
+    """Convert a stopped node's log to or from RocksDB.
 
-    The new log takes the place of the old one in one step, so an interrupted move can be repeated. Afterwards set
-    storage.log in the node's configuration. Exit code 1: it was not moved; the message says why.
+    The switch is atomic, so an interrupted move can be repeated. Set storage.log afterwards.
 
     \b
     Example: samyama log move data --to rocksdb
@@ -282,8 +279,8 @@ def move(directory: Path, to: str) -> None:
 
     try:
         entries = _core.move_log(directory, to)
-    except OSError as problem:
-        echo(str(problem), err=True)
+    except OSError as error:
+        echo(str(error), err=True)
         sys.exit(Exit.NO)
     if entries is None:
         echo(f"{directory}: the log is kept in {to} already")

@@ -20,7 +20,7 @@ from samyama._cli.terminal import Console
 from samyama._ops.cluster.change import (
     Members,
     Progress,
-    Tell,
+    OnProgress,
     add_member,
     remove_member,
 )
@@ -37,7 +37,7 @@ def _options(function: F) -> F:
         "timeout_s",
         default=60.0,
         show_default=True,
-        help="Seconds for a step, and for a node that catches up without coming further.",
+        help="Timeout for each step. It restarts while a replica is catching up.",
     )(function)
     return cluster_options(function)
 
@@ -46,20 +46,18 @@ def _options(function: F) -> F:
 @click.argument("new", metavar="NEW")
 @_options
 def add(new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
-    """Add the node at NEW (its HTTP address) to the cluster at HOST:PORT.
+    """Add a node to the cluster.
 
-    The node must be running, started with --join. It becomes a learner, receives a snapshot and the
-    log of each of its databases, and votes once it has caught up. If the command is interrupted, run
-    it again: it continues. Exit code 0: the node votes, and every running database is where it
-    should be. 1: not done in time. 3: no node answers. 4: the request was refused.
+    NEW is the HTTP address of a node started with --join. It catches up as a learner and then becomes a
+    voter. If interrupted, run the command again to resume.
 
     \b
     Example: samyama cluster add 10.0.0.4:7474 10.0.0.1:7474
     """
-    with _progress() as tell:
-        members = Members(http_addresses(addresses), current_login(), timeout_s, tell)
+    with _progress() as on_progress:
+        members = Members(http_addresses(addresses), current_login(), timeout_s, on_progress)
         node = add_member(members, new)
-    _say(members, f"node {node.id} is a member and votes")
+    _report(members, f"node {node.id} is a voting member")
 
 
 @click.command()
@@ -67,43 +65,40 @@ def add(new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
 @click.argument("new", metavar="NEW")
 @_options
 def replace(old: int, new: str, addresses: tuple[str, ...], timeout_s: float) -> None:
-    """Replace member OLD by the node at NEW (its HTTP address).
+    """Replace a member with a new node.
 
-    This works like `add`. When the new node votes, the databases leave member OLD, and it is
-    removed. OLD may be lost, wiped or healthy. The exit codes are those of `add`.
+    Adds NEW as `add` does, then moves the databases off member OLD and removes it. OLD may be down.
 
     \b
     Example: samyama cluster replace 3 10.0.0.4:7474 10.0.0.1:7474
     """
-    with _progress() as tell:
-        members = Members(http_addresses(addresses), current_login(), timeout_s, tell)
+    with _progress() as on_progress:
+        members = Members(http_addresses(addresses), current_login(), timeout_s, on_progress)
         node = add_member(members, new, instead_of=old)
-    _say(members, f"node {node.id} is a member and votes; node {old} is none any more")
+    _report(members, f"node {node.id} is a voting member; node {old} was removed")
 
 
 @click.command()
 @click.argument("id", type=int, metavar="ID")
 @_options
 def remove(id: int, addresses: tuple[str, ...], timeout_s: float) -> None:
-    """Remove member ID from the cluster at HOST:PORT for ever: an id is used only once.
+    """Remove a member permanently.
 
-    Its databases move to the other members first. Stop its process afterwards: it serves no
-    clients any more. The request is refused if the remaining members that answer would not be a
-    majority. Exit code 0: it is no longer a member. 1: not done in time. 3: no node answers. 4: the
-    request was refused.
+    Its databases move to other members first; stop its process afterwards. Its id cannot be reused. The
+    request is rejected if the cluster would lose quorum.
 
     \b
     Example: samyama cluster remove 3 10.0.0.1:7474
     """
-    with _progress() as tell:
-        members = Members(http_addresses(addresses), current_login(), timeout_s, tell)
+    with _progress() as on_progress:
+        members = Members(http_addresses(addresses), current_login(), timeout_s, on_progress)
         remove_member(members, id)
-    _say(members, f"node {id} is no member any more: stop it if it runs")
+    _report(members, f"node {id} was removed: stop it if it is running")
 
 
 @contextmanager
-def _progress() -> Iterator[Tell]:
-    """Report progress on standard error: as a bar on a terminal, else as a line after each further tenth."""
+def _progress() -> Iterator[OnProgress]:
+    """Report progress on stderr: as a bar on a terminal, otherwise as a line every 10%."""
     console = Console(stderr=True, highlight=False)
     if not console.is_terminal:
         yield _lines()
@@ -112,18 +107,18 @@ def _progress() -> Iterator[Tell]:
     with Bar(*columns, console=console, transient=True) as bar:
         task = bar.add_task("waiting for the cluster", total=None)
 
-        def tell(progress: Progress) -> None:
-            done, total, what = _measure(progress)
-            bar.update(task, description=what, completed=done, total=total)
+        def on_progress(progress: Progress) -> None:
+            done, total, message = _measure(progress)
+            bar.update(task, description=message, completed=done, total=total)
 
-        yield tell
+        yield on_progress
 
 
-def _lines() -> Tell:
+def _lines() -> OnProgress:
     printed: set[object] = set()
 
-    def tell(progress: Progress) -> None:
-        done, total, what = _measure(progress)
+    def on_progress(progress: Progress) -> None:
+        done, total, message = _measure(progress)
         mark = (
             progress.database,
             progress.id,
@@ -132,9 +127,9 @@ def _lines() -> Tell:
         )
         if mark not in printed:
             printed.add(mark)
-            echo(what, err=True)
+            echo(message, err=True)
 
-    return tell
+    return on_progress
 
 
 def _measure(progress: Progress) -> tuple[int, int, str]:
@@ -153,8 +148,8 @@ def _measure(progress: Progress) -> tuple[int, int, str]:
     return done, total, f"{progress.database} on node {progress.id}: {text}"
 
 
-def _say(members: Members, what: str) -> None:
-    echo(what)
+def _report(members: Members, message: str) -> None:
+    echo(message)
     try:
         _, leader = members.survey()
     except Unavailable:
@@ -163,11 +158,11 @@ def _say(members: Members, what: str) -> None:
     count = len(voters)
     echo(f"voters: {', '.join(voters)}")
     if count == 2:
-        why = "or after losing its disk it serves an empty database until a member calls it"
-        echo(f"a node that began alone now needs the setting cluster.join, {why}", err=True)
+        risk = "or after losing its disk it would serve an empty database until a member contacts it"
+        echo(f"a node that started standalone now needs the setting cluster.join, {risk}", err=True)
     if count % 2 == 0:
         spare = (count - 1) // 2
         echo(
-            f"{count} voters survive {spare} failure{'s' * (spare != 1)}, as {count - 1} do: add or remove one",
+            f"{count} voters tolerate {spare} failure{'s' * (spare != 1)}, the same as {count - 1}: add or remove one",
             err=True,
         )

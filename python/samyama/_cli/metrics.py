@@ -11,7 +11,7 @@ __all__ = ["command"]
 
 @click.group()
 def command() -> None:
-    """Print the files that Prometheus and Grafana need to monitor a cluster."""
+    """Print Prometheus and Grafana configuration."""
 
 
 @command.command()
@@ -40,7 +40,7 @@ def dashboard() -> None:
 
 @command.command()
 def reference() -> None:
-    """Print every metric with its type, unit, labels and meaning, as Markdown.
+    """Print the metrics reference as Markdown.
 
     \b
     Example: samyama metrics reference | less

@@ -1,4 +1,4 @@
-"""How commands print plain text."""
+"""Terminal-safe output, and the option that selects JSON."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ import click
 
 from samyama._base.escaping import printable
 
-__all__ = ["EchoHandler", "echo"]
+__all__ = ["EchoHandler", "echo", "json_option"]
+
+json_option = click.option("--json", "as_json", is_flag=True, help="Print JSON.")
 
 
 def echo(text: str | bytes = "", *, err: bool = False, nl: bool = True) -> None:
@@ -18,7 +20,7 @@ def echo(text: str | bytes = "", *, err: bool = False, nl: bool = True) -> None:
 
 
 class EchoHandler(logging.Handler):
-    """Prints the log of a command that runs for long, with the time, on standard error."""
+    """Prints timestamped log records to stderr."""
 
     def emit(self, record: logging.LogRecord) -> None:
         echo(logging.Formatter("%(asctime)s %(levelname)s %(message)s").format(record), err=True)

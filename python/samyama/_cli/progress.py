@@ -1,4 +1,4 @@
-"""A line that says what a long command is doing."""
+"""A status line for long-running commands."""
 
 from __future__ import annotations
 
@@ -13,13 +13,13 @@ from samyama._cli.terminal import Console
 
 __all__ = ["status_line"]
 
-#: Where there is no terminal, a line of progress is written this often.
+#: Without a terminal, progress is logged this often.
 LINE_EVERY_S = 10
 
 
 @contextmanager
 def status_line(first: str) -> Iterator[Callable[[str], None]]:
-    """Give a function that replaces the line on standard error."""
+    """Yield a function that updates the status line on stderr."""
     console = Console(stderr=True)
     if console.is_terminal:
         with console.status(first) as status:

@@ -1,4 +1,4 @@
-"""``samyama server``: runs one node until it is told to stop."""
+"""``samyama server``: runs one node."""
 
 from __future__ import annotations
 
@@ -17,6 +17,7 @@ import msgspec
 
 from samyama._base.directory import check_not_foreign
 from samyama._base.exit_codes import Exit
+from samyama._cli.config_command import config_option
 from samyama._cli.output import echo
 from samyama._engine.config import ConfigError, load
 from samyama._engine.config.paths import with_absolute_paths
@@ -27,13 +28,12 @@ from samyama._ops.cluster.joining import resolve_join
 
 __all__ = ["command"]
 
-#: How often the main thread checks for signals, because a signal does not interrupt the engine's
-#: own code.
+#: Signals do not interrupt native code, so the main thread polls for them.
 POLL_INTERVAL_S = 0.1
 DISK_FAILED = (
-    "samyama server: nothing was acknowledged since. Free space or replace the disk, then start the node again; "
-    "if it is then refused, remove it from the cluster and add a new one, or restore a backup. "
-    "`samyama log verify` says what is damaged."
+    "samyama server: no write was acknowledged after the failure. Free space or replace the disk, then restart; "
+    "if the node does not start, replace it or restore a backup. "
+    "`samyama log verify` locates any corruption."
 )
 
 
@@ -45,20 +45,15 @@ def _parse_member(text: str) -> dict[str, object]:
         member |= dict(part.split("=", 1) for part in rest)
     except ValueError:
         raise click.BadParameter(
-            f"`{text}`: write ID,peer=HOST:PORT,bolt=HOST:PORT,http=HOST:PORT"
+            f"`{text}`: expected ID,peer=HOST:PORT,bolt=HOST:PORT,http=HOST:PORT"
         ) from None
     return member
 
 
 @click.command()
-@click.option(
-    "--config",
-    "config_file",
-    type=click.Path(path_type=Path),
-    help="A TOML file (default: samyama.toml).",
-)
-@click.option("--id", "node_id", type=int, help="This node's number.")
-@click.option("--data", "data_directory", help="Where its log and snapshots live.")
+@config_option
+@click.option("--id", "node_id", type=int, help="This node's id.")
+@click.option("--data", "data_directory", help="Data directory.")
 @click.option("--bolt", help="host:port for Bolt clients.")
 @click.option("--peer", help="host:port for the other nodes.")
 @click.option("--http", help="host:port for metrics, health, status and queries over HTTP.")
@@ -66,17 +61,17 @@ def _parse_member(text: str) -> dict[str, object]:
     "--member",
     "members",
     multiple=True,
-    help="A first member: ID,peer=..,bolt=..,http=..; once for each.",
+    help="An initial member, as ID,peer=..,bolt=..,http=... Repeatable.",
 )
 @click.option(
     "--join",
     "join",
     multiple=True,
-    help="HTTP host:port of a member: join its cluster, and wait for `samyama cluster add`.",
+    help="Join the cluster at this HTTP address, and wait for `samyama cluster add`.",
 )
 @click.option(
     "--initial-password-file",
-    help="A file with the password of the first user, neo4j, if there are no users yet.",
+    help="File with the password of the initial user, neo4j.",
 )
 def command(
     config_file: Path | None,
@@ -89,14 +84,11 @@ def command(
     join: tuple[str, ...],
     initial_password_file: str | None,
 ) -> None:
-    """Run one node.
+    """Run a database server.
 
-    On SIGTERM, Ctrl-C or a closed terminal (SIGHUP), the node gives open transactions up to five
-    seconds to end, hands leadership over, and stops. Further signals have no effect. Exit code 0:
-    the node has stopped in order. 2: the configuration is wrong. 4: the node could not start,
-    because a port or the directory is in use, the directory belongs to another node, or files are
-    damaged. 6: the disk failed while the node was running. 70: the node failed for another reason.
-    Standard error says what happened and what to do. A full disk does not stop a node.
+    On SIGTERM, SIGINT or SIGHUP, the node gives open transactions five seconds to finish, transfers
+    leadership and exits. Exits with 4 if it cannot start (a port or the directory is in use, or the data is
+    corrupt or belongs to another node), and with 6 if the disk fails. A full disk does not stop it.
 
     \b
     Example: samyama server --data ./graph
@@ -124,7 +116,7 @@ def command(
     faulthandler.enable()
     with queued_stderr():
         if not settings.storage.fsync:
-            echo("WARNING: storage.fsync is off: a power cut loses acknowledged writes", err=True)
+            echo("WARNING: storage.fsync is off: a power failure loses acknowledged writes", err=True)
         try:
             procedures = OwnProcedures(settings)
         except ValueError as error:
@@ -132,15 +124,13 @@ def command(
             sys.exit(Exit.WRONG_USE)
         code = run(msgspec.json.encode(settings).decode(), procedures.definitions)
         procedures.close()
-    # While Python shuts down, signals have their default effect again. A signal at that moment
-    # would change the exit code, although the node has stopped in order. os._exit() skips the
-    # shutdown.
+    # Skip interpreter shutdown: it restores default signal handlers, so a late signal would change the exit code.
     os._exit(code)
 
 
 #: The files of the console. `make build` puts them there.
 CONSOLE = Path(__file__).parents[1] / "_engine/console"
-#: How long one thread keeps the Python interpreter while another one waits for it.
+#: How long a thread may hold a contended GIL.
 SWITCH_INTERVAL_S = 0.001
 #: Python's objects of this size go back to the operating system when they are freed. By default glibc would keep those
 #: of up to 32 MiB for each thread, and the node would count that memory as used.
@@ -163,17 +153,16 @@ def run(document: str, procedures: Definitions) -> int:
     _call_glibc("mallopt", M_MMAP_THRESHOLD, MMAP_THRESHOLD_BYTES)
     from samyama._core import Node, meter_process
 
-    # Not an Event, whose lock is not reentrant: a signal that arrived while another one sets it would wait for ever.
-    is_asked_to_stop = False
+    # Not an Event: its lock is not reentrant, so nested signal handlers would deadlock.
+    stop_requested = False
 
     def stop(_: int, __: FrameType | None) -> None:
-        nonlocal is_asked_to_stop
-        is_asked_to_stop = True
+        nonlocal stop_requested
+        stop_requested = True
 
     numbers = [signal.SIGTERM, signal.SIGINT]
     if signal.getsignal(signal.SIGHUP) is not signal.SIG_IGN:
-        # SIGHUP means that the terminal was closed. A user who started the server with nohup wants
-        # it to go on, and the signal is ignored then.
+        # Under nohup, SIGHUP stays ignored.
         numbers.append(signal.SIGHUP)
     for number in numbers:
         signal.signal(number, stop)
@@ -197,9 +186,8 @@ def run(document: str, procedures: Definitions) -> int:
                 compilers.end_idle_workers()
                 _call_glibc("malloc_trim", 0)
                 trimmed_at = time.monotonic()
-            if is_asked_to_stop:
-                # This returns when the node has stopped. Signals that arrive in the meantime change
-                # nothing.
+            if stop_requested:
+                # Blocks until the node has stopped; further signals have no effect.
                 node.stop(True)
     except OSError as error:
         echo(f"samyama server: the node's disk failed: {error}", err=True)

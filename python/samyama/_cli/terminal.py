@@ -18,6 +18,6 @@ class Console(console.Console):  # noqa: TID251
     def render(
         self, renderable: console.RenderableType, options: console.ConsoleOptions | None = None
     ) -> Iterable[Segment]:
-        for one in super().render(renderable, options):
-            is_safe = one.control or one.text.isprintable()
-            yield one if is_safe else Segment(printable(one.text), one.style)
+        for segment in super().render(renderable, options):
+            is_safe = segment.control or segment.text.isprintable()
+            yield segment if is_safe else Segment(printable(segment.text), segment.style)

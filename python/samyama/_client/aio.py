@@ -1,10 +1,7 @@
-"""The embedded database for ``asyncio``: the same names and meanings as in :mod:`samyama._client.database`.
+"""The embedded database for ``asyncio``.
 
-Each call runs on a thread of a pool that belongs to the database, so the event loop is never
-blocked. Every call that is under way has a thread of its own: with a small pool, a commit could
-queue behind statements that wait for that very transaction to end. When a task is cancelled, its
-call tells the engine to stop, waits until it has stopped, and resets the session, which can then be
-used again.
+Each call runs on its own thread: in a small pool, a commit could queue behind statements that are waiting
+for it. Cancelling a task interrupts its call, waits for it to stop, and resets the session.
 """
 
 from __future__ import annotations
@@ -32,8 +29,7 @@ __all__ = ["AsyncDatabase", "AsyncResult", "AsyncSession", "AsyncTransaction"]
 P = ParamSpec("P")
 T = TypeVar("T")
 
-#: Largest number of calls under way at the same time, each on its own thread; further calls wait.
-#: It is larger than the number that the engine admits by default.
+#: The maximum number of concurrent calls, which exceeds the engine's default admission limit.
 _CALLS_MAX = 2_048
 
 
@@ -42,8 +38,8 @@ class AsyncDatabase:
 
     Args:
         path: The directory of the database, or None for a database in memory.
-        settings: Settings that differ from the defaults, as in :func:`samyama.open`.
-        log_level: How much the engine logs to stderr.
+        settings: Overrides of the default settings, as in :func:`samyama.open`.
+        log_level: The level of the engine's log on stderr.
 
     Examples:
         >>> import asyncio
@@ -71,7 +67,7 @@ class AsyncDatabase:
         path = path and Path(path).expanduser().absolute()
         settings = settings and with_absolute_paths(settings)
         self._make = lambda: Database(path, settings=settings, log_level=log_level)
-        #: None after closing, which stands for the event loop's own pool. Calls then return or fail at once.
+        #: None after closing, which selects the event loop's default executor.
         self._threads: ThreadPoolExecutor | None = ThreadPoolExecutor(
             _CALLS_MAX, thread_name_prefix="samyama-async"
         )
@@ -110,7 +106,7 @@ class AsyncDatabase:
         await self.close()
 
     async def close(self) -> None:
-        """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed.
+        """Stop the engine. Open sessions fail afterwards. Closing is idempotent.
 
         A statement that another task is running raises RuntimeError. If it is a write, it may have been committed.
 
@@ -122,7 +118,7 @@ class AsyncDatabase:
             >>> asyncio.run(main())
         """
         if self._database is not None:
-            # Not on the database's own threads: all of them may be busy with calls that this ends.
+            # Use another thread: the pool may be full of calls that this one terminates.
             await asyncio.to_thread(self._database.close)
             if (threads := self._threads) is not None:
                 self._threads = None
@@ -149,7 +145,7 @@ class AsyncDatabase:
             description: The text that SHOW PROCEDURES shows.
 
         Raises:
-            ValueError: The signature, the rows or the body is wrong. The message says where.
+            ValueError: The signature, the rows or the body is invalid.
             RuntimeError: The database has not been opened.
         """
         database = self._opened()
@@ -168,7 +164,7 @@ class AsyncDatabase:
 
         Raises:
             TypeError: It has no such decorator.
-            ValueError: Its name has no namespace, or is that of something built in.
+            ValueError: Its name has no namespace, or conflicts with a built-in.
             RuntimeError: The database has not been opened.
 
         Examples:
@@ -195,14 +191,12 @@ class AsyncDatabase:
         impersonated_user: str | None = None,
         fetch_size: int = FETCH_ROWS,
     ) -> AsyncSession:
-        """Open a session; see :meth:`Database.session`.
+        """Open a session; see :meth:`BaseDatabase.session`.
 
         Args:
             default_access_mode: ``READ`` forbids writes in this session.
-            database: The name or alias of a database: one that CREATE DATABASE has made, ``neo4j`` or
-                ``system``. None means the home database. An unknown name fails at the first statement.
-            impersonated_user: The user on whose behalf statements run. They see and change only what this
-                user may see and change. None means no restriction.
+            database: A name or alias, checked at the first statement. None means the home database.
+            impersonated_user: Run statements with this user's privileges.
             fetch_size: How many rows a result fetches at a time; -1 fetches all at once.
 
         Returns:
@@ -223,18 +217,18 @@ class AsyncDatabase:
     async def execute(
         self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
     ) -> AsyncResult:
-        """Run one statement in a transaction of its own; its rows are fetched as they are read.
+        """Run one auto-commit statement; its rows are fetched as they are read.
 
         Args:
-            query: The Cypher statement, as text or as a :class:`Query` with options.
+            query: The Cypher statement, as a string or a :class:`Query` with options.
             parameters: Its parameters. Those whose names end in ``_`` must be passed here.
-            **named: Parameters by name, which take precedence.
+            **named: Keyword parameters, which take precedence.
 
         Returns:
             The result, whose rows are fetched as they are read.
 
         Raises:
-            QueryError: The statement does not compile, or fails while it runs.
+            QueryError: The statement fails to compile or run.
             ConstraintError: The statement would violate a constraint.
             TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
             RuntimeError: The database has not been opened.
@@ -273,7 +267,7 @@ class AsyncDatabase:
         result_transformer_: Callable[[AsyncResult], Awaitable[Any]] | None = None,
         **named: Any,
     ) -> Any:
-        """Run one statement, again if it conflicts with other transactions, and return all its rows at once.
+        """Run one statement, retry transient errors, and return all rows.
 
         Args:
             query_: The statement.
@@ -282,18 +276,18 @@ class AsyncDatabase:
             routing_: ``r`` forbids writes, and ``w`` allows them.
             database_: As in :meth:`session`.
             result_transformer_: A coroutine function that is called with the :class:`AsyncResult`. A write is
-                committed before that, and stays if it raises.
+                committed first, even if this raises.
             **named: Parameters by name.
 
         Returns:
             The records, the summary and the column names, or the value of ``result_transformer_``.
 
         Raises:
-            QueryError: The statement does not compile, or fails while it runs.
+            QueryError: The statement fails to compile or run.
             ConstraintError: The statement would violate a constraint.
             TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
             ValueError: ``routing_`` is neither ``r`` nor ``w``.
-            TransientError: The transaction still fails after 30 seconds of retries.
+            TransientError: The transaction still fails when retries time out (by default after 30 seconds).
             RuntimeError: The database has not been opened.
         """
         transform = result_transformer_ or AsyncResult.to_eager_result
@@ -303,7 +297,7 @@ class AsyncDatabase:
             return await transform(await _retried(lambda: session.run(query_, parameters)))
 
     async def begin(self, *, read_only: bool = False) -> AsyncTransaction:
-        """Begin a transaction of several statements: ``async with await db.begin() as transaction``.
+        """Begin an explicit transaction: ``async with await db.begin() as transaction``.
 
         Args:
             read_only: True forbids writes.
@@ -319,7 +313,7 @@ class AsyncDatabase:
 
 
 class AsyncSession:
-    """Runs one statement or transaction at a time. Made by :meth:`AsyncDatabase.session`.
+    """Runs one statement or transaction at a time. Created by :meth:`AsyncDatabase.session`.
 
     Examples:
         >>> import asyncio
@@ -349,7 +343,7 @@ class AsyncSession:
         await self.close()
 
     async def close(self) -> None:
-        """Roll back the open transaction, if any. Rows that have not been fetched are lost."""
+        """Roll back the open transaction, if any. Unfetched rows are discarded."""
         await self._worker.do(self._session.close)
 
     async def run(
@@ -358,15 +352,15 @@ class AsyncSession:
         """Run an auto-commit statement. A write is committed when this returns.
 
         Args:
-            query: The Cypher statement, as text or as a :class:`Query` with options.
+            query: The Cypher statement, as a string or a :class:`Query` with options.
             parameters: Its parameters. Those whose names end in ``_`` must be passed here.
-            **named: Parameters by name, which take precedence.
+            **named: Keyword parameters, which take precedence.
 
         Returns:
             The result, whose rows are fetched as they are read.
 
         Raises:
-            QueryError: The statement does not compile, or fails while it runs.
+            QueryError: The statement fails to compile or run.
             ConstraintError: The statement would violate a constraint.
             TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
             RuntimeError: A transaction is open in this session.
@@ -377,11 +371,11 @@ class AsyncSession:
     async def begin_transaction(
         self, metadata: Mapping[str, Any] | None = None, timeout: float | None = None
     ) -> AsyncTransaction:
-        """Begin a transaction of several statements; see :meth:`Session.begin_transaction`.
+        """Begin an explicit transaction; see :meth:`Session.begin_transaction`.
 
         Args:
             metadata: Shown by SHOW TRANSACTIONS, as in :class:`Query`.
-            timeout: Seconds after which the engine ends the transaction, as in :class:`Query`.
+            timeout: The transaction timeout in seconds, as in :class:`Query`.
 
         Returns:
             The transaction. As a context manager it commits, or rolls back on an exception.
@@ -401,20 +395,20 @@ class AsyncSession:
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> T:
-        """Await ``work`` in a transaction that may only read.
+        """Await ``work`` in a read-only transaction.
 
         Args:
             work: A coroutine function that takes the transaction. It may be called more than once.
-            *args: Further positional arguments of ``work``.
+            *args: Additional positional arguments of ``work``.
             **kwargs: Keyword arguments of ``work``.
 
         Returns:
             The value that ``work`` returns.
 
         Raises:
-            TransientError: The transaction still fails after 30 seconds of retries.
+            TransientError: The transaction still fails when retries time out (by default after 30 seconds).
             RuntimeError: A transaction is open in this session.
-            ClientError: A statement is wrong, or tries to write.
+            ClientError: A statement is invalid, or tries to write.
         """
         return await self._managed(True, work, *args, **kwargs)
 
@@ -424,20 +418,20 @@ class AsyncSession:
         *args: P.args,
         **kwargs: P.kwargs,
     ) -> T:
-        """Await ``work`` in a transaction and commit it. On a conflict, run ``work`` again from the start.
+        """Await ``work`` in a transaction and commit it, retrying on transient errors.
 
         Args:
             work: A coroutine function that takes the transaction. It may be called more than once.
-            *args: Further positional arguments of ``work``.
+            *args: Additional positional arguments of ``work``.
             **kwargs: Keyword arguments of ``work``.
 
         Returns:
             The value that ``work`` returns.
 
         Raises:
-            TransientError: The transaction still fails after 30 seconds of retries.
+            TransientError: The transaction still fails when retries time out (by default after 30 seconds).
             RuntimeError: A transaction is open in this session.
-            ClientError: A statement is wrong, or violates a constraint.
+            ClientError: A statement is invalid, or violates a constraint.
         """
         return await self._managed(False, work, *args, **kwargs)
 
@@ -500,16 +494,16 @@ class AsyncTransaction:
         Args:
             query: The Cypher statement.
             parameters: Its parameters. Those whose names end in ``_`` must be passed here.
-            **named: Parameters by name, which take precedence.
+            **named: Keyword parameters, which take precedence.
 
         Returns:
             The result, whose rows are fetched as they are read.
 
         Raises:
-            QueryError: The statement does not compile, or fails while it runs.
+            QueryError: The statement fails to compile or run.
             ConstraintError: The statement would violate a constraint.
             TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
-            TransientError: The transaction conflicts with another one. Run it again from the start.
+            TransientError: The transaction conflicts with another one. Retry it.
             RuntimeError: The transaction has ended or failed.
         """
         result = await self._worker.do(lambda: self._transaction.run(query, parameters, **named))
@@ -526,13 +520,13 @@ class AsyncTransaction:
             The bookmark, which identifies the state of the database after the commit.
 
         Raises:
-            TransientError: The transaction conflicts with another one. Run it again from the start.
+            TransientError: The transaction conflicts with another one. Retry it.
             RuntimeError: The transaction has ended or failed.
         """
         return await self._worker.do(self._transaction.commit)
 
     async def rollback(self) -> None:
-        """Undo all changes. Does nothing if the transaction has failed, because it is rolled back already."""
+        """Roll back the transaction. Does nothing if it has already ended or failed."""
         await self._worker.do(self._transaction.rollback)
 
     async def close(self) -> None:
@@ -541,7 +535,7 @@ class AsyncTransaction:
 
 
 async def _retried(work: Callable[[], Awaitable[T]]) -> T:
-    """Await ``work()``, and again after a pause each time it raises a TransientError, until the retries are used up."""
+    """The asynchronous equivalent of ``RetryPolicy.call``."""
     backoff = Backoff(DEFAULT_RETRY)
     while True:
         try:

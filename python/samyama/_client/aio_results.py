@@ -24,11 +24,11 @@ T = TypeVar("T")
 
 
 async def _wait_despite_cancels(future: asyncio.Future[T]) -> None:
-    """A second cancel must not skip the reset of a session, whose transaction could then be committed in part."""
+    """Shield a session's reset from a second cancellation, which could otherwise allow a partial commit."""
     while not future.done():
         with suppress(asyncio.CancelledError):
             await asyncio.wait([future])
-    # The caller raises CancelledError. asyncio would log an error of the future that nobody has asked for.
+    # Retrieve the exception so that asyncio does not log it. The caller raises CancelledError.
     with suppress(asyncio.CancelledError):
         future.exception()
 
@@ -111,7 +111,7 @@ class AsyncResult:
         return record
 
     def keys(self) -> list[str]:
-        """Return the names of the columns."""
+        """Return the column names."""
         return self._result.keys()
 
     def closed(self) -> bool:
@@ -130,7 +130,7 @@ class AsyncResult:
         """Return the next ``n`` rows, or fewer if fewer remain.
 
         Args:
-            n: The largest number of rows to return.
+            n: The maximum number of rows to return.
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
@@ -177,7 +177,7 @@ class AsyncResult:
         """Return one column of all remaining rows.
 
         Args:
-            key: The name of a column, or its position from 0.
+            key: A column name or zero-based index.
             default: The value to use if the column does not exist.
 
         Raises:
@@ -198,11 +198,11 @@ class AsyncResult:
         """Return the values of all remaining rows, one list per row.
 
         Args:
-            *keys: Names of columns, or their positions from 0. The default is all columns.
+            *keys: Column names or zero-based indexes. The default is all columns.
 
         Raises:
-            KeyError: No column has such a name.
-            IndexError: No column has such a position.
+            KeyError: A column name is unknown.
+            IndexError: A column index is out of range.
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
 
         Examples:
@@ -220,11 +220,11 @@ class AsyncResult:
         """Return all remaining rows as plain Python values; see :meth:`Record.data`.
 
         Args:
-            *keys: Names of columns, or their positions from 0. The default is all columns.
+            *keys: Column names or zero-based indexes. The default is all columns.
 
         Raises:
-            KeyError: No column has such a name.
-            IndexError: No column has such a position.
+            KeyError: A column name is unknown.
+            IndexError: A column index is out of range.
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
 
         Examples:
@@ -239,7 +239,7 @@ class AsyncResult:
         return await self._take(lambda: self._result.data(*keys))
 
     async def to_eager_result(self) -> EagerResult:
-        """Return all remaining rows, the summary and the names of the columns.
+        """Return all remaining rows, the summary and the column names.
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
@@ -358,7 +358,7 @@ class AsyncResult:
         return await self._take(self._result.to_networkx)
 
     async def _take(self, read: Callable[[], T]) -> T:
-        """Run a call that takes rows. They are lost if the task is cancelled, so the rest must not pass for all."""
+        """Run a call that consumes rows. Cancellation loses them, so it also invalidates the result."""
         try:
             return await self._worker.do(read)
         except asyncio.CancelledError:

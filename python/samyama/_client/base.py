@@ -57,10 +57,8 @@ class BaseDatabase(ABC):
 
         Args:
             default_access_mode: ``READ`` forbids writes in this session.
-            database: The name or alias of a database: one that CREATE DATABASE has made, ``neo4j`` or
-                ``system``. None means the home database. An unknown name fails at the first statement.
-            impersonated_user: The user on whose behalf statements run. They see and change only what this
-                user may see and change. None means no restriction.
+            database: A name or alias, checked at the first statement. None means the home database.
+            impersonated_user: Run statements with this user's privileges.
             fetch_size: How many rows a result fetches at a time; -1 fetches all at once.
 
         Returns:
@@ -88,21 +86,20 @@ class BaseDatabase(ABC):
     def execute(
         self, query: str | Query, parameters: Mapping[str, Any] | None = None, /, **named: Any
     ) -> Result:
-        """Run one statement in a transaction of its own, in the home database.
+        """Run one auto-commit statement in the home database, without retries.
 
-        A write is committed when this returns. A statement that fails because of a conflict is not run
-        again. :meth:`execute_query` does that, and can choose another database.
+        A write is committed when this returns. For retries or another database, use :meth:`execute_query`.
 
         Args:
-            query: The Cypher statement, as text or as a :class:`Query` with options.
+            query: The Cypher statement, as a string or a :class:`Query` with options.
             parameters: Its parameters. Those whose names end in ``_`` must be passed here.
-            **named: Parameters by name, which take precedence.
+            **named: Keyword parameters, which take precedence.
 
         Returns:
             The result, whose rows are fetched as they are read.
 
         Raises:
-            QueryError: The statement does not compile, or fails while it runs.
+            QueryError: The statement fails to compile or run.
             ConstraintError: The statement would violate a constraint.
             TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
 
@@ -159,19 +156,19 @@ class BaseDatabase(ABC):
                 ``_`` must be passed here.
             routing_: ``r`` forbids writes, and ``w`` allows them.
             database_: As in :meth:`session`.
-            result_transformer_: Called with the :class:`Result`; what it returns is returned. A write is committed
-                before that, and stays if it raises.
+            result_transformer_: Converts the :class:`Result` to the return value. A write is committed first,
+                even if this raises.
             **named: Parameters by name.
 
         Returns:
             The records, the summary and the column names, or the value of ``result_transformer_``.
 
         Raises:
-            QueryError: The statement does not compile, or fails while it runs.
+            QueryError: The statement fails to compile or run.
             ConstraintError: The statement would violate a constraint.
             TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
             ValueError: ``routing_`` is neither ``r`` nor ``w``.
-            TransientError: The transaction still fails after 30 seconds of retries.
+            TransientError: The transaction still fails when retries time out (by default after 30 seconds).
             OutcomeUnknown: The write may have been committed.
 
         Examples:
@@ -192,7 +189,7 @@ class BaseDatabase(ABC):
             return result_transformer_(self._retry.call(run, idempotent=has_key))
 
     def begin(self, *, read_only: bool = False) -> Transaction:
-        """Begin a transaction of several statements, in the home database.
+        """Begin an explicit transaction in the home database.
 
         Args:
             read_only: True forbids writes.

@@ -1,12 +1,8 @@
-"""The protocol between a session and an engine, which runs in this process or behind a socket.
+"""Enforces Bolt's ordering rules on an embedded or remote backend.
 
-Both kinds of engine have the same calls (``_core.Session`` and ``BoltBackend``).
-:class:`Conversation` adds the order of calls that Bolt demands:
-
-- The rows of an auto-commit statement are fetched before the next statement begins.
-- The results of a transaction are discarded before it is committed or rolled back.
-- After any failure, also an exception raised by a signal handler, the engine is reset, so that the
-  session can be used again.
+- An auto-commit result is buffered before the next statement begins.
+- A transaction's results are discarded before it commits or rolls back.
+- After any failure, including an exception from a signal handler, the backend is reset.
 """
 
 from __future__ import annotations
@@ -14,7 +10,7 @@ from __future__ import annotations
 import weakref
 from typing import TYPE_CHECKING, Any, Protocol
 
-from samyama._client.parameters import refuse_driver_values
+from samyama._client.parameters import reject_driver_values
 from samyama._client.results import Result
 
 if TYPE_CHECKING:
@@ -24,7 +20,7 @@ __all__ = ["Conversation", "Backend"]
 
 
 class Backend(Protocol):
-    """Runs statements: a session of the engine in this process, or a connection to a server."""
+    """Runs statements: ``_core.Session`` in this process, or ``BoltBackend`` on a server."""
 
     def begin(self, options: dict[str, Any] | None) -> None: ...
     def run(
@@ -50,8 +46,7 @@ class Conversation:
     def __init__(self, backend: Backend, fetch_rows: int | None) -> None:
         self._backend = backend
         self._fetch_rows = fetch_rows
-        #: Results for which the engine may still hold rows. Weak references: nobody can read the
-        #: rows of a result that no caller holds.
+        #: Results that may have unfetched rows. Weak, because an unreferenced result needs no buffering.
         self._results: set[weakref.ref[Result]] = set()
         self.transaction: object | None = None
 
@@ -62,7 +57,7 @@ class Conversation:
         return [result for result in held if result is not None and result._is_streaming]
 
     def begin(self, options: dict[str, Any]) -> None:
-        self._make_room()
+        self._buffer_open_results()
         try:
             self._backend.begin(options)
         except BaseException:
@@ -77,16 +72,15 @@ class Conversation:
         transaction.
         """
         if options is not None:
-            self._make_room()
+            self._buffer_open_results()
         try:
-            refuse_driver_values(parameters)
+            reject_driver_values(parameters)
             keys, qid = self._backend.run(query, parameters, options)
         except BaseException:
             self._fail()
             raise
         result = Result(self, query, keys, qid, self._fetch_rows)
-        # The engine executes a statement at its first pull. With the pull here, a write is done
-        # when `run` returns, and errors are raised by `run`.
+        # A statement executes at its first pull. Pull now, so that `run` commits or raises.
         result._fetch(self._fetch_rows)
         if result._is_streaming:
             self._results.add(weakref.ref(result, self._results.discard))
@@ -102,7 +96,7 @@ class Conversation:
             raise
 
     def abandon(self, qid: int) -> None:
-        """Tell the engine that nobody will read the remaining rows of a result. Never waits."""
+        """Cancel a result's unread rows without blocking."""
         self._backend.abandon(qid)
 
     def commit(self) -> str:
@@ -117,7 +111,7 @@ class Conversation:
             raise
 
     def rollback(self) -> None:
-        """Undo the transaction, if it is still open."""
+        """Roll back the transaction, if it is still open."""
         if self.transaction is None:
             return
         self.transaction = None
@@ -129,7 +123,7 @@ class Conversation:
             self._backend.rollback()
 
     def interrupt(self) -> None:
-        """Tell the call that runs on another thread to end soon. That call fails, unless it has succeeded already."""
+        """Interrupt the call that is running on another thread. It fails unless it has already succeeded."""
         self._backend.interrupt()
 
     def reset(self) -> None:
@@ -143,23 +137,19 @@ class Conversation:
         self._end_results("the session is closed")
         self._backend.close()
 
-    def _make_room(self) -> None:
+    def _buffer_open_results(self) -> None:
         """Fetch the remaining rows of earlier results: the engine serves only one auto-commit result at a time."""
         if self.transaction is not None:
             raise RuntimeError("a transaction is open in this session: end it first")
         for result in self._streaming():
             result._buffer_all()
 
-    def _end_results(self, why: str) -> None:
+    def _end_results(self, reason: str) -> None:
         for result in self._streaming():
-            result._end(why)
+            result._end(reason)
 
     def _fail(self) -> None:
-        """End all results and reset the engine, which refuses every call after a failure until it is reset.
-
-        After an exception of a signal handler the reset also reads the answer that is still on its
-        way.
-        """
+        """Close all results and reset the backend, which also drains any reply still in flight."""
         self.transaction = None
-        self._end_results("a statement of the session has failed since")
+        self._end_results("a later statement in the session has failed")
         self._backend.reset()

@@ -1,4 +1,4 @@
-"""The embedded database: the engine inside this process, without sockets. Names are those of Neo4j's driver.
+"""The embedded database: the engine in this process, without sockets.
 
 >>> import samyama
 >>> with samyama.open() as db:
@@ -42,18 +42,16 @@ def open(
     """Open a database in this process.
 
     Args:
-        path: The directory that holds the database; it is created if it is missing. None keeps the database
-            in memory, and its content is lost when it is closed.
-        settings: Settings that differ from the defaults. The sections ``node`` and ``listen`` and the key
-            ``log.level`` are ignored.
-        log_level: How much the engine logs to stderr. The first database of a process that is opened with a
-            level other than ``off`` decides for all databases of the process.
+        path: The data directory, created if missing. None opens an in-memory database.
+        settings: Overrides of the default settings. ``node``, ``listen`` and ``log.level`` are ignored.
+        log_level: The level of the engine's log on stderr. It is process-wide: the first level other than
+            ``off`` wins.
 
     Returns:
         The open database. Close it, or use it as a context manager.
 
     Raises:
-        OSError: The directory is in use, or its files are damaged. The message says which and where.
+        OSError: The directory is in use or corrupt.
 
     Examples:
         >>> with samyama.open() as db:
@@ -64,12 +62,12 @@ def open(
 
 
 class Database(BaseDatabase):
-    """An embedded database, which several threads may use at once. As a context manager, it closes itself.
+    """An embedded database. Its query methods are those of :class:`BaseDatabase`.
 
     Args:
         path: The directory of the database, or None for a database in memory.
-        settings: Settings that differ from the defaults, as in :func:`samyama.open`.
-        log_level: How much the engine logs to stderr.
+        settings: Overrides of the default settings, as in :func:`samyama.open`.
+        log_level: The level of the engine's log on stderr.
 
     Raises:
         OSError: The directory is in use, or cannot be read.
@@ -110,7 +108,7 @@ class Database(BaseDatabase):
             log=Log(level=log_level, format=base.log.format),
         )
         settings = with_absolute_paths(settings)
-        # The engine would import these itself, but the program cannot exit while Python code runs below the engine.
+        # Import eagerly: the interpreter cannot exit while the engine is importing Python modules.
         host.library()
         self._thread_state = ThreadState()
         self._registered: WeakSet[InProcess] = WeakSet()
@@ -124,7 +122,7 @@ class Database(BaseDatabase):
             raise
 
     def close(self) -> None:
-        """Stop the engine. Sessions that are still open end with an error. Closing twice is allowed.
+        """Stop the engine. Open sessions fail afterwards. Closing is idempotent.
 
         A statement that another thread is running raises RuntimeError. If it is a write, it may have been committed.
         """
@@ -154,7 +152,7 @@ class Database(BaseDatabase):
             description: The text that SHOW PROCEDURES shows.
 
         Raises:
-            ValueError: The signature, the rows or the body is wrong. The message says where.
+            ValueError: The signature, the rows or the body is invalid.
 
         Examples:
             >>> with samyama.open() as db:
@@ -180,7 +178,7 @@ class Database(BaseDatabase):
 
         Raises:
             TypeError: It has no such decorator.
-            ValueError: Its name has no namespace, or is that of something built in.
+            ValueError: Its name has no namespace, or conflicts with a built-in.
 
         Examples:
             >>> @samyama.function("math.double")
@@ -205,20 +203,15 @@ class Database(BaseDatabase):
         return self._node.session()
 
 
-#: Peer address of all other members in `open_lost_member`. Nothing listens there, so no running
-#: member is contacted.
+#: Nothing listens here, so `open_lost_member` never contacts a running member.
 _NOWHERE = "127.0.0.1:1"
 _MEMBERS_MAX = 100
 
 
 def open_lost_member(path: str | Path) -> Database:
-    """Open the data directory of one member of a cluster whose majority is lost.
+    """Open one member's data directory read-only, after its cluster has lost quorum.
 
-    The database can only be read. The member cannot learn from the others what was committed last,
-    so all reads are ``stale`` and may lack the newest acknowledged writes. It never contacts the
-    other members, even if some still run.
-
-    Raises: OSError: for the same reasons as :func:`open`.
+    Reads are ``stale`` and may miss the latest acknowledged writes. Other members are never contacted.
     """
     dial = {str(id): _NOWHERE for id in range(1, _MEMBERS_MAX)}
     settings = Settings(reads=Reads(level="stale"), cluster=Cluster(dial=dial))

@@ -6,7 +6,7 @@ import sys
 from collections.abc import Collection, Mapping
 from typing import Any
 
-__all__ = ["merge_parameters", "refuse_driver_values"]
+__all__ = ["merge_parameters", "reject_driver_values"]
 
 _SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 
@@ -23,13 +23,13 @@ def merge_parameters(
         if name.endswith("_"):
             raise TypeError(
                 f"this method has no option `{name}`; see the options of execute_query and session."
-                " A parameter whose name ends in _ goes into the mapping of parameters"
+                " Pass a parameter whose name ends in _ in the parameter mapping"
             )
     return {**(parameters or {}), **named}
 
 
-def refuse_driver_values(parameters: Mapping[str, Any]) -> None:
-    """Refuse the durations and points of Neo4j's driver. They are tuples, so the engine would take them for lists.
+def reject_driver_values(parameters: Mapping[str, Any]) -> None:
+    """Reject the Neo4j driver's durations and points: they are tuples, and would be treated as lists.
 
     Raises:
         TypeError: The parameters contain such a value, at any depth.
@@ -37,7 +37,7 @@ def refuse_driver_values(parameters: Mapping[str, Any]) -> None:
     if "neo4j" not in sys.modules:
         return
     pending: list[Collection[Any]] = [parameters.values()]
-    # A list may contain itself. The engine reports that, so this search only has to end.
+    # Guard against cyclic lists, which the engine rejects later.
     seen: set[int] = set()
     while pending:
         values = pending.pop()
@@ -47,11 +47,11 @@ def refuse_driver_values(parameters: Mapping[str, Any]) -> None:
             if isinstance(value, (dict, list, tuple)) and id(value) not in seen:
                 seen.add(id(value))
                 if isinstance(value, tuple) and type(value) is not tuple:
-                    _refuse_driver_value(value)
+                    _reject_driver_value(value)
                 pending.append(value.values() if isinstance(value, dict) else value)
 
 
-def _refuse_driver_value(value: object) -> None:
+def _reject_driver_value(value: object) -> None:
     from neo4j.spatial import Point
     from neo4j.time import Duration
 

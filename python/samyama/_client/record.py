@@ -72,18 +72,18 @@ class Record:
         return f"<Record {' '.join(f'{key}={self._values[i]!r}' for key, i in self._keys.items())}>"
 
     def keys(self) -> list[str]:
-        """Return the names of the columns, in order."""
+        """Return the column names, in order."""
         return list(self._keys)
 
     def values(self, *keys: int | str) -> list[Any]:
         """Return all values, or only those of the given keys.
 
         Args:
-            *keys: Names of columns, or their positions from 0. The default is all columns.
+            *keys: Column names or zero-based indexes. The default is all columns.
 
         Raises:
-            KeyError: No column has such a name.
-            IndexError: No column has such a position.
+            KeyError: A column name is unknown.
+            IndexError: A column index is out of range.
         """
         return [self[key] for key in keys] if keys else list(self._values)
 
@@ -91,11 +91,11 @@ class Record:
         """Return pairs of name and value: all, or only those of the given keys.
 
         Args:
-            *keys: Names of columns, or their positions from 0. The default is all columns.
+            *keys: Column names or zero-based indexes. The default is all columns.
 
         Raises:
-            KeyError: No column has such a name.
-            IndexError: No column has such a position.
+            KeyError: A column name is unknown.
+            IndexError: A column index is out of range.
         """
         names = list(self._keys)
         chosen = [self.index(key) for key in keys] if keys else range(len(names))
@@ -105,11 +105,11 @@ class Record:
         """Return the position of a key.
 
         Args:
-            key: The name of a column, or its position from 0.
+            key: A column name or zero-based index.
 
         Raises:
-            KeyError: No column has such a name.
-            IndexError: No column has such a position.
+            KeyError: A column name is unknown.
+            IndexError: A column index is out of range.
         """
         if isinstance(key, str):
             return self._keys[key]
@@ -128,7 +128,7 @@ class Record:
         """Return the value of a key, by default the first one; ``default`` if there is no such key.
 
         Args:
-            key: The name of a column, or its position from 0.
+            key: A column name or zero-based index.
             default: The value to use if the column does not exist.
         """
         try:
@@ -140,11 +140,11 @@ class Record:
         """Return plain Python values by name: a node becomes its properties, a relationship ``(start, type, end)``.
 
         Args:
-            *keys: Names of columns, or their positions from 0. The default is all columns.
+            *keys: Column names or zero-based indexes. The default is all columns.
 
         Raises:
-            KeyError: No column has such a name.
-            IndexError: No column has such a position.
+            KeyError: A column name is unknown.
+            IndexError: A column index is out of range.
 
         Examples:
             >>> db.execute("CREATE (p:Person {name: 'Ada'}) RETURN p").single(strict=True).data()

@@ -1,4 +1,4 @@
-"""Results of the embedded API: their records are fetched in batches. Names are those of Neo4j's driver."""
+"""Query results, fetched in batches. Names follow Neo4j's driver."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ __all__ = ["EagerResult", "Result"]
 
 T = TypeVar("T")
 
-#: Rows that are fetched at a time, as in Neo4j's driver.
+#: The default fetch size, as in Neo4j's driver.
 FETCH_ROWS = 1_000
 #: The same for Arrow, whose rows need less memory.
 ARROW_FETCH_ROWS = 8_192
@@ -100,13 +100,13 @@ class Result:
         self._table: pyarrow.Table | None = None
 
     def __del__(self) -> None:
-        """Tell the engine to stop computing rows that nobody will read, for example after ``break`` in a loop."""
+        """Cancel the unread rows, for example after ``break`` in a loop."""
         # Ctrl-C may have interrupted `__init__`.
         if hasattr(self, "_closed") and self._is_streaming:
             self._conversation.abandon(self._qid)
 
     def __iter__(self) -> Iterator[Record]:
-        # A generator would end after an error, and a part of the rows would pass for all.
+        # A generator would simply end after an error, making a partial result look complete.
         return self
 
     def __next__(self) -> Record:
@@ -115,7 +115,7 @@ class Result:
         return Record(self._keys, self._rows.popleft())
 
     def keys(self) -> list[str]:
-        """Return the names of the columns."""
+        """Return the column names."""
         return list(self._keys)
 
     def closed(self) -> bool:
@@ -135,12 +135,12 @@ class Result:
         """Return the next ``n`` rows, or fewer if fewer remain.
 
         Args:
-            n: The largest number of rows to return.
+            n: The maximum number of rows to return.
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
         """
-        # No row is taken before all are there, so an error loses none.
+        # Buffer first, so that an error loses no rows.
         self._buffer(n)
         return [Record(self._keys, self._rows.popleft()) for _ in range(min(n, len(self._rows)))]
 
@@ -187,7 +187,7 @@ class Result:
         """Return one column of all remaining rows: that of ``key``, by default the first.
 
         Args:
-            key: The name of a column, or its position from 0.
+            key: A column name or zero-based index.
             default: The value to use if the column does not exist.
 
         Raises:
@@ -203,11 +203,11 @@ class Result:
         """Return the values of all remaining rows, one list per row.
 
         Args:
-            *keys: Names of columns, or their positions from 0. The default is all columns.
+            *keys: Column names or zero-based indexes. The default is all columns.
 
         Raises:
-            KeyError: No column has such a name.
-            IndexError: No column has such a position.
+            KeyError: A column name is unknown.
+            IndexError: A column index is out of range.
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
 
         Examples:
@@ -220,11 +220,11 @@ class Result:
         """Return all remaining rows as plain Python values; see :meth:`Record.data`.
 
         Args:
-            *keys: Names of columns, or their positions from 0. The default is all columns.
+            *keys: Column names or zero-based indexes. The default is all columns.
 
         Raises:
-            KeyError: No column has such a name.
-            IndexError: No column has such a position.
+            KeyError: A column name is unknown.
+            IndexError: A column index is out of range.
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
 
         Examples:
@@ -234,7 +234,7 @@ class Result:
         return self._convert_all(lambda records: [record.data(*keys) for record in records])
 
     def to_eager_result(self) -> EagerResult:
-        """Return all remaining rows, the summary and the names of the columns.
+        """Return all remaining rows, the summary and the column names.
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
@@ -305,8 +305,7 @@ class Result:
         """Return all remaining rows as an Arrow table; needs ``pip install 'samyama-db[arrow]'``.
 
         Args:
-            column_types: The types of some columns, such as ``{"price": "FLOAT", "tags": "LIST<STRING>"}``. The types
-                of the others follow from their values.
+            column_types: Explicit types, such as ``{"price": "FLOAT", "tags": "LIST<STRING>"}``. Others are inferred.
 
         Returns:
             A table of the shape (rows, columns).
@@ -330,14 +329,14 @@ class Result:
     ) -> pyarrow.RecordBatchReader:
         """Return the remaining rows as Arrow batches, which are computed as they are read.
 
-        The types of the columns follow from the first batch, about 2 MB of rows. A later value that does not fit makes
-        the reader raise TypeError, so declare the type of a column that may begin with nulls or integers only.
+        Types are inferred from the first batch (about 2 MB), and a later mismatch raises TypeError. Declare the
+        type of any column that may start with only nulls or integers.
 
         Args:
             column_types: As for :meth:`to_arrow`.
 
         Returns:
-            The reader. It takes the place of this result.
+            The reader, which consumes this result.
 
         Raises:
             ResultError: The result was consumed, or its transaction ended before the rows were fetched.
@@ -390,7 +389,7 @@ class Result:
         return render_table(self.keys(), [list(row) for row in ahead[:ROWS_SHOWN_MAX]], more=more)
 
     def _repr_mimebundle_(self, **_: object) -> dict[str, Any]:
-        """Draw the nodes of the next rows in a notebook, if there are any. The table stays as its plain form."""
+        """Draw the next rows' nodes in a notebook, with the table as a fallback."""
         from samyama._client.convert.notebook import graph_bundle
 
         self._has_row()
@@ -411,7 +410,7 @@ class Result:
             self._fetch(None if n is None else self._fetch_rows)
 
     def _convert_all(self, convert: Callable[[list[Record]], T]) -> T:
-        """Convert the remaining rows. If that fails, they stay, so that a second attempt does not get only a part."""
+        """Convert the remaining rows. On failure they stay buffered, so that a retry sees all of them."""
         self._buffer(None)
         converted = convert([Record(self._keys, row) for row in self._rows])
         self._rows.clear()
@@ -429,14 +428,14 @@ class Result:
                     yield encoder.encode(False)
             yield encoder.encode(True)
         except BaseException:
-            # The rows in the encoder are lost, so the rest must not pass for all.
+            # The encoder's rows are lost, so the remainder must not look like a complete result.
             self._mark_consumed()
             raise
 
     def _move_rows(self, encoder: ArrowEncoder, n: int | None) -> bool:
         """Give the fetched rows and up to ``n`` more to an encoder. Return False at the end."""
         self._require_unconsumed()
-        # Rows wait here at the beginning, and after the session has run another statement.
+        # Rows are buffered after the first fetch, and after the session runs another statement.
         encoder.add(list(self._rows))
         self._rows.clear()
         if self._summary is not None:
@@ -446,7 +445,7 @@ class Result:
         return True
 
     def _take_rows(self, n: int) -> list[tuple[Any, ...]]:
-        """Return the fetched rows as plain tuples, or else up to ``n`` new ones. None are left if the list is empty."""
+        """Return the buffered rows as tuples, or fetch up to ``n``. An empty list marks the end."""
         self._fetch_rows = n
         self._buffer(1)
         rows = list(self._rows)
@@ -494,12 +493,12 @@ class Result:
         else:
             self._fetch(None)
 
-    def _discard(self, why: str) -> None:
-        """Make the engine drop the rows that are not fetched yet. ``why`` is told to whoever asks for them."""
+    def _discard(self, reason: str) -> None:
+        """Discard the unfetched rows. Reading them later fails with ``reason``."""
         self._conversation.pull(self._qid, None, True, None)
-        self._closed = why
+        self._closed = reason
 
-    def _end(self, why: str) -> None:
-        """Mark the result as ended without asking the engine. ``why`` is told to whoever asks for more rows."""
+    def _end(self, reason: str) -> None:
+        """Close the result locally. Reading more rows fails with ``reason``."""
         if self._is_streaming:
-            self._closed = why
+            self._closed = reason

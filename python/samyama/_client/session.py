@@ -1,4 +1,4 @@
-"""Sessions and transactions, and the retries after a conflict. Names are those of Neo4j's driver."""
+"""Sessions and transactions. Names follow Neo4j's driver."""
 
 from __future__ import annotations
 
@@ -24,10 +24,9 @@ class Query:
 
     Args:
         text: The query.
-        metadata: Shown by SHOW TRANSACTIONS. Keys that begin with ``samyama.`` are instructions to the
-            engine.
-        timeout: Seconds after which the engine ends the transaction. It cannot be longer than
-            ``limits.query_timeout_ms``, which also applies with None and 0.
+        metadata: Shown by SHOW TRANSACTIONS. Keys that begin with ``samyama.`` are engine options.
+        timeout: The transaction timeout in seconds. ``limits.query_timeout_ms`` is the maximum, and the
+            default for None and 0.
 
     Examples:
         >>> db.execute(samyama.Query("RETURN $x", metadata={"app": "shop"}, timeout=30.0), x=1).value()
@@ -46,7 +45,7 @@ class Query:
 
 
 class Session:
-    """Runs one statement or transaction at a time. Made by :meth:`Database.session`.
+    """Runs one statement or transaction at a time. Created by :meth:`BaseDatabase.session`.
 
     Examples:
         >>> session = db.session()
@@ -66,9 +65,9 @@ class Session:
         fetch_size: int = FETCH_ROWS,
     ) -> None:
         if default_access_mode not in ("READ", "WRITE"):
-            raise ValueError(f"default_access_mode is READ or WRITE, not {default_access_mode!r}")
+            raise ValueError(f"default_access_mode must be READ or WRITE, got {default_access_mode!r}")
         if fetch_size < 1 and fetch_size != -1:
-            raise ValueError(f"fetch_size is at least 1, or -1 for all rows, not {fetch_size}")
+            raise ValueError(f"fetch_size must be at least 1, or -1 for all rows, got {fetch_size}")
         self._conversation = Conversation(backend, None if fetch_size == -1 else fetch_size)
         self._read_only = default_access_mode == "READ"
         self._retry = retry
@@ -82,7 +81,7 @@ class Session:
         self.close()
 
     def close(self) -> None:
-        """Roll back the open transaction, if any. Rows that have not been fetched are lost."""
+        """Roll back the open transaction, if any. Unfetched rows are discarded."""
         self._conversation.close()
 
     def run(
@@ -91,15 +90,15 @@ class Session:
         """Run an auto-commit statement. A write is committed when this returns.
 
         Args:
-            query: The Cypher statement, as text or as a :class:`Query` with options.
+            query: The Cypher statement, as a string or a :class:`Query` with options.
             parameters: Its parameters. Those whose names end in ``_`` must be passed here.
-            **named: Parameters by name, which take precedence.
+            **named: Keyword parameters, which take precedence.
 
         Returns:
             The result, whose rows are fetched as they are read.
 
         Raises:
-            QueryError: The statement does not compile, or fails while it runs.
+            QueryError: The statement fails to compile or run.
             ConstraintError: The statement would violate a constraint.
             TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
             RuntimeError: A transaction is open in this session.
@@ -113,11 +112,11 @@ class Session:
     def begin_transaction(
         self, metadata: Mapping[str, Any] | None = None, timeout: float | None = None
     ) -> Transaction:
-        """Begin a transaction of several statements.
+        """Begin an explicit transaction.
 
         Args:
             metadata: Shown by SHOW TRANSACTIONS, as in :class:`Query`.
-            timeout: Seconds after which the engine ends the transaction, as in :class:`Query`.
+            timeout: The transaction timeout in seconds, as in :class:`Query`.
 
         Returns:
             The transaction. As a context manager it commits, or rolls back on an exception.
@@ -137,20 +136,20 @@ class Session:
     def execute_read(
         self, work: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
     ) -> T:
-        """Run ``work`` in a transaction that may only read.
+        """Run ``work`` in a read-only transaction.
 
         Args:
             work: A function that takes the transaction. It may be called more than once.
-            *args: Further positional arguments of ``work``.
+            *args: Additional positional arguments of ``work``.
             **kwargs: Keyword arguments of ``work``.
 
         Returns:
             The value that ``work`` returns.
 
         Raises:
-            TransientError: The transaction still fails after 30 seconds of retries.
+            TransientError: The transaction still fails when retries time out (by default after 30 seconds).
             RuntimeError: A transaction is open in this session.
-            ClientError: A statement is wrong, or tries to write.
+            ClientError: A statement is invalid, or tries to write.
 
         Examples:
             >>> with db.session() as session:
@@ -162,20 +161,20 @@ class Session:
     def execute_write(
         self, work: Callable[Concatenate[Transaction, P], T], *args: P.args, **kwargs: P.kwargs
     ) -> T:
-        """Run ``work`` in a transaction and commit it. On a conflict, run ``work`` again from the start.
+        """Run ``work`` in a transaction and commit it, retrying on transient errors.
 
         Args:
             work: A function that takes the transaction. It may be called more than once.
-            *args: Further positional arguments of ``work``.
+            *args: Additional positional arguments of ``work``.
             **kwargs: Keyword arguments of ``work``.
 
         Returns:
             The value that ``work`` returns.
 
         Raises:
-            TransientError: The transaction still fails after 30 seconds of retries.
+            TransientError: The transaction still fails when retries time out (by default after 30 seconds).
             RuntimeError: A transaction is open in this session.
-            ClientError: A statement is wrong, or violates a constraint.
+            ClientError: A statement is invalid, or violates a constraint.
 
         Examples:
             >>> def count_up(tx, name):
@@ -210,7 +209,7 @@ class Session:
         return self._conversation.transaction is not None
 
     def _interrupt(self) -> None:
-        """Tell the call that runs on another thread to end soon."""
+        """Interrupt the call that is running on another thread."""
         self._conversation.interrupt()
 
     def _reset(self) -> None:
@@ -234,7 +233,7 @@ class Session:
 class Transaction:
     """An open transaction. ``with`` commits it at the end, or rolls it back if an exception is raised.
 
-    :meth:`Database.begin` and :meth:`Session.begin_transaction` make transactions.
+    Created by :meth:`BaseDatabase.begin` and :meth:`Session.begin_transaction`.
 
     Examples:
         >>> tx = db.begin()
@@ -247,7 +246,7 @@ class Transaction:
 
     def __init__(self, conversation: Conversation) -> None:
         self._conversation = conversation
-        #: After this transaction has failed, the session can begin another one, which this object must not touch.
+        #: Distinguishes this transaction from later ones in the same session.
         self._identity = conversation.transaction
         self._ended = False
 
@@ -275,16 +274,16 @@ class Transaction:
         Args:
             query: The Cypher statement.
             parameters: Its parameters. Those whose names end in ``_`` must be passed here.
-            **named: Parameters by name, which take precedence.
+            **named: Keyword parameters, which take precedence.
 
         Returns:
             The result, whose rows are fetched as they are read.
 
         Raises:
-            QueryError: The statement does not compile, or fails while it runs.
+            QueryError: The statement fails to compile or run.
             ConstraintError: The statement would violate a constraint.
             TypeError: A parameter has an unsupported type, or an unknown keyword ends in ``_``.
-            TransientError: The transaction conflicts with another one. Run it again from the start.
+            TransientError: The transaction conflicts with another one. Retry it.
             RuntimeError: The transaction has ended or failed.
         """
         self._require_open()
@@ -295,13 +294,13 @@ class Transaction:
         return self._ended or self._conversation.transaction is not self._identity
 
     def commit(self) -> str:
-        """Commit the transaction. Rows that have not been fetched are lost.
+        """Commit the transaction. Unfetched rows are discarded.
 
         Returns:
             The bookmark, which identifies the state of the database after the commit.
 
         Raises:
-            TransientError: The transaction conflicts with another one. Run it again from the start.
+            TransientError: The transaction conflicts with another one. Retry it.
             RuntimeError: The transaction has ended or failed.
 
         Examples:
@@ -316,7 +315,7 @@ class Transaction:
         return self._conversation.commit()
 
     def rollback(self) -> None:
-        """Undo all changes. Does nothing if the transaction has failed, because it is rolled back already.
+        """Roll back the transaction. Does nothing if it has already ended or failed.
 
         Examples:
             >>> tx = db.begin()
@@ -344,5 +343,5 @@ class Transaction:
 def access_mode_of(routing: str) -> AccessMode:
     """Return the access mode for the option ``routing_`` of ``execute_query``."""
     if routing not in ("r", "w"):
-        raise ValueError(f"routing_ is 'r' or 'w', not {routing!r}")
+        raise ValueError(f"routing_ must be 'r' or 'w', got {routing!r}")
     return "READ" if routing == "r" else "WRITE"

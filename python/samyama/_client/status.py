@@ -16,14 +16,14 @@ __all__ = [
     "NodeStatus",
 ]
 
-#: The database of clients that name none. It may be stopped or dropped like any other.
+#: The initial home database. It can be stopped or dropped like any other.
 DEFAULT_DATABASE = "neo4j"
-#: The database with the users and the list of databases. Its members are the members of the cluster.
+#: Stores users and the database catalog. Its Raft members are the cluster's members.
 SYSTEM_DATABASE = "system"
 
 
 class Follower(msgspec.Struct, frozen=True, kw_only=True):
-    """A member as the answering node sees it. Only the leader knows how far members lag behind."""
+    """A member as seen by the responding node. Only the leader knows the replication lag."""
 
     id: int
     bolt: str = ""
@@ -49,7 +49,7 @@ class _ReplicaStatus(msgspec.Struct, frozen=True, kw_only=True):
     committed_index: int = 0
     applied_index: int = 0
     snapshot_index: int = 0
-    #: Entries up to this index are no longer in the log, because a snapshot holds their effects.
+    #: The log is compacted up to this index.
     purged_index: int = 0
     #: These four describe the graph at ``applied_index``.
     transaction_number: int = 0
@@ -59,7 +59,7 @@ class _ReplicaStatus(msgspec.Struct, frozen=True, kw_only=True):
     #: Milliseconds since a majority last acknowledged the leader; None if the node does not lead.
     quorum_acked_ms_ago: int | None = None
     members: list[Follower] = []
-    #: The change of members that is going on, if any.
+    #: The membership change in progress, if any.
     change: str | None = None
 
 
@@ -71,54 +71,54 @@ class DatabaseStatus(_ReplicaStatus, frozen=True, kw_only=True):
     """One database on one node."""
 
     name: str
-    #: The Raft group that keeps the database.
+    #: The id of the database's Raft group.
     group: int
 
 
 class ListedDatabase(msgspec.Struct, frozen=True, kw_only=True):
-    """A database of the cluster as one node knows it: where it should be, and what that node has of it."""
+    """A database's intended placement, and the state of its replica on the responding node."""
 
     name: str
     group: int
     is_stopped: bool
-    #: The nodes that should vote, and those that should have a copy without a vote.
+    #: The intended voters and read replicas.
     primaries: list[int]
     secondaries: list[int]
-    #: The node to which leadership returns by itself, if there is one.
+    #: The node to which leadership returns automatically.
     preferred_leader: int | None = None
-    #: ``starting``, ``online``, ``stopped`` or ``quarantined``; None if the node has no copy.
+    #: ``starting``, ``online``, ``stopped`` or ``quarantined``; None if the node has no replica.
     state: str | None
-    #: Why the copy is quarantined.
+    #: Why the replica is quarantined.
     quarantined: str | None = None
-    #: Whether the copy is open and has not received anything yet.
+    #: Whether the replica is open and has not received anything yet.
     is_empty: bool = False
 
 
 class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
-    """The answer of ``/status``. Role, term, members, indexes and graph are those of ``system``."""
+    """The response of ``/status``. The inherited replica fields describe ``system``."""
 
     id: int
     cluster_id: str = ""
-    #: Why the node accepts no writes at present, for example a full disk. It still serves reads.
+    #: Why the node currently rejects writes, such as a full disk. It still serves reads.
     shortage: str | None = None
-    #: Whether the node is so near its limit of memory that it refuses writes that make a graph grow.
+    #: Whether the node is so close to its memory limit that it rejects writes that add data.
     memory_is_full: bool = False
-    #: How long the node's log has been waiting for its oldest unfinished sync, in milliseconds; 0 if there is none.
+    #: The age of the oldest pending log sync, or 0.
     sync_pending_ms: int = 0
     #: Why the node has failed and must be stopped.
     fatal: str | None = None
-    #: Why the node's copy of ``system`` is quarantined.
+    #: Why the node's replica of ``system`` is quarantined.
     quarantined: str | None = None
     draining: bool = False
     #: The databases besides ``system`` that the node serves.
     databases: list[DatabaseStatus] = []
-    #: All databases of the cluster besides ``system`` and composite ones, also those that the node does not have.
+    #: All databases except ``system`` and composite ones, whether or not this node hosts them.
     listed: list[ListedDatabase] = []
-    #: True until ``listed`` has been computed for the present members.
+    #: True until ``listed`` reflects the current membership.
     is_placement_pending: bool = False
     #: ``member``, ``waiting`` (to be added) or ``removed``.
     membership_state: str = "member"
-    #: The addresses at which the node is reached as a member.
+    #: The node's advertised addresses.
     bolt: str = ""
     peer: str = ""
     http: str = ""
@@ -130,7 +130,7 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
 
     @property
     def system(self) -> DatabaseStatus:
-        """The node's copy of ``system``, in the form that the other databases have."""
+        """The node's replica of ``system``, in the form that the other databases have."""
         return DatabaseStatus(name=SYSTEM_DATABASE, group=0, **_replica_fields(self))
 
     def about(self, database: str) -> NodeStatus:
@@ -140,10 +140,10 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
         """
         if database == SYSTEM_DATABASE:
             return self
-        served = (one for one in self.databases if one.name == database)
+        served = (entry for entry in self.databases if entry.name == database)
         fields = _replica_fields(next(served, _ReplicaStatus(role="none")))
-        why = next((one.quarantined for one in self.listed if one.name == database), None)
-        return msgspec.structs.replace(self, quarantined=why, **fields)
+        reason = next((entry.quarantined for entry in self.listed if entry.name == database), None)
+        return msgspec.structs.replace(self, quarantined=reason, **fields)
 
     @property
     def own_member(self) -> Follower | None:
@@ -152,7 +152,7 @@ class NodeStatus(_ReplicaStatus, frozen=True, kw_only=True):
 
 
 class Fingerprints(msgspec.Struct, frozen=True, kw_only=True):
-    """The answer of ``/fingerprints``: log indexes with the graph's fingerprint after each, for the newest entries."""
+    """The response of ``/fingerprints``: the graph's fingerprint after each recent log index."""
 
     id: int
     entries: list[tuple[int, str]]

@@ -118,7 +118,7 @@ def _as_notification(status: dict[str, Any]) -> dict[str, Any]:
 
 
 class Summary:
-    """What a statement did, and which state of the graph its result was computed on.
+    """A statement's counters, notifications and plan, and the log position that it read or wrote.
 
     Args:
         query: The text of the statement.
@@ -148,7 +148,7 @@ class Summary:
 
     @property
     def query_type(self) -> str:
-        """``r`` for a read, ``w`` for a write, ``rw`` for both, ``s`` for a change of the schema."""
+        """``r`` for a read, ``w`` for a write, ``rw`` for both, ``s`` for a schema change."""
         return str(self.metadata.get("type", ""))
 
     @property
@@ -212,20 +212,20 @@ class Summary:
 
     @property
     def leader(self) -> int | None:
-        """The id of the node that led when the statement was run."""
+        """The id of the leader when the statement ran."""
         return self._outcome.get("_samyama_leader")
 
     @property
     def read_level(self) -> str | None:
-        """What the read promised: ``linearizable``, ``lease``, ``bounded``, ``bookmark`` or ``stale``.
+        """The read's consistency level: ``linearizable``, ``lease``, ``bounded``, ``bookmark`` or ``stale``.
 
-        A read that wanted a lease is ``linearizable`` if the leader had none and asked a majority.
+        A ``lease`` read reports ``linearizable`` if the leader had no lease and fell back to a quorum check.
         """
         return self._outcome.get("_samyama_level")
 
     @property
     def staleness_ms(self) -> int | None:
-        """After a ``bounded`` read: every write that was acknowledged longer ago was seen."""
+        """The staleness bound of a ``bounded`` read: it saw every write acknowledged longer ago than this."""
         return self._outcome.get("_samyama_staleness_ms")
 
     @property

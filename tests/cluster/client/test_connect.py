@@ -8,7 +8,7 @@ import socketserver
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from datetime import date
 from typing import Any
 
@@ -134,7 +134,7 @@ def test_a_write_whose_reply_is_lost_is_applied_once(
     id = request.node.name
     with samyama.connect(proxy.uri) as db:
         proxy.lose = [lost]
-        with pytest.raises(OutcomeUnknown) if is_unknown else suppress():
+        with pytest.raises(OutcomeUnknown) if is_unknown else nullcontext():
             WRITES[write](db, id)
         # The read loses its first reply too.
         proxy.lose.append(PULL)

@@ -59,16 +59,16 @@ def test_a_load_is_what_it_says() -> None:
         options = [
             "--address",
             leader.bolt,
-            "--seconds",
+            "--duration-s",
             "0.2",
-            "--warm-up-seconds",
+            "--warmup-s",
             "0",
             "--connections",
             "2",
         ]
         done = CliRunner().invoke(
             run,
-            ["MATCH (n:U {id: $id}) RETURN n.age", *options, "--parameter", "id=random:100:600"],
+            ["MATCH (n:U {id: $id}) RETURN n.age", *options, "--param", "id=random:100:600"],
         )
         assert done.exit_code == 0, done.output
         assert "operations per second" in done.output
@@ -108,7 +108,7 @@ def test_partitions_give_the_answer_of_the_whole_and_their_growth_is_worked_out(
 def test_a_wrong_load_is_refused_in_words(tmp_path: Path) -> None:
     nobody = ["--address", "127.0.0.1:1", "--seconds", "0.1"]
     assert CliRunner().invoke(run, ["RETURN 1", *nobody]).exit_code == 2
-    done = CliRunner().invoke(run, ["RETURN 1", "--parameter", "id"])
+    done = CliRunner().invoke(run, ["RETURN 1", "--param", "id"])
     assert "NAME=VALUE" in done.output
     floor = sync_floor(tmp_path, 0.05)
     assert 0 < floor.p50_us <= floor.p99_us <= floor.max_us

@@ -10,8 +10,8 @@ import msgspec
 import pytest
 
 from samyama._client.status import Fingerprints, Follower, ListedDatabase, NodeStatus
-from samyama._ops.cluster.diagnosis import diagnose, is_well
-from samyama._ops.cluster.survey import NodeAnswer, Survey
+from samyama._ops.cluster.diagnosis import diagnose, is_healthy
+from samyama._ops.cluster.survey import NodeResponse, Survey
 from samyama._ops.cluster.verification import Verdict, compare
 
 
@@ -37,9 +37,9 @@ def node(id: int, of: int = 3, **other: Any) -> NodeStatus:
 
 
 def survey(*statuses: NodeStatus, silent: tuple[int, ...] = ()) -> Survey:
-    answers = [NodeAnswer(http=f"h{s.id}:7474", id=s.id, status=s) for s in statuses]
-    answers += [NodeAnswer(http=f"h{i}:7474", id=i, status=None, error="refused") for i in silent]
-    return Survey(answers=answers)
+    answers = [NodeResponse(http=f"h{s.id}:7474", id=s.id, status=s) for s in statuses]
+    answers += [NodeResponse(http=f"h{i}:7474", id=i, status=None, error="refused") for i in silent]
+    return Survey(responses=answers)
 
 
 def said(one: Survey) -> list[str]:
@@ -134,7 +134,7 @@ def test_failed_and_stopping_nodes() -> None:
     ]
     stopping = survey(node(1), node(2), node(3, draining=True))
     assert said(stopping) == ["note: node 3 is stopping"]
-    assert is_well(diagnose(stopping))
+    assert is_healthy(diagnose(stopping))
 
 
 def test_different_graphs_at_one_index_come_first() -> None:
@@ -145,7 +145,7 @@ def test_different_graphs_at_one_index_come_first() -> None:
         "critical: nodes 1, 2 have different graphs of system at log index 10",
         "note: the nodes run different versions: 1 on 2, 2 on 1",
     ]
-    assert not is_well(diagnose(found))
+    assert not is_healthy(diagnose(found))
 
 
 def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None:
@@ -161,7 +161,7 @@ def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None
         "critical: nodes 1, 2 have different graphs of neo4j at log index 10",
         "warning: database neo4j: node 3 does not serve it yet",
     ]
-    assert not is_well(diagnose(survey(node(1, of=1, is_placement_pending=True))))
+    assert not is_healthy(diagnose(survey(node(1, of=1, is_placement_pending=True))))
 
 
 def test_nodes_of_two_clusters_are_not_judged_together() -> None:

@@ -1,5 +1,5 @@
-"""``samyama demo``: shows on a real cluster of three processes what the database promises."""
+"""``samyama demo``: demonstrates replication and failover on a local three-node cluster."""
 
-from samyama._cli.demo.story import tell
+from samyama._cli.demo.scenario import run_demo
 
-__all__ = ["tell"]
+__all__ = ["run_demo"]

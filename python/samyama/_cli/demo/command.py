@@ -1,4 +1,4 @@
-"""``samyama demo``: shows on this machine, in less than a minute, what the database promises."""
+"""``samyama demo``."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ __all__ = ["command"]
 
 @click.command()
 def command() -> None:
-    """Start three processes, write, kill the leader, cut a node off, and show that nothing is lost.
+    """Demonstrate failover on a local three-node cluster.
 
-    Removes its processes and files at the end. Needs the neo4j Python driver. Exit code 1: a
-    promise was not kept.
+    Kills the leader and partitions the network, checks that no write is lost, and cleans up. Needs the neo4j
+    Python driver.
 
     \b
     Example: samyama demo
@@ -26,17 +26,16 @@ def command() -> None:
     try:
         import neo4j  # noqa: F401
     except ImportError:
-        echo("samyama demo: it uses the official driver: pip install neo4j", err=True)
-        sys.exit(2)
-    from samyama._cli.demo import tell
-    from samyama._cli.demo.story import Broken
+        raise click.UsageError("this command needs the Neo4j driver: pip install neo4j") from None
+    from samyama._cli.demo import run_demo
+    from samyama._cli.demo.scenario import DemoFailed
     from samyama.testing.node import StartFailed, Timeout
 
     console = Console() if sys.stdout.isatty() else Console(width=110)
     try:
-        tell(console)
-    except (Broken, StartFailed, Timeout, TimeoutError) as error:
-        console.print(f"[bold red]A promise was not kept:[/bold red] {error}", highlight=False)
+        run_demo(console)
+    except (DemoFailed, StartFailed, Timeout, TimeoutError) as error:
+        console.print(f"[bold red]A check failed:[/bold red] {error}", highlight=False)
         sys.exit(1)
     program = sys.argv[0] if Path(sys.argv[0]).name == "samyama" else "samyama"
     console.print(

@@ -20,7 +20,7 @@ class Writers:
     Each write creates one node, under an idempotency key. If a connection breaks during a commit,
     the outcome is unknown: the driver raises ``IncompleteCommit`` and does not retry. The thread
     then sends the write again under the same key. If it was committed the first time, the server
-    repeats its first answer and changes nothing.
+    returns the original result and changes nothing.
     """
 
     def __init__(self, driver: neo4j.Driver, count: int = 4) -> None:
@@ -89,7 +89,7 @@ class Writers:
         goal = len(self.acknowledged) + more
         while len(self.acknowledged) < goal:
             if time.monotonic() > deadline:
-                raise TimeoutError(f"no {more} writes were acknowledged within {timeout_s:g} s")
+                raise TimeoutError(f"fewer than {more} writes were acknowledged within {timeout_s:g} s")
             time.sleep(0.005)
 
     def gap_ms(self, around: float) -> float:

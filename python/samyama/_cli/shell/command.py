@@ -26,10 +26,10 @@ __all__ = ["command"]
 @click.option(
     "--path",
     type=click.Path(file_okay=False),
-    help="Open the directory of an embedded database here, without a server. MEMORY: a new one, kept nowhere.",
+    help="Open this data directory instead of a URI. MEMORY opens an in-memory database.",
 )
 @click.option(
-    "-c", "--command", "commands", multiple=True, help="Run this and end; may be repeated."
+    "-c", "--command", "commands", multiple=True, help="Run these statements and exit. Repeatable."
 )
 @click.option(
     "-f",
@@ -37,26 +37,26 @@ __all__ = ["command"]
     "files",
     multiple=True,
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
-    help="Run the statements of this file and end; may be repeated.",
+    help="Run this file and exit. Repeatable.",
 )
 @click.option(
     "--format",
     "format_",
     type=click.Choice(["table", "plain", "csv", "json"]),
-    help="How rows are printed (default: table on a terminal, else plain).",
+    help="Output format (default: table on a terminal, otherwise plain).",
 )
-@click.option("--database", help="The database to begin with (default: the user's home database).")
+@click.option("--database", help="Database name (default: the home database).")
 @click.option(
     "--param",
     "parameters",
     multiple=True,
     metavar="'NAME => EXPRESSION'",
-    help="Set a parameter; may be repeated.",
+    help="Set a parameter. Repeatable.",
 )
 @click.option(
     "--summary/--no-summary",
     default=None,
-    help="Say after each statement what it did (default: on a terminal).",
+    help="Print a summary after each statement (default: on a terminal).",
 )
 def command(
     uri: str | None,
@@ -68,19 +68,11 @@ def command(
     parameters: tuple[str, ...],
     summary: bool | None,
 ) -> None:
-    """Run Cypher on a server, or on a directory.
+    """Run Cypher interactively or from a script.
 
-    URI is neo4j://HOST:PORT[,HOST:PORT]... for a cluster or bolt://HOST:PORT for one server. For a
-    cluster, the shell connects to the leader, and to another member if that one is lost. The
-    default is SAMYAMA_URI, or else bolt://127.0.0.1:7687. With +s behind the scheme (neo4j+s://)
-    the connection is encrypted and the server's certificate is checked; with +ssc it is not
-    checked. Without -c and -f, statements are read
-    from the terminal or from standard input. They end with a semicolon. Lines that begin with a
-    colon are commands of the shell; :help lists them.
-
-    Exit code 0: everything was done. 1: the input ended inside a transaction, which was rolled
-    back. 3: no server answers. 4: a statement failed, and those after it were not run, or the server
-    refuses the user or the password. 5: a write may or may not have been done.
+    URI is neo4j://HOST:PORT[,HOST:PORT]... for a cluster, or bolt://HOST:PORT for one server. Add +s to the
+    scheme for TLS. Statements end with a semicolon, and :help lists the shell's commands. A script stops at
+    the first error. If it ends inside a transaction, that is rolled back and the exit code is 1.
 
     \b
     Examples:
@@ -89,7 +81,7 @@ def command(
       samyama shell --path ./graph -c 'CREATE (:Person {name: "Ada"})'
     """
     from samyama._cli.shell import Shell, StatementFailed
-    from samyama._cli.shell.commands import Leave
+    from samyama._cli.shell.commands import ExitShell
     from samyama._cli.shell.terminal import run_terminal
 
     connection = _open(uri, path)
@@ -106,11 +98,11 @@ def command(
         pages=is_interactive and on_terminal,
     )
     try:
-        with suppress(Leave):
+        with suppress(ExitShell):
             for parameter in parameters:
                 shell.run_text(f":param {parameter}", "--param")
             if is_interactive:
-                shell.say(f"Connected to {shell.location()}. :help lists commands, :exit leaves.")
+                shell.say(f"Connected to {shell.location()}. :help lists commands, :exit quits.")
                 run_terminal(shell)
                 return
             for text in commands:
@@ -140,10 +132,10 @@ def _open(uri: str | None, path: str | None) -> BaseDatabase:
 
 
 def _checked(path: str) -> str:
-    """Return the path, and say so if a database will be created there. Raises: OSError: it has other files."""
-    names = {one.name for one in Path(path).expanduser().glob("*")} - {"lost+found"}
+    """Return the path, with a notice if a database will be created. Raises: OSError: it has unrelated files."""
+    names = {entry.name for entry in Path(path).expanduser().glob("*")} - {"lost+found"}
     if not names:
         echo(f"samyama shell: {path} has no database; creating a new one.", err=True)
     elif not names & {"IDENTITY", "LOCK"}:
-        raise OSError(f"{path} is no database, and not empty: give a new or an empty directory")
+        raise OSError(f"{path} is not a database and is not empty")
     return path

@@ -21,7 +21,7 @@ from samyama._client.session import Query
 if TYPE_CHECKING:
     from samyama._cli.shell.shell import Shell
 
-__all__ = ["COMMANDS", "CommandError", "Leave", "run_command"]
+__all__ = ["COMMANDS", "CommandError", "ExitShell", "run_command"]
 
 
 _TRANSACTIONS = """CALL samyama.history.range() YIELD latest
@@ -40,11 +40,11 @@ _CHANGES = """CALL samyama.history.changes($number) YIELD event
 
 
 class CommandError(Exception):
-    """A command cannot be carried out; the message says what would be right."""
+    """A shell command was used incorrectly."""
 
 
-class Leave(Exception):
-    """Raised to end the shell, because the user asked for it."""
+class ExitShell(Exception):
+    """The user asked to exit."""
 
 
 class Command(NamedTuple):
@@ -60,14 +60,14 @@ def run_command(shell: Shell, line: str) -> None:
 
     Raises:
         CommandError: there is no such command, or it does not accept the argument.
-        Leave: the user wants to end the shell.
+        ExitShell: the user wants to end the shell.
     """
     name, *rest = line.split(maxsplit=1)
     command = COMMANDS.get(name)
     if command is None:
         near = [known for known in COMMANDS if known.startswith(name)]
         hint = f"; did you mean {near[0]}?" if near else "; :help lists the commands"
-        raise CommandError(f"there is no command {name}{hint}")
+        raise CommandError(f"unknown command {name}{hint}")
     command.run(shell, rest[0].strip() if rest else "")
 
 
@@ -77,7 +77,7 @@ def _help(shell: Shell, _: str) -> None:
         table.add_row(f"{name} {command.usage}".rstrip(), command.help)
     shell.console.print(table)
     shell.say(
-        "Cypher ends with ; and may go over many lines. Ctrl-C ends a statement, Ctrl-D the shell."
+        "Statements end with ; and may span lines. Ctrl-C cancels a statement, and Ctrl-D exits."
         " help, exit and quit need no colon."
     )
 
@@ -86,15 +86,15 @@ def _auto(shell: Shell, text: str) -> None:
     if shell.transaction is not None:
         raise CommandError("a transaction is open; :commit or :rollback ends it")
     if not text:
-        raise CommandError("write :auto and a statement")
+        raise CommandError("usage: :auto STATEMENT")
     shell.print_query(text, shell.parameters)
 
 
 def _begin(shell: Shell, _: str) -> None:
     if shell.transaction is not None:
         raise CommandError("a transaction is open already; :commit or :rollback ends it")
-    if shell.moment is not None:
-        raise CommandError("the past does not change, so it needs no transaction; :at now returns")
+    if shell.as_of is not None:
+        raise CommandError("time-travel queries need no transaction; use :at now first")
     shell.begin()
 
 
@@ -116,7 +116,7 @@ def _isolation(shell: Shell, text: str) -> None:
         raise CommandError("a transaction is open; :commit or :rollback ends it")
     if text not in ("serializable", "snapshot", "default"):
         raise CommandError(
-            "write :isolation serializable, :isolation snapshot or :isolation default"
+            "usage: :isolation serializable|snapshot|default"
         )
     shell.isolation = None if text == "default" else text
 
@@ -134,7 +134,7 @@ def _param(shell: Shell, text: str) -> None:
     name, arrow, expression = text.partition("=>")
     name = name.strip().removeprefix("$").strip("`")
     if not arrow or not name or not expression.strip():
-        raise CommandError("write :param name => expression, or :param {name: expression, ...}")
+        raise CommandError("usage: :param name => expression, or :param {name: expression, ...}")
     shell.parameters[name] = shell.evaluate(expression.strip())
 
 
@@ -143,16 +143,16 @@ def _params(shell: Shell, text: str) -> None:
         shell.parameters.clear()
         return
     if text:
-        raise CommandError("write :params, or :params clear")
+        raise CommandError("usage: :params, or :params clear")
     for name, value in sorted(shell.parameters.items()):
         shell.print_line(f":param {quote_name(name)} => {display(value)}")
 
 
 def _use(shell: Shell, text: str) -> None:
     if shell.transaction is not None:
-        raise CommandError("a transaction is open; it stays with the database that it began on")
+        raise CommandError("a transaction is open; :commit or :rollback before switching databases")
     if not text:
-        raise CommandError("write :use DATABASE")
+        raise CommandError("usage: :use DATABASE")
     shell.use(text.strip("`"))
 
 
@@ -161,23 +161,23 @@ def _at(shell: Shell, text: str) -> None:
         raise CommandError("a transaction is open; :commit or :rollback ends it")
     if not text:
         raise CommandError(
-            "write :at and a transaction, a time such as 2026-12-29T14:02:00Z, or now"
+            "usage: :at TRANSACTION|TIME|now, with a time such as 2026-12-29T14:02:00Z"
         )
-    shell.go_to(None if text == "now" else text)
-    if shell.moment is not None:
+    shell.set_as_of(None if text == "now" else text)
+    if shell.as_of is not None:
         shell.say(f"Statements read the graph as of {text}, and cannot write. :at now returns.")
 
 
 def _changes(shell: Shell, text: str) -> None:
     if text and not (text.isascii() and text.isdigit()):
-        raise CommandError("write :changes, or :changes and the number of a transaction")
+        raise CommandError("usage: :changes [TRANSACTION]")
     shell.print_query(_CHANGES if text else _TRANSACTIONS, {"number": int(text or 0)})
 
 
 def _source(shell: Shell, text: str) -> None:
     words = shlex.split(text)
     if len(words) != 1:
-        raise CommandError("write :source FILE")
+        raise CommandError("usage: :source FILE")
     try:
         source = Path(words[0]).expanduser().read_bytes().decode()
     except (OSError, UnicodeDecodeError) as error:
@@ -187,15 +187,15 @@ def _source(shell: Shell, text: str) -> None:
 
 def _format(shell: Shell, text: str) -> None:
     if text not in FORMATS:
-        raise CommandError(f"write :format {'|'.join(FORMATS)}; it is {shell.format}")
+        raise CommandError(f"usage: :format {'|'.join(FORMATS)} (currently {shell.format})")
     shell.format = text
 
 
 def _history(shell: Shell, text: str) -> None:
     if text not in ("", "clear"):
-        raise CommandError("write :history, or :history clear")
+        raise CommandError("usage: :history, or :history clear")
     if shell.history is None:
-        raise CommandError("there is a history only at a terminal that can edit lines")
+        raise CommandError("history needs a terminal with line editing")
     if text == "clear":
         shell.history.clear()
         return
@@ -213,8 +213,8 @@ def _local_read(client: Client, query: str, database: str | None) -> list[str]:
 def _status(shell: Shell, _: str) -> None:
     shell.print_line(f"connected to {shell.location()}")
     shell.print_line(f"database {shell.database_name()}, parameters {len(shell.parameters)}")
-    if shell.moment is not None:
-        shell.print_line(f"as of {shell.moment}")
+    if shell.as_of is not None:
+        shell.print_line(f"as of {shell.as_of}")
         return
     is_open = shell.transaction is not None
     shell.print_line(f"transaction {'open' if is_open else 'none'}")
@@ -232,17 +232,17 @@ def _schema(shell: Shell, _: str) -> None:
 
 
 def _graph(shell: Shell, _: str) -> None:
-    """Show the last statement that only read in the console.
+    """Open the last read-only statement in the console.
 
-    Others are left out because they may contain passwords, and the browser remembers addresses. So
-    parameters are left out, too.
+    Writes and parameters are omitted: they may contain passwords, which would end up in the browser's
+    history.
     """
     if not isinstance(shell.connection, Client):
-        raise CommandError("only a server has a console; this database is open in the shell itself")
+        raise CommandError("only a server has a console; this database is embedded")
     if shell.transaction is not None:
         raise CommandError("a transaction is open; :commit or :rollback ends it")
     if not shell.last_read:
-        raise CommandError("run a query first; :graph shows the last one that changed nothing")
+        raise CommandError("run a query first; :graph shows the last read-only one")
     place = urlencode({"query": shell.last_read, "database": shell.database_name()})
     [http], server = _local_read(shell.connection, _CONSOLE, "system"), shell.connection._address
     scheme = "http" if server.verify is None else "https"
@@ -254,31 +254,31 @@ def _graph(shell: Shell, _: str) -> None:
 
 
 def _exit(_shell: Shell, _: str) -> None:
-    raise Leave
+    raise ExitShell
 
 
 COMMANDS = {
     ":help": Command(_help, "", "this list"),
     ":auto": Command(
-        _auto, "STATEMENT", "run it in a transaction of its own, as is done outside of :begin"
+        _auto, "STATEMENT", "run an auto-commit statement"
     ),
-    ":begin": Command(_begin, "", "open a transaction; what follows belongs to it"),
+    ":begin": Command(_begin, "", "begin a transaction"),
     ":commit": Command(_commit, "", "commit it"),
-    ":rollback": Command(_rollback, "", "undo it"),
+    ":rollback": Command(_rollback, "", "roll it back"),
     ":isolation": Command(_isolation, "LEVEL", "serializable, snapshot or default, from now on"),
     ":param": Command(_param, "name => expression", "set a parameter, used as $name"),
-    ":params": Command(_params, "[clear]", "list the parameters, or forget them"),
-    ":use": Command(_use, "DATABASE", "go to a database"),
-    ":at": Command(_at, "TRANSACTION|TIME|now", "read the graph as it was then"),
+    ":params": Command(_params, "[clear]", "list the parameters, or clear them"),
+    ":use": Command(_use, "DATABASE", "switch databases"),
+    ":at": Command(_at, "TRANSACTION|TIME|now", "run time-travel queries"),
     ":changes": Command(
-        _changes, "[TRANSACTION]", "the last transactions, or what one has changed"
+        _changes, "[TRANSACTION]", "list recent transactions, or the changes of one"
     ),
     ":source": Command(_source, "FILE", "run the statements in a file"),
-    ":format": Command(_format, "|".join(FORMATS), "how results are printed"),
+    ":format": Command(_format, "|".join(FORMATS), "set the output format"),
     ":schema": Command(_schema, "", "indexes and constraints"),
-    ":graph": Command(_graph, "", "open the last query in the console, which draws its answer"),
-    ":status": Command(_status, "", "what the shell is connected to"),
-    ":history": Command(_history, "[clear]", "list what was typed, or forget it"),
-    ":exit": Command(_exit, "", "leave; so do :quit and Ctrl-D"),
-    ":quit": Command(_exit, "", "the same"),
+    ":graph": Command(_graph, "", "visualize the last query in the console"),
+    ":status": Command(_status, "", "show the connection status"),
+    ":history": Command(_history, "[clear]", "show or clear the input history"),
+    ":exit": Command(_exit, "", "exit the shell"),
+    ":quit": Command(_exit, "", "same as :exit"),
 }

@@ -1,4 +1,4 @@
-"""Shows results that are longer than the screen in a pager, so that the start of a long table stays in reach."""
+"""Shows long results in a pager."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ import subprocess
 from contextlib import suppress
 from typing import IO
 
-__all__ = ["PagerLeft", "Screen"]
+__all__ = ["PagerClosed", "Screen"]
 
 #: The options of ``less``, unless the user has set some: keep colours, do not wrap lines, leave the
 #: text on the screen.
 LESS = "RSX"
 
 
-class PagerLeft(Exception):
+class PagerClosed(Exception):
     """The user has closed the pager, so no more rows are needed."""
 
 
 class Screen(io.TextIOBase):
-    """A file that holds text back until it is known whether it fits on the screen.
+    """Buffers output until it is known whether it fits on the screen.
 
     Text that fits is written to ``out`` at the end. Longer text is sent to the pager as it comes:
     to ``$PAGER``, or else ``less``. If neither exists or ``PAGER`` is empty, everything is written
@@ -41,7 +41,7 @@ class Screen(io.TextIOBase):
         return self._out.isatty()
 
     def write(self, text: str) -> int:
-        """Write text. Raises: PagerLeft: the user has closed the pager."""
+        """Write text. Raises: PagerClosed: the user has closed the pager."""
         if self._pager is None:
             self._held.append(text)
             self._room -= text.count("\n")
@@ -52,7 +52,7 @@ class Screen(io.TextIOBase):
         return len(text)
 
     def finish(self) -> None:
-        """Show what is still held back, and wait until the user closes the pager."""
+        """Flush the buffer, and wait until the user closes the pager."""
         if self._pager is None:
             self._out.write("".join(self._held))
             self._out.flush()
@@ -79,7 +79,7 @@ class Screen(io.TextIOBase):
             self._pager.stdin.write(text)
             self._pager.stdin.flush()
         except BrokenPipeError:
-            raise PagerLeft from None
+            raise PagerClosed from None
 
 
 def _command() -> list[str]:

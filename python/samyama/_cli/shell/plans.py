@@ -14,7 +14,7 @@ __all__ = ["print_plan"]
 
 
 def print_plan(console: Console, plan: dict[str, Any]) -> None:
-    """Print a plan. A profile also has rows, database hits, memory and time, and for a write its way through Raft."""
+    """Print a plan. A profile also has rows, database hits, memory and time, and for a write its Raft timeline."""
     has_run = "dbHits" in plan
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
     table.add_column("operator", no_wrap=True)
@@ -46,13 +46,13 @@ def print_plan(console: Console, plan: dict[str, Any]) -> None:
             else "in chunks of columns"
         )
     if top.get("SpilledBytes"):
-        console.print(f"{top['SpilledBytes']:,} bytes went to disk")
-    stations = top.get("Consensus")
-    if stations:
-        console.print(_way(stations))
+        console.print(f"{top['SpilledBytes']:,} bytes spilled to disk")
+    stages = top.get("Consensus")
+    if stages:
+        console.print(_way(stages))
 
 
-def _way(stations: dict[str, Any]) -> str:
+def _way(stages: dict[str, Any]) -> str:
     """
     >>> _way({"index": 7, "term": 2, "proposed_us": 0, "on_disk_here_us": 310, "on_quorum_us": 420, "applied_us": 460})
     'log entry 7, term 2: proposed 0 us, on disk here 310 us, on a quorum 420 us, applied 460 us'
@@ -63,10 +63,10 @@ def _way(stations: dict[str, Any]) -> str:
         "on_quorum_us": "on a quorum",
         "applied_us": "applied",
     }
-    way = ", ".join(
-        f"{name} {stations[key]:,} us" for key, name in names.items() if key in stations
+    timeline = ", ".join(
+        f"{name} {stages[key]:,} us" for key, name in names.items() if key in stages
     )
-    return f"log entry {stations['index']}, term {stations['term']}: {way}"
+    return f"log entry {stages['index']}, term {stages['term']}: {timeline}"
 
 
 def _walk(operator: dict[str, Any], depth: int) -> Iterator[tuple[int, dict[str, Any]]]:

@@ -141,7 +141,7 @@ def describe(summary: Summary, rows: int | None, elapsed_ms: float) -> str:
     """
     parts = list(_changes(summary.counters))
     if rows is None:
-        parts.append("the last rows were not looked at")
+        parts.append("remaining rows skipped")
     elif rows or not parts:
         parts.append(plural(rows, "row"))
     parts.append(f"{elapsed_ms:.0f} ms" if elapsed_ms >= 10 else f"{elapsed_ms:.1f} ms")

@@ -15,9 +15,9 @@ from rich.text import Text
 
 from samyama._base.exit_codes import Exit
 from samyama._cli.failures import exit_code
-from samyama._cli.shell.commands import CommandError, Leave, run_command
+from samyama._cli.shell.commands import CommandError, ExitShell, run_command
 from samyama._cli.shell.completion import Names
-from samyama._cli.shell.pager import PagerLeft, Screen
+from samyama._cli.shell.pager import PagerClosed, Screen
 from samyama._cli.shell.plans import print_plan
 from samyama._cli.shell.render import describe, print_result
 from samyama._cli.terminal import Console
@@ -35,7 +35,7 @@ __all__ = ["History", "Shell", "StatementFailed"]
 
 
 class StatementFailed(Exception):
-    """A statement or command failed, and the user was told why. ``exit`` is the exit code for a script."""
+    """An error that has already been reported. ``exit`` is the exit code for a script."""
 
     def __init__(self, exit: Exit) -> None:
         super().__init__(exit.name)
@@ -51,7 +51,7 @@ class History(Protocol):
 
 
 def _console(file: IO[str]) -> Console:
-    """Return a new console. None is used twice, because a console that Ctrl-C interrupts may stay silent for good."""
+    """Return a fresh console: one that Ctrl-C has interrupted may never print again."""
     return Console(file=file, highlight=False)
 
 
@@ -92,11 +92,11 @@ class Shell:
         #: The history of typed lines; set by the terminal if it can edit lines.
         self.history: History | None = None
         self.parameters: dict[str, Any] = {}
-        #: The transaction or the time whose graph statements read. None is the present.
-        self.moment: str | None = None
+        #: The transaction or time for time-travel queries. None reads the current state.
+        self.as_of: str | None = None
         #: The isolation level of new transactions. None is the default of the database.
         self.isolation: str | None = None
-        #: The last statement that only read.
+        #: The last read-only statement.
         self.last_read = ""
         self.transaction: Transaction | None = None
         self._session: Session | None = None
@@ -110,10 +110,7 @@ class Shell:
     # ------------------------------------------------------------------------------------------------ running
 
     def run_text(self, text: str, name: str) -> None:
-        """Run all statements of a text, until one fails.
-
-        Raises: StatementFailed: a statement failed. Leave: the text ended the shell.
-        """
+        """Run a script up to its first error. Raises: StatementFailed, ExitShell."""
         splitter = Splitter()
         statements = list(splitter.feed(text if text.endswith("\n") else text + "\n"))
         if (last := splitter.finish()) is not None:
@@ -126,10 +123,7 @@ class Shell:
                 raise
 
     def run(self, statement: Statement) -> None:
-        """Run one statement or command.
-
-        Raises: StatementFailed: it failed, and the user was told why. Leave: the user wants to end the shell.
-        """
+        """Run one statement or command. Raises: StatementFailed, ExitShell."""
         if statement.is_command:
             self._guarded(lambda: run_command(self, statement.text))
         else:
@@ -155,12 +149,11 @@ class Shell:
         if not self.pages:
             return print_result(self.console, result, self.format)
         screen = Screen(self._out, self.console.height)
-        # TextIOBase is no IO[str] for the type checker, but it has all methods that the console
-        # uses.
+        # Screen implements the part of IO[str] that the console uses.
         paged = Console(file=cast("IO[str]", screen), width=self.console.width, highlight=False)
         try:
             return print_result(paged, result, self.format)
-        except PagerLeft:
+        except PagerClosed:
             return None
         finally:
             screen.finish()
@@ -171,31 +164,31 @@ class Shell:
         return self.session().run(Query(text, self._metadata()), parameters)
 
     def _metadata(self) -> dict[str, str]:
-        metadata = {"samyama.as_of": self.moment, "samyama.isolation": self.isolation}
+        metadata = {"samyama.as_of": self.as_of, "samyama.isolation": self.isolation}
         return {key: value for key, value in metadata.items() if value is not None}
 
-    def go_to(self, moment: str | None) -> None:
-        """Read the graph of a moment from now on, if the database keeps it."""
-        before, self.moment = self.moment, moment
+    def set_as_of(self, as_of: str | None) -> None:
+        """Run further statements as of a transaction or time, if that is still retained."""
+        before, self.as_of = self.as_of, as_of
         try:
             self._start("RETURN 1", {}).consume()
         except SamyamaError:
-            self.moment = before
+            self.as_of = before
             raise
 
     def evaluate(self, expression: str) -> Any:
         """Return the value of a Cypher expression, for a parameter.
 
-        It may contain a password. So a syntax error does not quote it, and its strings are sent as parameters,
-        because a server lists and logs the texts of statements.
+        It may contain a password, so syntax errors do not quote it, and its strings are sent as parameters to
+        keep them out of the server's query log.
         """
         try:
             tokens, parameters = tokenize(expression), dict(self.parameters)
             for at, kind in reversed(list(enumerate(tokens.kinds))):
                 if kind == STRING:
                     parameters[name := f"__string{at}"] = tokens.values[at]
-                    before, behind = expression[: tokens.starts[at]], expression[tokens.ends[at] :]
-                    expression = f"{before} ${name} {behind}"
+                    before, after = expression[: tokens.starts[at]], expression[tokens.ends[at] :]
+                    expression = f"{before} ${name} {after}"
             # The line break ends a comment, if the expression ends in one.
             return self._start(f"RETURN {expression}\nAS value", parameters).single(strict=True)[0]
         except (CypherError, SamyamaError) as error:
@@ -203,7 +196,7 @@ class Shell:
                 raise
             self._note_end_of_transaction()
             raise CommandError(
-                "the value is no valid expression; if it is no secret, RETURN it to see why"
+                "invalid expression; unless it is a secret, RETURN it to see the error"
             ) from None
 
     def location(self) -> str:
@@ -213,7 +206,7 @@ class Shell:
         return f"{Path(self._path).resolve() if self._path else 'memory'} (embedded)"
 
     def session(self) -> Session:
-        """Return the current session. After :meth:`use` or a lost connection this is a new one."""
+        """Return the session for the current database."""
         if self._session is None:
             self._session = self.connection.session(database=self.database)
         return self._session
@@ -245,7 +238,7 @@ class Shell:
         if self.transaction is not None:
             self.rollback()
             self.warn(
-                "the transaction that was open at the end was rolled back: there was no :commit"
+                "the open transaction was rolled back: the script ended without :commit"
             )
             raise StatementFailed(Exit.NO)
 
@@ -258,7 +251,7 @@ class Shell:
         except SamyamaError:
             self.database, self._session = before, None
             raise
-        self.moment = None
+        self.as_of = None
 
     def database_name(self) -> str:
         """Return the name of the current database. Only the server knows that of the home database."""
@@ -275,7 +268,7 @@ class Shell:
             self.say(error.message, "yellow")
             if not isinstance(error, Unreachable) and not error.code.endswith("CredentialsExpired"):
                 self.database, self._session = "system", None
-                self.say("SHOW DATABASES lists the databases, and :use DATABASE goes to one.")
+                self.say("SHOW DATABASES lists the databases, and :use DATABASE switches to one.")
 
     # ---------------------------------------------------------------------------------------------- completion
 
@@ -286,7 +279,7 @@ class Shell:
             self._names = Names.fetch(lambda text: [str(v) for v in session.run(text).value()])
         return self._names or Names()
 
-    # ------------------------------------------------------------------------------------------------- saying
+    # ------------------------------------------------------------------------------------------------- output
 
     def print_line(self, text: str) -> None:
         """Print a line of the result."""
@@ -312,10 +305,10 @@ class Shell:
         self.say(describe(summary, rows, elapsed_ms))
 
     def _guarded(self, work: Callable[[], None]) -> None:
-        """Call ``work``. If it fails, tell the user why and raise :class:`StatementFailed`."""
+        """Call ``work``, reporting any error and raising :class:`StatementFailed` instead."""
         try:
             work()
-        except (StatementFailed, Leave, BrokenPipeError):
+        except (StatementFailed, ExitShell, BrokenPipeError):
             # BrokenPipeError means that the reader of standard output has gone away.
             raise
         except CommandError as error:

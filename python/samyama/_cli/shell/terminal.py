@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from samyama._base.directory import make_private_directory
 from samyama._base.escaping import printable
-from samyama._cli.shell.commands import COMMANDS, Leave
+from samyama._cli.shell.commands import COMMANDS, ExitShell
 from samyama._cli.shell.completion import complete
 from samyama._cli.shell.shell import Shell, StatementFailed
 from samyama._cypher.passwords import may_set_password
@@ -34,7 +34,7 @@ def history_file() -> Path:
 
 
 def run_terminal(shell: Shell) -> None:
-    """Read and run statements until the user leaves."""
+    """Read and run statements until the user exits."""
     lines = _Lines(shell)
     shell.history = lines if lines.can_edit else None
     splitter = Splitter()
@@ -57,13 +57,13 @@ def run_terminal(shell: Shell) -> None:
             for statement in splitter.feed(line + "\n"):
                 shell.run(statement)
         except StatementFailed:
-            # The user was told why. The rest of the line is not run.
+            # Already reported. Skip the rest of the line.
             splitter.drop()
         except KeyboardInterrupt:
             # Ctrl-C came between two statements of one line.
             shell.warn("cancelled")
             splitter.drop()
-        except Leave:
+        except ExitShell:
             lines.remember(entry)
             return
         if not splitter.pending:
@@ -73,8 +73,8 @@ def run_terminal(shell: Shell) -> None:
 
 def _prompt(shell: Shell, splitter: Splitter) -> str:
     sign = "#" if shell.transaction is not None else ">"
-    moment = "" if shell.moment is None else f"@{shell.moment}"
-    prompt = f"{printable((shell.database or '') + moment)}{sign} "
+    as_of = "" if shell.as_of is None else f"@{shell.as_of}"
+    prompt = f"{printable((shell.database or '') + as_of)}{sign} "
     return prompt if not splitter.pending else " " * (len(prompt) - 2) + "| "
 
 
@@ -125,7 +125,7 @@ class _Lines:
                 self._readline.write_history_file(self._file)
 
     def remember(self, entry: str) -> None:
-        """Add an entry and write the history to its file, unless a password may stand in it."""
+        """Add an entry to the history, and save it unless it may contain a password."""
         if self._readline is None or not entry.strip():
             return
         if may_set_password(entry) or _PRIVATE.search(entry):
@@ -160,6 +160,6 @@ def _fit(word: str, found: list[str]) -> list[str]:
     """
     for cut in range(len(word) + 1):
         tail = word[cut:]
-        if found and all(one.lower().startswith(tail.lower()) for one in found):
-            return [word[:cut] + one for one in found]
+        if found and all(match.lower().startswith(tail.lower()) for match in found):
+            return [word[:cut] + match for match in found]
     return found

@@ -40,9 +40,9 @@ def open_reader(parts: Iterator[bytes], interrupt: Callable[[], None]) -> pyarro
 
 
 class Batches:
-    """An iterator of record batches that fails again after it has failed.
+    """An iterator of record batches that keeps raising after an error.
 
-    A generator would end instead, and a part of the rows would pass for all.
+    A generator would simply end, making a partial result look complete.
     """
 
     def __init__(self, batches: Iterator[Any]) -> None:

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 __all__ = ["to_pandas"]
 
-#: Up to here, a float holds every integer.
+#: A float represents every integer up to this exactly.
 _EXACT_INTEGER_MAX = 2**53
 
 
@@ -39,7 +39,7 @@ def to_pandas(keys: Sequence[str], records: Sequence[Record], *, expand: bool) -
         ]
         frame = library.DataFrame(rows) if rows else library.DataFrame(columns=list(keys))
     for name, floats in frame.select_dtypes("float").items():
-        # pandas makes floats of the integers in a column with a null or a float, which would round the large ones.
+        # pandas converts integers to floats in a column with a null or a float, which would round large ones.
         if (floats.abs() >= _EXACT_INTEGER_MAX).any():
             values = [row.get(name) for row in rows]
             if any(isinstance(value, int) and float(value) != value for value in values):

@@ -1,4 +1,4 @@
-"""Writes rows as JSON for other programs. It is readable, and not without loss: a time becomes a string."""
+"""Encodes rows as readable but lossy JSON: temporal values become strings."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def _json_value(value: Any) -> Any:
         case Path():
             return {
                 "nodes": [_json_value(node) for node in value.nodes],
-                "relationships": [_json_value(one) for one in value.relationships],
+                "relationships": [_json_value(edge) for edge in value.relationships],
             }
         case Point():
             z = {} if value.z is None else {"z": value.z}

@@ -60,7 +60,7 @@ def display(value: Any) -> str:
 def literal(value: Any) -> str:
     """Return a Cypher expression that evaluates to this value.
 
-    Raises: TypeError: there is no such expression; this is so for entities and byte arrays.
+    Raises: TypeError: entities and byte arrays have no literal.
     """
     match value:
         case dt.datetime() if value.tzinfo is not None:
@@ -111,7 +111,7 @@ def _written(value: Any, inner: Any) -> str:
             pairs = ", ".join(f"{quote_name(key)}: {inner(item)}" for key, item in value.items())
             return f"{{{pairs}}}"
         case _:
-            raise TypeError(f"a {type(value).__name__} is no value of Cypher")
+            raise TypeError(f"a {type(value).__name__} is not a Cypher value")
 
 
 def _float(value: float) -> str:
@@ -145,7 +145,7 @@ def _path(path: Path) -> str:
 
 
 def iso(value: dt.date | dt.time | dt.datetime | Temporal | Duration) -> str:
-    """Return ISO 8601 text that keeps the whole value. The name of a time zone stands in brackets.
+    """Return a lossless ISO 8601 string, with any time zone name in brackets.
 
     >>> iso(Duration(14, 3, 7325, 500_000_000))
     'P1Y2M3DT2H2M5.5S'

@@ -1,4 +1,4 @@
-"""Draws results and plans in a notebook, with the code that the console draws with.
+"""Draws results and plans in a notebook, using the console's rendering code.
 
 Needs ``anywidget``, and a build with the console. Without them, a notebook shows tables and text.
 """
@@ -49,7 +49,7 @@ def graph_bundle(rows: Iterable[Iterable[Any]]) -> dict[str, Any]:
             ends = {"start": entity.start_node.element_id, "end": entity.end_node.element_id}
             relationships[entity.element_id] = {**drawn, "type": entity.type, **ends}
     drawn_ones = [
-        one for one in relationships.values() if {one["start"], one["end"]} <= nodes.keys()
+        edge for edge in relationships.values() if {edge["start"], edge["end"]} <= nodes.keys()
     ]
     if not nodes:
         return {}
@@ -82,7 +82,7 @@ def _widget() -> Any | None:
 
 
 def _plain(value: Any) -> Any:
-    """Return a value as JSON can hold it: dates, durations and points as text."""
+    """Make a value JSON-serializable: dates, durations and points become strings."""
     match value:
         case None | bool() | int() | float() | str():
             return value

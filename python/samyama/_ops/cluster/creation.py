@@ -1,13 +1,11 @@
-"""Makes the files of a new cluster: its secret, its authority, and for each node a certificate and a configuration.
+"""Generates a new cluster's secret and CA, and each node's certificate and configuration.
 
-The result is a directory with one directory for each node, to be copied to its machine::
+All files are readable only by their owner::
 
-    DIRECTORY/authority.pem   what clients trust
-    DIRECTORY/authority.key   signs further certificates; belongs on no node
-    DIRECTORY/secret          what only members know
+    DIRECTORY/authority.pem   the CA certificate, for clients
+    DIRECTORY/authority.key   the CA key; keep it off the nodes
+    DIRECTORY/secret          the members' shared secret
     DIRECTORY/node-1/         samyama.toml, certificate.pem, key.pem, authority.pem, secret
-
-Everything is readable by its owner alone.
 """
 
 from __future__ import annotations
@@ -30,11 +28,11 @@ from samyama.errors import Rejected
 
 __all__ = ["create_cluster", "renew_certificates"]
 
-AUTHORITY_DAYS = 3650
+CA_VALIDITY_DAYS = 3650
 SECRET_BYTES = 32
 PORTS = {"bolt": 7687, "peer": 7688, "http": 7474}
 
-AUTHORITY, AUTHORITY_KEY, SECRET = "authority.pem", "authority.key", "secret"
+CA_CERTIFICATE, CA_KEY, SECRET = "authority.pem", "authority.key", "secret"
 CERTIFICATE, KEY, CONFIGURATION = "certificate.pem", "key.pem", "samyama.toml"
 
 
@@ -47,24 +45,24 @@ def create_cluster(directory: Path, hosts: Sequence[str], days: int) -> list[Pat
         days: How long the nodes' certificates are valid.
 
     Returns: the directories of the nodes, in the order of the hosts.
-    Raises: Rejected: the directory exists, or the hosts do not make a cluster.
+    Raises: Rejected: the directory exists, or the hosts are invalid.
     """
     if directory.exists():
-        raise Rejected(f"{directory} exists: give a directory to be made")
+        raise Rejected(f"{directory} already exists")
     configurations = [_configure(id, hosts) for id in range(1, len(hosts) + 1)]
-    authority = make_authority(f"Samyama cluster {directory.name}", AUTHORITY_DAYS)
+    ca = make_authority(f"Samyama cluster {directory.name}", CA_VALIDITY_DAYS)
     secret = base64.b64encode(secrets.token_bytes(SECRET_BYTES)).decode() + "\n"
-    files = {AUTHORITY: authority[0], AUTHORITY_KEY: authority[1], SECRET: secret}
+    files = {CA_CERTIFICATE: ca[0], CA_KEY: ca[1], SECRET: secret}
     for id, (host, configuration) in enumerate(zip(hosts, configurations, strict=True), 1):
-        certificate, key = _certify(authority, id, host, days)
+        certificate, key = _certify(ca, id, host, days)
         files |= {
             f"node-{id}/{CONFIGURATION}": configuration,
             f"node-{id}/{CERTIFICATE}": certificate,
             f"node-{id}/{KEY}": key,
-            f"node-{id}/{AUTHORITY}": authority[0],
+            f"node-{id}/{CA_CERTIFICATE}": ca[0],
             f"node-{id}/{SECRET}": secret,
         }
-    # The directory gets its name when it is complete.
+    # Publish atomically, by renaming.
     temporary = directory.with_name(directory.name + ".part")
     shutil.rmtree(temporary, ignore_errors=True)
     try:
@@ -79,15 +77,14 @@ def create_cluster(directory: Path, hosts: Sequence[str], days: int) -> list[Pat
 
 
 def renew_certificates(directory: Path, days: int) -> list[tuple[Path, str]]:
-    """Make new certificates and keys for all nodes of a directory that :func:`create_cluster` has made.
+    """Issue new certificates and keys for the nodes in ``directory``, and return their directories and hosts.
 
-    Returns: the directory and the host of each node.
-    Raises: Rejected: the directory has no authority or no nodes, or a file in it cannot be used.
+    Raises: Rejected: the CA or the node configurations are missing or invalid.
     """
     try:
-        authority = (
-            (directory / AUTHORITY).read_text("utf-8"),
-            (directory / AUTHORITY_KEY).read_text("utf-8"),
+        ca = (
+            (directory / CA_CERTIFICATE).read_text("utf-8"),
+            (directory / CA_KEY).read_text("utf-8"),
         )
         nodes = sorted(directory.glob(f"node-*/{CONFIGURATION}"))
         found = [(file.parent, *_identity(file)) for file in nodes]
@@ -95,8 +92,8 @@ def renew_certificates(directory: Path, days: int) -> list[tuple[Path, str]]:
         raise Rejected(f"{error.filename}: {error.strerror}") from None
     if not found:
         raise Rejected(f"{directory} has no node-*/{CONFIGURATION}")
-    made = [(node, _certify(authority, id, host, days)) for node, id, host in found]
-    for node, (certificate, key) in made:
+    issued = [(node, _certify(ca, id, host, days)) for node, id, host in found]
+    for node, (certificate, key) in issued:
         for name, text in ((CERTIFICATE, certificate), (KEY, key)):
             temporary = node / f"{name}.part"
             temporary.unlink(missing_ok=True)
@@ -105,15 +102,15 @@ def renew_certificates(directory: Path, days: int) -> list[tuple[Path, str]]:
     return [(node, host) for node, _, host in found]
 
 
-def _certify(authority: tuple[str, str], id: int, host: str, days: int) -> tuple[str, str]:
+def _certify(ca: tuple[str, str], id: int, host: str, days: int) -> tuple[str, str]:
     try:
-        return make_certificate(authority, f"Samyama node {id}", [host], days)
+        return make_certificate(ca, f"Samyama node {id}", [host], days)
     except ValueError as error:
-        raise Rejected(f"no certificate for {host}: {error}") from None
+        raise Rejected(f"cannot issue a certificate for {host}: {error}") from None
 
 
 def _identity(file: Path) -> tuple[int, str]:
-    """Return the id and the host of a node, as its configuration says them."""
+    """Read a node's id and host from its configuration."""
     try:
         settings = msgspec.convert(tomllib.loads(file.read_text("utf-8")), Settings)
         member = next(m for m in settings.cluster.members if m.id == settings.node.id)
@@ -139,21 +136,19 @@ def _configure(id: int, hosts: Sequence[str]) -> str:
         "tls": {
             "certificate_file": CERTIFICATE,
             "key_file": KEY,
-            "authority_file": AUTHORITY,
+            "authority_file": CA_CERTIFICATE,
             "peers": "required",
         },
-        "cluster": {"members": members},
+        "cluster": {"members": members, "secret_file": SECRET},
     }
-    if "secret_file" in Cluster.__struct_fields__:
-        document["cluster"]["secret_file"] = SECRET
-    if any(rule.startswith("listen.") for rule in _broken_rules(document)):
+    if any(error.startswith("listen.") for error in _config_errors(document)):
         document["listen"]["insecure"] = True
-    for rule in _broken_rules(document):
-        raise Rejected(rule)
+    for error in _config_errors(document):
+        raise Rejected(error)
     return _render(document)
 
 
-def _broken_rules(document: dict[str, dict[str, Any]]) -> list[str]:
+def _config_errors(document: dict[str, dict[str, Any]]) -> list[str]:
     try:
         return list(contradictions(msgspec.convert(document, Settings)))
     except msgspec.ValidationError as error:
@@ -167,8 +162,8 @@ def _address(host: str, port: int) -> str:
 def _render(document: dict[str, dict[str, Any]]) -> str:
     """Return the document as TOML. The members come last, because each of them begins a section."""
     lines = [
-        "# Made by `samyama cluster create`. Paths are relative to the directory in which the node is started.",
-        "# If the machine itself does not have the address in [listen], listen on 0.0.0.0 instead.",
+        "# Generated by `samyama cluster create`. Paths are relative to the node's working directory.",
+        "# If the address in [listen] is not local to the machine, listen on 0.0.0.0 instead.",
     ]
     sections = [(f"[{name}]", values) for name, values in document.items()]
     sections += [("[[cluster.members]]", member) for member in document["cluster"]["members"]]

@@ -1,4 +1,4 @@
-"""Sorts the answers of a survey by database, and decides whether a node can be stopped."""
+"""Groups a survey by database, and decides whether a node can be stopped safely."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ __all__ = [
     "Obstacle",
     "by_database",
     "is_lagging",
-    "is_silent",
+    "is_unresponsive",
     "obstacles_to_stop",
 ]
 
@@ -24,36 +24,36 @@ SILENCE_MS_MAX = 1_000
 
 
 class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
-    """What the nodes that have answered say about one database. The dictionaries are keyed by node id."""
+    """One database, as reported by the responding nodes. The dictionaries are keyed by node id."""
 
     name: str
     is_stopped: bool
-    #: The nodes that should vote, and those that should have a copy without a vote.
+    #: The intended voters and read replicas.
     primaries: list[int]
     secondaries: list[int]
-    #: The node to which leadership returns by itself, if there is one.
+    #: The node to which leadership returns automatically.
     preferred_leader: int | None = None
-    #: The copies that their nodes serve.
-    copies: dict[int, DatabaseStatus]
-    #: Why copies are quarantined.
+    #: The replicas that are serving.
+    replicas: dict[int, DatabaseStatus]
+    #: Why replicas are quarantined.
     quarantined: dict[int, str]
 
     @property
     def leader(self) -> int | None:
-        """The node that leads; if several claim to, the one with the highest term."""
-        leading = [(copy.term, id) for id, copy in self.copies.items() if copy.role == "leader"]
+        """The leader with the highest term."""
+        leading = [(replica.term, id) for id, replica in self.replicas.items() if replica.role == "leader"]
         return max(leading)[1] if leading else None
 
     @property
     def newest(self) -> DatabaseStatus | None:
-        """The best-informed copy: that of the leader, or else the one with the newest log."""
+        """The most up-to-date replica."""
         if self.leader is not None:
-            return self.copies[self.leader]
-        return max(self.copies.values(), key=lambda c: (c.term, c.last_log_index), default=None)
+            return self.replicas[self.leader]
+        return max(self.replicas.values(), key=lambda c: (c.term, c.last_log_index), default=None)
 
     @property
     def members(self) -> list[Follower]:
-        """The members as the best-informed copy knows them, or the wanted ones if no copy is served."""
+        """The members according to :attr:`newest`, or the intended ones if no replica is serving."""
         newest = self.newest
         wanted = [*self.primaries, *self.secondaries]
         assumed = [Follower(id=id, voter=id in self.primaries) for id in wanted]
@@ -66,13 +66,13 @@ class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def is_moving(self) -> bool:
-        """True while the voters are not the wanted primaries, or are being changed."""
-        is_changing = self.leader is not None and self.copies[self.leader].change is not None
+        """True while the voters differ from the intended primaries, or a membership change is in progress."""
+        is_changing = self.leader is not None and self.replicas[self.leader].change is not None
         return is_changing or set(self.voters) != set(self.primaries)
 
 
 def by_database(survey: Survey) -> list[DatabaseSurvey]:
-    """Return every database that has a log, also stopped ones: by name, and ``system`` last."""
+    """Return every database that has a log, including stopped ones, with ``system`` last."""
     newest = survey.newest
     if newest is None:
         return []
@@ -82,7 +82,7 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
         is_stopped=False,
         primaries=[member.id for member in newest.members if member.voter],
         secondaries=[member.id for member in newest.members if not member.voter],
-        copies={status.id: status.system for status in members},
+        replicas={status.id: status.system for status in members},
         quarantined={s.id: s.quarantined for s in members if s.quarantined is not None},
     )
 
@@ -94,12 +94,12 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
             primaries=listed.primaries,
             secondaries=listed.secondaries,
             preferred_leader=listed.preferred_leader,
-            copies={s.id: one for s in members for one in s.databases if one.group == listed.group},
+            replicas={s.id: entry for s in members for entry in s.databases if entry.group == listed.group},
             quarantined={
-                s.id: one.quarantined
+                s.id: entry.quarantined
                 for s in members
-                for one in s.listed
-                if one.group == listed.group and one.quarantined is not None
+                for entry in s.listed
+                if entry.group == listed.group and entry.quarantined is not None
             },
         )
 
@@ -112,13 +112,13 @@ def is_lagging(member: Follower) -> bool:
     return is_far or member.snapshot_bytes is not None
 
 
-def is_silent(member: Follower) -> bool:
-    """Return whether a follower has not answered its leader for long. While nothing is written, it does not lag."""
+def is_unresponsive(member: Follower) -> bool:
+    """Return whether a follower has stopped responding to its leader. An idle database would show no lag."""
     return member.lag_entries is not None and (member.answered_ms_ago or 0) > LAG_MS_MAX
 
 
 class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
-    """A database that would have no majority without a node."""
+    """A database that would lose quorum without a node."""
 
     database: str
     text: str
@@ -127,24 +127,24 @@ class Obstacle(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def obstacles_to_stop(survey: Survey, node: int) -> list[Obstacle]:
-    """Return the running databases that would be left without a working majority if a node stopped now."""
-    unfit = {s.id for s in survey.statuses if s.draining or s.fatal or s.shortage}
+    """Return the running databases that would lose quorum if a node stopped now."""
+    unhealthy = {s.id for s in survey.statuses if s.draining or s.fatal or s.shortage}
     found = []
     for database in by_database(survey):
         voters = database.voters
         if database.is_stopped or node not in [*voters, *database.primaries]:
             continue
         needed = len(voters) // 2 + 1
-        able = [id for id in _working_voters(database) if id != node and id not in unfit]
+        remaining = [id for id in _working_voters(database) if id != node and id not in unhealthy]
         if database.leader is None:
-            found.append(Obstacle(database=database.name, text="it has no leader now"))
+            found.append(Obstacle(database=database.name, text="it has no leader"))
         elif database.is_moving:
             found.append(Obstacle(database=database.name, text="its primaries are being changed"))
         elif len(voters) < 3:
             text = f"it has only {len(voters)} {'primary' if len(voters) == 1 else 'primaries'}"
             found.append(Obstacle(database=database.name, text=text, is_permanent=True))
-        elif len(able) < needed:
-            others = " and ".join(str(id) for id in voters if id != node and id not in able)
+        elif len(remaining) < needed:
+            others = " and ".join(str(id) for id in voters if id != node and id not in remaining)
             text = f"it needs {needed} of its {len(voters)} primaries, and node {others} is down or behind"
             found.append(Obstacle(database=database.name, text=text))
     return found
@@ -155,10 +155,10 @@ def _working_voters(database: DatabaseSurvey) -> list[int]:
     leader = database.leader
 
     def works(member: Follower) -> bool:
-        copy = database.copies.get(member.id)
-        if copy is None or copy.leader != leader or member.id in database.quarantined:
+        replica = database.replicas.get(member.id)
+        if replica is None or replica.leader != leader or member.id in database.quarantined:
             return False
-        silence_ms = copy.quorum_acked_ms_ago if member.id == leader else member.answered_ms_ago
+        silence_ms = replica.quorum_acked_ms_ago if member.id == leader else member.answered_ms_ago
         return silence_ms is not None and silence_ms <= SILENCE_MS_MAX and not is_lagging(member)
 
     return [member.id for member in database.members if member.voter and works(member)]

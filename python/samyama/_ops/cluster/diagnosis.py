@@ -1,4 +1,4 @@
-"""Finds out from a survey what is wrong with a cluster, and says what to do about it."""
+"""Turns a survey into findings, each with advice."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from samyama._ops.cluster.databases import (
     DatabaseSurvey,
     by_database,
     is_lagging,
-    is_silent,
+    is_unresponsive,
 )
 from samyama._ops.cluster.survey import Survey
 
@@ -25,10 +25,10 @@ SYNC_PENDING_MS_MAX = 3_000
 
 
 class Finding(msgspec.Struct, frozen=True, kw_only=True):
-    """One problem of a cluster.
+    """A problem in a cluster.
 
-    ``critical`` means that nothing can be written or that graphs differ, ``warning`` that the
-    cluster works but tolerates fewer failures, and ``note`` that nobody has to act now.
+    ``critical``: writes fail or replicas differ. ``warning``: fault tolerance is reduced. ``note``: no action
+    is needed now.
     """
 
     severity: Literal["critical", "warning", "note"]
@@ -37,13 +37,13 @@ class Finding(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def diagnose(survey: Survey) -> list[Finding]:
-    """Return everything that is wrong, the worst first; an empty list if the cluster is healthy."""
+    """Return all findings, the most severe first."""
     if len({status.cluster_id for status in survey.statuses}) > 1:
         return [_several_clusters(survey)]
     found = [
-        *_silence(survey),
+        *_unreachable(survey),
         *_failures(survey),
-        *_standings(survey),
+        *_membership(survey),
         *_databases(survey),
         *_versions(survey),
         *_procedures(survey),
@@ -54,14 +54,14 @@ def diagnose(survey: Survey) -> list[Finding]:
 
 def _several_clusters(survey: Survey) -> Finding:
     by_cluster: dict[str, list[str]] = {}
-    for answer in survey.answers:
-        if answer.status is not None:
-            by_cluster.setdefault(answer.status.cluster_id, []).append(answer.http)
+    for response in survey.responses:
+        if response.status is not None:
+            by_cluster.setdefault(response.status.cluster_id, []).append(response.http)
     groups = "; ".join(", ".join(addresses) for addresses in by_cluster.values())
     return Finding(
         severity="critical",
-        text=f"these are nodes of {len(by_cluster)} clusters: {groups}",
-        advice="ask about one cluster at a time; a node that belongs to another has the wrong data directory",
+        text=f"the nodes belong to {len(by_cluster)} clusters: {groups}",
+        advice="query one cluster at a time; a node in the wrong cluster has the wrong data directory",
     )
 
 
@@ -70,43 +70,39 @@ def _voters(survey: Survey) -> list[Follower]:
     return [member for member in newest.members if member.voter] if newest is not None else []
 
 
-def _silence(survey: Survey) -> Iterator[Finding]:
+def _unreachable(survey: Survey) -> Iterator[Finding]:
     voters = _voters(survey)
-    answering = {status.id for status in survey.statuses}
-    silent = [voter for voter in voters if voter.id not in answering]
+    responding = {status.id for status in survey.statuses}
+    down = [voter for voter in voters if voter.id not in responding]
     for voter in voters:
         if not voter.http:
             yield Finding(
                 severity="note",
-                text=f"node {voter.id} does not say where its HTTP is, so it cannot be asked",
+                text=f"node {voter.id} advertises no HTTP address, so it cannot be queried",
                 advice="set advertise.http (or listen.http) in its configuration",
             )
-    silent = [voter for voter in silent if voter.http]
-    if not silent:
+    down = [voter for voter in down if voter.http]
+    if not down:
         return
-    names = " and ".join(f"{voter.id} ({voter.http})" for voter in silent)
-    left, needed = len(voters) - len(silent), len(voters) // 2 + 1
-    nodes = "node" if len(silent) == 1 else "nodes"
+    names = " and ".join(f"{voter.id} ({voter.http})" for voter in down)
+    left, needed = len(voters) - len(down), len(voters) // 2 + 1
+    nodes = "node" if len(down) == 1 else "nodes"
     if left < needed:
         yield Finding(
             severity="critical",
-            text=f"{nodes} {names} do not answer: {left} of {len(voters)} are left, and a write needs {needed}",
-            advice=f"start them again with their own data directories; {needed - left} more make a majority",
+            text=f"{nodes} {names} are unreachable: {left} of {len(voters)} voters are up, and a quorum needs {needed}",
+            advice=f"restart at least {needed - left} of them with their own data directories",
         )
         return
-    verb = "does" if len(silent) == 1 else "do"
+    verb = "is" if len(down) == 1 else "are"
     more = left - needed
     yield Finding(
         severity="warning",
-        text=f"{nodes} {names} {verb} not answer: {left} of {len(voters)} serve, "
-        + (
-            f"and survive {more} more failure{'s' * (more != 1)}"
-            if more
-            else "and survive no failure more"
-        ),
-        advice="start it again with its own data directory (never with an empty one under its old id): it catches up"
-        if len(silent) == 1
-        else "start them again with their own data directories: they catch up",
+        text=f"{nodes} {names} {verb} unreachable: {left} of {len(voters)} voters are up,"
+ f" and can tolerate {more or 'no'} more failure{'s' * (more != 1)}",
+        advice="restart it with its own data directory (never with an empty one under its old id)"
+        if len(down) == 1
+        else "restart them with their own data directories",
     )
 
 
@@ -116,149 +112,148 @@ def _failures(survey: Survey) -> Iterator[Finding]:
             yield Finding(
                 severity="critical" if len(survey.statuses) == 1 else "warning",
                 text=f"node {status.id} has failed: {status.fatal}",
-                advice="it must be started again; its log says what to mend first (space on the disk, the disk itself)",
+                advice="fix the cause shown in its log (such as a full or failed disk), then restart it",
             )
             continue
-        leads = any(copy.role == "leader" for copy in (status.system, *status.databases))
+        leads = any(replica.role == "leader" for replica in (status.system, *status.databases))
         if status.shortage is not None:
             yield Finding(
                 severity="critical" if leads else "warning",
                 text=f"node {status.id}"
-                + (", which leads, takes no writes: " if leads else " has no room: ")
+                + (", a leader, rejects writes: " if leads else " is out of space: ")
                 + status.shortage,
-                advice="free space on its disk or enlarge the volume; it goes on by itself",
+                advice="free space on its disk or enlarge the volume; it recovers automatically",
             )
         if status.memory_is_full:
             yield Finding(
                 severity="warning",
-                text=f"node {status.id} is at its limit of memory, and refuses new data where it leads",
-                advice="delete what is not needed, or raise limits.memory_bytes_max on all nodes",
+                text=f"node {status.id} is at its memory limit; databases that it leads reject new data",
+                advice="delete data, or raise limits.memory_bytes_max on all nodes",
             )
         if status.sync_pending_ms > SYNC_PENDING_MS_MAX:
             yield Finding(
                 severity="critical" if leads else "warning",
-                text=f"the disk of node {status.id}{', which leads,' * leads} has not finished a sync of the log for"
+                text=f"the disk of node {status.id}{', a leader,' * leads} has not completed a log sync for"
                 f" {status.sync_pending_ms / 1000:.0f} s",
-                advice="look at its disk (dmesg, iostat); if the other nodes are well, kill this one, and they go on",
+                advice="check its disk (dmesg, iostat); if the other nodes are healthy, kill it to force a failover",
             )
         if status.draining:
             yield Finding(
                 severity="note",
                 text=f"node {status.id} is stopping",
-                advice="it hands leadership over and ends by itself",
+                advice="it will transfer leadership and exit",
             )
 
 
-def _standings(survey: Survey) -> Iterator[Finding]:
+def _membership(survey: Survey) -> Iterator[Finding]:
     for status in survey.statuses:
         if status.membership_state == "waiting":
             yield Finding(
                 severity="note",
-                text=f"node {status.id} waits to be added to the cluster",
+                text=f"node {status.id} is waiting to be added to the cluster",
                 advice=f"samyama cluster add {status.http} or samyama cluster replace OLD {status.http}",
             )
         elif status.membership_state == "removed":
             yield Finding(
                 severity="note",
-                text=f"node {status.id} was removed from the cluster and serves nobody",
-                advice="stop it; its id is not used again",
+                text=f"node {status.id} was removed from the cluster and serves no clients",
+                advice="stop it; its id cannot be reused",
             )
     leader = survey.leader
     learners = [m for m in leader.members if not m.voter] if leader is not None else []
     for learner in learners:
         yield Finding(
             severity="note",
-            text=f"node {learner.id} is a learner: it gets everything and does not vote",
-            advice=f"samyama cluster add {learner.http} goes on with it; samyama cluster remove {learner.id} takes it"
-            " out",
+            text=f"node {learner.id} is a learner: it replicates but does not vote",
+            advice=f"finish with `samyama cluster add {learner.http}`, or run `samyama cluster remove {learner.id}`",
         )
 
 
 def _databases(survey: Survey) -> Iterator[Finding]:
-    answering = {status.id for status in survey.statuses if status.fatal is None}
+    responding = {status.id for status in survey.statuses if status.fatal is None}
     if survey.leader is not None and survey.leader.is_placement_pending:
         yield Finding(
             severity="warning",
-            text="the databases have not been placed on the present members yet",
-            advice=f"this takes less than a second; if it stays, see the log of node {survey.leader.id}",
+            text="database placement is pending",
+            advice=f"this takes less than a second; if it persists, see the log of node {survey.leader.id}",
         )
     for database in by_database(survey):
         yield from _contents(database)
         if not database.is_stopped:
-            yield from _leadership(database, answering)
-            yield from _copies(database, answering)
+            yield from _leadership(database, responding)
+            yield from _replicas(database, responding)
 
 
 def _contents(database: DatabaseSurvey) -> Iterator[Finding]:
     name = database.name
-    for node, why in database.quarantined.items():
-        way_out = f"rebuild {name} {node}" if name != SYSTEM_DATABASE else f"replace {node} NEW"
+    for node, reason in database.quarantined.items():
+        remedy = f"rebuild {name} {node}" if name != SYSTEM_DATABASE else f"replace {node} NEW"
         yield Finding(
             severity="critical",
-            text=f"the copy of {name} on node {node} is quarantined, because {why}",
-            advice=f"its files are kept: copy them, and report it; then `samyama cluster {way_out}`",
+            text=f"the replica of {name} on node {node} is quarantined, because {reason}",
+            advice=f"its files are kept: save them and report a bug; then run `samyama cluster {remedy}`",
         )
     at: dict[int, dict[int, str]] = {}
-    for node, copy in database.copies.items():
-        if copy.fingerprint:
-            at.setdefault(copy.applied_index, {})[node] = copy.fingerprint
+    for node, replica in database.replicas.items():
+        if replica.fingerprint:
+            at.setdefault(replica.applied_index, {})[node] = replica.fingerprint
     for index, fingerprints in at.items():
         if len(set(fingerprints.values())) > 1:
             yield Finding(
                 severity="critical",
                 text=f"nodes {', '.join(map(str, fingerprints))} have different graphs of {name} at log index {index}",
-                advice="this must not happen: keep their data directories, and report it;"
-                " `samyama cluster verify` tells which differ",
+                advice="this is a bug: keep their data directories and report it;"
+                " `samyama cluster verify` shows which differ",
             )
 
 
-def _leadership(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
+def _leadership(database: DatabaseSurvey, responding: set[int]) -> Iterator[Finding]:
     name, leader, voters = database.name, database.leader, database.voters
-    serving = [node for node in voters if node in database.copies]
-    leading = database.copies[leader] if leader is not None else None
+    serving = [node for node in voters if node in database.replicas]
+    leading = database.replicas[leader] if leader is not None else None
     if leading is None or (len(voters) > 1 and (leading.quorum_acked_ms_ago or 0) > SILENCE_MS_MAX):
-        down = [str(node) for node in voters if node not in answering]
+        down = [str(node) for node in voters if node not in responding]
         yield Finding(
             severity="critical",
-            text=f"database {name} has no leader with a majority: nothing is written to it;"
+            text=f"database {name} has no leader with a quorum, so writes fail;"
             f" {len(serving)} of its {len(voters)} primaries serve it",
-            advice=f"start node {' and '.join(down)} again"
+            advice=f"restart node {' and '.join(down)}"
             if down
-            else "an election is over within a second, and a large database takes a while to open; if this stays,"
-            " see the logs of its nodes, and whether they reach each other's peer ports (listen.peer)",
+            else "an election takes a second, and opening a large database longer; if this persists,"
+            " check the nodes' logs, and that they can reach each other's peer ports (listen.peer)",
         )
         return
-    for node, copy in database.copies.items():
-        if node != leader and copy.role == "leader":
+    for node, replica in database.replicas.items():
+        if node != leader and replica.role == "leader":
             yield Finding(
-                severity="critical" if copy.term >= leading.term else "warning",
-                text=f"database {name} has two leaders: node {node} in term {copy.term}, and node {leader}",
-                advice=f"node {node} is cut off from the others and acknowledges nothing: check its peer network",
+                severity="critical" if replica.term >= leading.term else "warning",
+                text=f"database {name} has two leaders: node {node} in term {replica.term}, and node {leader}",
+                advice=f"node {node} is partitioned and cannot commit: check its peer network",
             )
 
 
-def _copies(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
+def _replicas(database: DatabaseSurvey, responding: set[int]) -> Iterator[Finding]:
     name, leader = database.name, database.leader
     if leader is None:
         return
     members = {member.id: member for member in database.members}
     wanted = [*database.primaries, *database.secondaries]
-    for node in sorted((members.keys() | wanted) & answering - database.quarantined.keys()):
-        copy, member = database.copies.get(node), members.get(node)
-        if copy is None or member is None:
+    for node in sorted((members.keys() | wanted) & responding - database.quarantined.keys()):
+        replica, member = database.replicas.get(node), members.get(node)
+        if replica is None or member is None:
             what = "does not serve it yet"
-        elif copy.leader != leader and copy.role != "leader":
+        elif replica.leader != leader and replica.role != "leader":
             what = f"does not follow its leader, node {leader}"
         elif is_lagging(member):
             what = f"is {member.lag_entries or 0} entries and {(member.lag_ms or 0) / 1000:.1f} s behind"
-        elif is_silent(member):
-            what = f"does not answer its leader, node {leader}"
+        elif is_unresponsive(member):
+            what = f"is not responding to its leader, node {leader}"
         else:
             continue
         yield Finding(
             severity="warning",
             text=f"database {name}: node {node} {what}",
-            advice="it catches up by itself; if this stays, see its log, and check its peer network",
+            advice="it should catch up; if this persists, check its log and its peer network",
         )
     if database.is_moving and name != SYSTEM_DATABASE:
         have, want = (
@@ -267,7 +262,7 @@ def _copies(database: DatabaseSurvey, answering: set[int]) -> Iterator[Finding]:
         yield Finding(
             severity="warning",
             text=f"database {name} is being moved: its primaries are {have}, and should be {want}",
-            advice="it goes on by itself while all these nodes run",
+            advice="the move continues as long as all these nodes are running",
         )
 
 
@@ -284,14 +279,14 @@ def _versions(survey: Survey) -> Iterator[Finding]:
 
 def _procedures(survey: Survey) -> Iterator[Finding]:
     if len({status.procedures_hash for status in survey.statuses}) > 1:
-        hashes = (f"node {one.id} has {one.procedures_hash or 'none'}" for one in survey.statuses)
+        hashes = (f"node {node.id} has {node.procedures_hash or 'none'}" for node in survey.statuses)
         yield Finding(
             severity="warning",
-            text=f"the nodes have different procedures, so answers may depend on the node: {', '.join(hashes)}",
-            advice="give all the same procedures.file and procedures.modules, and restart those that differ",
+            text=f"the nodes have different procedures, so results may depend on the node: {', '.join(hashes)}",
+            advice="use the same procedures.file and procedures.modules everywhere, and restart the nodes that differ",
         )
 
 
-def is_well(findings: list[Finding]) -> bool:
+def is_healthy(findings: list[Finding]) -> bool:
     """Return True if no finding needs attention now."""
     return all(finding.severity == "note" for finding in findings)

@@ -1,4 +1,4 @@
-"""Prepares the first start of a node that joins a cluster: finds out the cluster's id, and checks the node's own id."""
+"""Prepares a joining node's first start: discovers the cluster id and validates the node id."""
 
 from __future__ import annotations
 
@@ -17,26 +17,23 @@ __all__ = ["resolve_join"]
 
 
 def resolve_join(settings: Settings, timeout_s: float = 10.0) -> Settings:
-    """Return the settings with ``cluster.id`` filled in, if the node joins a cluster and starts for the first time.
+    """Fill in ``cluster.id`` on a joining node's first start. Later starts read it from the data directory.
 
-    At later starts the id is read from the data directory, and no member is asked.
-
-    Raises: Rejected: no member answers, or the node's id was used before.
+    Raises: Rejected: no member responds, or the node id has been used before.
     """
     cluster, node = settings.cluster, settings.node
     if not cluster.join or cluster.id or (Path(node.data_directory) / "IDENTITY").exists():
         return settings
-    status = _ask(cluster.join, timeout_s)
+    status = _member_status(cluster.join, timeout_s)
     if node.id < status.next_id:
         raise Rejected(
-            f"node.id = {node.id}: ids are used once, and this one is no new one in the cluster: give the node an id of"
-            f" {status.next_id} or higher (--id)"
+            f"node.id = {node.id}: ids cannot be reused: choose {status.next_id} or higher (--id)"
         )
     found = msgspec.structs.replace(cluster, id=status.cluster_id)
     return msgspec.structs.replace(settings, cluster=found)
 
 
-def _ask(addresses: Sequence[str], timeout_s: float) -> NodeStatus:
+def _member_status(addresses: Sequence[str], timeout_s: float) -> NodeStatus:
     for _ in Poll(timeout_s):
         failures = []
         for address in addresses:
@@ -47,7 +44,7 @@ def _ask(addresses: Sequence[str], timeout_s: float) -> NodeStatus:
                 continue
             if status.membership_state == "member":
                 return status
-            failures.append(f"{address}: that node is no member itself ({status.membership_state})")
+            failures.append(f"{address}: not a member ({status.membership_state})")
     raise Rejected(
-        f"no member answers ({'; '.join(failures)}): cluster.join takes HTTP addresses (listen.http) of members"
+        f"no member responds ({'; '.join(failures)}): cluster.join takes HTTP addresses (listen.http) of members"
     )

@@ -1,4 +1,4 @@
-"""Lets a new database of a running cluster begin with a seed, which is a whole graph (decision 0710)."""
+"""Creates a database in a running cluster from a seed: a snapshot of its initial graph."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ STATUS_TIMEOUT_S = 30
 
 
 class Unfinished(OutcomeUnknown):
-    """The database may exist, and is not known to be on all members. The message says how to go on."""
+    """An operation stopped partway. The message explains how to continue."""
 
 
 class Seed(Protocol):
@@ -33,7 +33,7 @@ class Seed(Protocol):
 
 
 def check_database_name(name: str) -> None:
-    """Raise Rejected for a name in lower case that CREATE DATABASE would refuse, before a seed is sent in vain."""
+    """Reject an invalid lowercase name before time is spent on uploading a seed."""
     if not re.fullmatch(r"(?!system)[a-z][a-z0-9.-]{2,62}", name):
         raise Rejected(
             "a database's name has 3 to 63 letters, digits, dots and dashes,"
@@ -42,9 +42,9 @@ def check_database_name(name: str) -> None:
 
 
 class Seeder:
-    """Sends seeds to one member, and waits until the others have them.
+    """Uploads seeds to one member, and waits for them to replicate.
 
-    Raises: Unreachable: a member does not answer. Rejected: the user may not send seeds.
+    Raises: Unreachable: a member is down. Rejected: the user lacks the privilege.
     """
 
     def __init__(self, client: Client, timeout_s: float) -> None:
@@ -57,7 +57,7 @@ class Seeder:
 
     def send(self, seed: Seed, progress: Callable[[str], None], to: int | None = None) -> str:
         """Send a seed, if possible to the member with the id ``to``, and return its id for CREATE DATABASE."""
-        self._receiver = next((one for one in self.members if one.id == to), self._receiver)
+        self._receiver = next((member for member in self.members if member.id == to), self._receiver)
 
         def pieces() -> Iterator[bytes]:
             sent = 0
@@ -74,11 +74,11 @@ class Seeder:
         return any(status.about(name).fingerprint == fingerprint for status in statuses)
 
     def full_members(self) -> list[int]:
-        """Return the ids of the members whose memory is so full that no graph may grow."""
-        return [one.id for one in map(_status, self.members) if one and one.memory_is_full]
+        """Return the ids of the members that have reached their memory limit."""
+        return [status.id for status in map(_status, self.members) if status and status.memory_is_full]
 
     def wait_for_copies(self, name: str, fingerprint: str, progress: Callable[[str], None]) -> None:
-        """Wait until every member that should keep a new database has it. Raises: Unfinished, TimeoutError."""
+        """Wait until every member that should host a new database has it. Raises: Unfinished, TimeoutError."""
         for _ in Poll(self._timeout_s):
             statuses = {member: _status(member) for member in self.members}
             self._check_not_lost(name, statuses)
@@ -93,14 +93,14 @@ class Seeder:
         raise TimeoutError(f"still waiting for {', '.join(missing)}")
 
     def _check_not_lost(self, name: str, statuses: dict[Member, NodeStatus | None]) -> None:
-        """A receiver that has lost its seed opens an empty copy, as the others do."""
+        """A receiver that has lost its seed opens an empty replica, as the others do."""
         own = statuses[self._receiver]
-        is_empty = own is not None and any(one.name == name and one.is_empty for one in own.listed)
+        is_empty = own is not None and any(entry.name == name and entry.is_empty for entry in own.listed)
         if is_empty and all(
-            one is None or one.about(name).role == "none" for one in statuses.values()
+            status is None or status.about(name).role == "none" for status in statuses.values()
         ):
             raise Unfinished(
-                f"{self._receiver.http} has lost the graph before it was on disk; its log may say why."
+                f"{self._receiver.http} has lost the graph before persisting it; check its log."
                 f" Run DROP DATABASE `{name}`, and repeat this command"
             )
 
@@ -112,11 +112,11 @@ def _status(member: Member) -> NodeStatus | None:
 
 
 def _is_complete(status: NodeStatus, name: str, fingerprint: str) -> bool:
-    """Return whether a member has what it should have of a database."""
-    # A node that keeps nothing on disk has no list.
-    listed = next((one for one in status.listed if one.name == name), None)
+    """Return whether a member has its replica of a database, or needs none."""
+    # An in-memory node lists no databases.
+    listed = next((entry for entry in status.listed if entry.name == name), None)
     if listed is not None and status.id not in listed.primaries + listed.secondaries:
         return True
-    copy = status.about(name)
-    lacks_vote = listed is not None and status.id in listed.primaries and copy.role == "learner"
-    return copy.fingerprint == fingerprint and copy.leader is not None and not lacks_vote
+    replica = status.about(name)
+    lacks_vote = listed is not None and status.id in listed.primaries and replica.role == "learner"
+    return replica.fingerprint == fingerprint and replica.leader is not None and not lacks_vote

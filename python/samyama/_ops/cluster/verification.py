@@ -1,8 +1,4 @@
-"""Checks that all nodes have the same graph, while writes go on.
-
-Every node remembers the fingerprint of its graph after each of its newest entries. The graphs are
-compared at the newest log index that all nodes remember.
-"""
+"""Compares replicas online, by their fingerprints at the latest log index that all of them retain."""
 
 from __future__ import annotations
 
@@ -20,11 +16,9 @@ __all__ = ["Verdict", "compare", "verify"]
 
 
 class Verdict(msgspec.Struct, frozen=True, kw_only=True):
-    """The result of a comparison.
+    """The fingerprint of each node id at ``index``, which is None if the nodes retain no common index.
 
-    ``index`` is the log index at which graphs were compared, or None if there was none that all
-    nodes remember. ``fingerprints`` maps node ids to the fingerprints at that index. ``silent``
-    maps each address that did not answer to the reason.
+    ``silent`` maps each unreachable address to its error.
     """
 
     index: int | None
@@ -33,14 +27,14 @@ class Verdict(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def equal(self) -> bool:
-        """True if all nodes answered and have the same graph."""
+        """True if all nodes responded and have the same graph."""
         return (
             self.index is not None and not self.silent and len(set(self.fingerprints.values())) == 1
         )
 
 
 def compare(nodes: Sequence[Fingerprints]) -> tuple[int, dict[int, str]] | None:
-    """Return the newest index that all nodes remember, with the fingerprint of each; None if there is none.
+    """Return the latest common log index and each node's fingerprint there, or None.
 
     >>> a = Fingerprints(id=1, entries=[(1, "x"), (2, "y")])
     >>> b = Fingerprints(id=2, entries=[(2, "y"), (3, "z")])
@@ -56,16 +50,16 @@ def compare(nodes: Sequence[Fingerprints]) -> tuple[int, dict[int, str]] | None:
 
 
 def verify(addresses: Sequence[str], login: Login, timeout_s: float, database: str) -> Verdict:
-    """Ask all these nodes until their graphs of a database can be compared, or the time is up."""
+    """Poll the nodes until their replicas can be compared, or the timeout expires."""
     for _ in Poll(timeout_s):
-        answers: list[Fingerprints] = []
+        responses: list[Fingerprints] = []
         silent: dict[str, str] = {}
         for address in addresses:
             try:
-                answers.append(Admin(address, login).fingerprints(database))
+                responses.append(Admin(address, login).fingerprints(database))
             except Unavailable as error:
                 silent[address] = str(error)
-        found = compare(answers)
+        found = compare(responses)
         if found is not None and not silent:
             break
     index, fingerprints = found or (None, {})

@@ -1,4 +1,4 @@
-"""``samyama cluster can-stop`` and ``rebuild``: commands about the copies of the databases on one node."""
+"""``samyama cluster can-stop`` and ``rebuild``."""
 
 from __future__ import annotations
 
@@ -23,9 +23,9 @@ __all__ = ["can_stop", "rebuild"]
 
 
 def _find(node: str, addresses: tuple[str, ...]) -> tuple[Survey, int]:
-    """Ask all members, and return their answers with the id of ``node``, which is an id or an HTTP address."""
+    """Survey the cluster, and resolve ``node``, an id or an HTTP address, to an id."""
     if not node.isdigit() and ":" not in node:
-        raise click.UsageError(f"a node is an id or an address HOST:PORT; {node} is neither")
+        raise click.UsageError(f"expected a node id or HOST:PORT, got {node}")
     survey = take_survey(
         (http_addresses(addresses)) if node.isdigit() else (node, *addresses), current_login()
     )
@@ -41,33 +41,32 @@ def _find(node: str, addresses: tuple[str, ...]) -> tuple[Survey, int]:
 @click.argument("node")
 @cluster_options
 @click.option(
-    "--wait", "wait_s", default=0.0, show_default=True, help="Seconds to wait for the answer yes."
+    "--timeout-s", default=0.0, show_default=True, help="How long to wait for it to become safe."
 )
 @click.option(
     "--allow-downtime",
     is_flag=True,
-    help="Accept that databases with one or two primaries stop with the node.",
+    help="Accept downtime for databases with fewer than three primaries.",
 )
-def can_stop(node: str, addresses: tuple[str, ...], wait_s: float, allow_downtime: bool) -> None:
-    """Tell whether every running database keeps its majority if NODE stops now.
+def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_downtime: bool) -> None:
+    """Check whether a node can stop without losing quorum.
 
-    NODE is an id, or the node's HTTP address. Exit code 0: it can be stopped. 1: it cannot; the
-    databases are printed. 3: no node answers. 4: there is no such node.
+    NODE is an id or an HTTP address. Exits with 1 and lists the affected databases if it cannot.
 
     \b
-    Example: samyama cluster can-stop 2 --wait 300 10.0.0.1:7474
+    Example: samyama cluster can-stop 2 --timeout-s 300 10.0.0.1:7474
     """
-    for _ in Poll(wait_s):
+    for _ in Poll(timeout_s):
         survey, id = _find(node, addresses)
         obstacles = obstacles_to_stop(survey, id)
-        if all(one.is_permanent for one in obstacles):
+        if all(obstacle.is_permanent for obstacle in obstacles):
             break
-    is_possible = all(one.is_permanent and allow_downtime for one in obstacles)
+    is_possible = all(obstacle.is_permanent and allow_downtime for obstacle in obstacles)
     echo(f"node {id} {'can' if is_possible else 'cannot'} be stopped now")
-    for one in obstacles:
-        echo(f"  database {one.database} would be unavailable: {one.text}")
-    if not allow_downtime and any(one.is_permanent for one in obstacles):
-        echo("A database survives a stop with 3 primaries or more. Or pass --allow-downtime.")
+    for obstacle in obstacles:
+        echo(f"  database {obstacle.database} would be unavailable: {obstacle.text}")
+    if not allow_downtime and any(obstacle.is_permanent for obstacle in obstacles):
+        echo("A database needs at least 3 primaries to stay available. Add some, or use --allow-downtime.")
     sys.exit(Exit.DONE if is_possible else Exit.NO)
 
 
@@ -75,13 +74,12 @@ def can_stop(node: str, addresses: tuple[str, ...], wait_s: float, allow_downtim
 @click.argument("database")
 @click.argument("node")
 @cluster_options
-@click.option("--timeout", "timeout_s", default=600.0, show_default=True, help="Seconds.")
+@click.option("--timeout", "timeout_s", default=600.0, show_default=True, help="How long to wait for the new replica.")
 def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: float) -> None:
-    """Replace the quarantined copy of DATABASE on NODE by a new one from its leader.
+    """Rebuild a quarantined replica from its leader.
 
-    The files of the old copy are deleted, but only after a majority of the other primaries has
-    removed it. Exit code 0: done. 1: not done in time; the node goes on trying. 3: no node answers.
-    4: refused.
+    The old files are deleted only after a majority of the other primaries has removed the replica. After a
+    timeout, the node continues in the background.
 
     \b
     Example: samyama cluster rebuild films 2 10.0.0.1:7474
@@ -90,12 +88,12 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
     survey, id = _find(node, addresses)
     http = survey.addresses.get(id)
     if http is None:
-        raise Unreachable(f"node {id} does not answer")
+        raise Unreachable(f"node {id} is unreachable")
     Admin(http, current_login()).rebuild_replica(name)
     printed = ""
     for _ in Poll(timeout_s):
         if (step := _progress(http, name)) is None:
-            echo(f"the copy of {name} on node {id} is no longer quarantined")
+            echo(f"the replica of {name} on node {id} is no longer quarantined")
             return
         if step != printed:
             echo(printed := step, err=True)
@@ -103,11 +101,11 @@ def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: flo
 
 
 def _progress(http: str, name: str) -> str | None:
-    """Return what a node is doing to replace its copy, or None if it is done."""
+    """Return what a node is doing to replace its replica, or None if it is done."""
     status = Admin(http, current_login()).status()
-    listed = next((one for one in status.listed if one.name == name), None)
+    listed = next((entry for entry in status.listed if entry.name == name), None)
     if listed is None or listed.state == "online":
         return None
     if listed.state == "quarantined":
-        return "waiting until a majority of the other primaries has removed the old copy"
-    return "receiving a new copy" if status.id in listed.primaries + listed.secondaries else None
+        return "waiting until a majority of the other primaries has removed the old replica"
+    return "receiving a new replica" if status.id in listed.primaries + listed.secondaries else None
