@@ -326,7 +326,7 @@ spec:
                   - >-
                     SAMYAMA_USER='neo4j'
                     SAMYAMA_PASSWORD="$(cat /etc/samyama/secret/password)"
-                    samyama cluster can-stop --allow-downtime --wait 120
+                    samyama cluster can-stop --allow-downtime --timeout-s 120
                     $POD_NAME.samyama-nodes.samyama.svc.cluster.local:7474
           # Reading a large log takes long. Until it is read, only this probe counts: for up to an hour.
           startupProbe:

@@ -5,12 +5,10 @@ from __future__ import annotations
 import logging
 import re
 import signal
-import sys
 import threading
 
 import click
 
-from samyama._base.exit_codes import Exit
 from samyama._cli.backup import BACKUP_TIMEOUT_S, store_at
 from samyama._cli.connection import (
     connect,

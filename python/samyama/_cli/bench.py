@@ -3,16 +3,14 @@
 from __future__ import annotations
 
 import sys
-from pathlib import Path
 
 import click
 import msgspec
 from rich.table import Table
 
 from samyama._base.exit_codes import Exit
-from samyama.errors import Unreachable
 from samyama._cli.connection import usage_errors
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._cli.terminal import Console
 from samyama._ops.load_generator import (
     Generator,
@@ -24,6 +22,7 @@ from samyama._ops.load_generator import (
     TextBytes,
     run_load,
 )
+from samyama.errors import Unreachable
 
 __all__ = ["command"]
 
@@ -44,9 +43,7 @@ def command() -> None:
     help="Bolt address, as HOST:PORT. Repeatable.",
 )
 @click.option("--connections", default=64, show_default=True, help="Number of connections.")
-@click.option(
-    "--depth", default=1, show_default=True, help="Pipelined requests per connection."
-)
+@click.option("--depth", default=1, show_default=True, help="Pipelined requests per connection.")
 @click.option("--threads", default=1, show_default=True, help="Load generator threads.")
 @click.option("--duration-s", default=5.0, show_default=True, help="How long to measure.")
 @click.option("--warmup-s", default=1.0, show_default=True, help="How long to warm up first.")
@@ -98,9 +95,7 @@ def run(
         except OSError as error:
             raise Unreachable(str(error)) from None
     if as_json:
-        echo(
-            msgspec.json.format(msgspec.json.encode({"load": load, "report": report}))
-        )
+        echo(msgspec.json.format(msgspec.json.encode({"load": load, "report": report})))
     else:
         _print_report(report)
     sys.exit(Exit.NO if report.errors else Exit.DONE)

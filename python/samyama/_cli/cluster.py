@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Iterator, Sequence
-from typing import Any, TypeVar
+from collections.abc import Iterator, Sequence
+from typing import Any
 
 import click
 import msgspec
@@ -13,14 +13,14 @@ from rich.table import Table
 from rich.text import Text
 
 from samyama._base.exit_codes import Exit
-from samyama._cli import replicas, creation
+from samyama._cli import creation, replicas
 from samyama._cli import members as members_commands
 from samyama._cli.connection import (
     cluster_options,
     current_login,
     http_addresses,
 )
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._cli.terminal import Console
 from samyama._client.admin import Admin
 from samyama._client.retry import Poll
@@ -36,11 +36,6 @@ __all__ = ["command"]
 _STYLES = {"critical": "bold red", "warning": "yellow", "note": "dim"}
 
 
-
-
-
-
-
 @click.group()
 def command() -> None:
     """Create, inspect and reconfigure a cluster.
@@ -52,7 +47,12 @@ def command() -> None:
 
 @command.command()
 @cluster_options
-@click.option("--database", "name", metavar="NAME", help="List this database's replicas (default: neo4j if running, or system).")
+@click.option(
+    "--database",
+    "name",
+    metavar="NAME",
+    help="List this database's replicas (default: neo4j if running, or system).",
+)
 @json_option
 def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
     """Show the health of all members and databases.
@@ -131,9 +131,7 @@ def transfer_leader(
         addresses = (target, *addresses)
         target = None
     if target is not None and not target.isdigit():
-        raise click.UsageError(
-            f"expected a node id or HOST:PORT, got {target}"
-        )
+        raise click.UsageError(f"expected a node id or HOST:PORT, got {target}")
     survey = _survey(addresses)
     leader = int(target) if target is not None else None
     chosen = [_database(survey, name)] if name else _transferable(survey, leader)
@@ -146,7 +144,10 @@ def transfer_leader(
         if not as_json:
             echo(f"node {leader} leads {database.name}")
         if database.preferred_leader not in (None, leader):
-            echo(f"it will return to its preferred leader, node {database.preferred_leader}", err=True)
+            echo(
+                f"it will return to its preferred leader, node {database.preferred_leader}",
+                err=True,
+            )
     if as_json:
         _print_json({"leader": leader, "databases": [database.name for database in chosen]})
 
@@ -160,8 +161,10 @@ def _transferable(survey: Survey, target: int | None) -> list[DatabaseSurvey]:
 
 @command.command()
 @cluster_options
-@click.option("--timeout", "timeout_s", default=60.0, show_default=True, help="How long to wait.")
-@click.option("--leader", "leader_only", is_flag=True, help="Wait only until every database has a leader.")
+@click.option("--timeout-s", default=60.0, show_default=True, help="How long to wait.")
+@click.option(
+    "--leader", "leader_only", is_flag=True, help="Wait only until every database has a leader."
+)
 def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> None:
     """Wait until the cluster is healthy.
 
@@ -169,7 +172,7 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
     1 on timeout.
 
     \b
-    Example: samyama cluster wait --timeout 120 10.0.0.1:7474
+    Example: samyama cluster wait --timeout-s 120 10.0.0.1:7474
     """
     for _ in Poll(timeout_s):
         survey = take_survey(http_addresses(addresses), current_login())
@@ -190,7 +193,9 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
 
 @command.command("verify")
 @cluster_options
-@click.option("--timeout", "timeout_s", default=10.0, show_default=True, help="How long to wait for lagging replicas.")
+@click.option(
+    "--timeout-s", default=10.0, show_default=True, help="How long to wait for lagging replicas."
+)
 @json_option
 def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) -> None:
     """Check that all replicas have the same data.
@@ -217,7 +222,9 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
             results[database.name] = {"equal": is_equal, **msgspec.to_builtins(verdict)}
             lines = list(_describe_verdict(verdict, missing))
         results[database.name]["quarantined"] = database.quarantined
-        lines += [f"QUARANTINED on node {id}: {reason}" for id, reason in database.quarantined.items()]
+        lines += [
+            f"QUARANTINED on node {id}: {reason}" for id, reason in database.quarantined.items()
+        ]
         for line in [] if as_json else lines:
             echo(f"{database.name}: {line}")
     is_equal = all(result["equal"] for result in results.values())

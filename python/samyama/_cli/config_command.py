@@ -11,7 +11,7 @@ import click
 import msgspec
 
 from samyama._base.exit_codes import Exit
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._engine.config import ConfigError, Loaded, load
 from samyama._engine.config.schema import Settings
 from samyama._engine.procedures.own import OwnProcedures
@@ -101,7 +101,7 @@ def _warnings(settings: Settings) -> Iterator[str]:
 @command.command()
 @config_option
 @click.option("--origin", is_flag=True, help="Show where each value was set.")
-@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@json_option
 def show(config_file: Path | None, origin: bool, as_json: bool) -> None:
     """Show the effective value of every setting.
 

@@ -15,7 +15,7 @@ from samyama._cli.connection import (
     connect,
     login_options,
 )
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._client.convert.json_values import encode_json
 from samyama._client.convert.literals import display
 from samyama._client.session import Transaction
@@ -55,7 +55,7 @@ _QUERY = """CALL samyama.history.transactions($after)
     show_default=True,
     help="Show only the latest matches.",
 )
-@click.option("--json", "as_json", is_flag=True, help="Print a line of JSON for each.")
+@json_option
 def command(
     source: str | None,
     database: str,

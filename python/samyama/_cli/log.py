@@ -13,7 +13,7 @@ import msgspec
 from rich.progress import Progress
 
 from samyama._base.exit_codes import Exit
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._cli.terminal import Console
 from samyama._ops.inspect import Damage, group_of, read_log, replay, verify
 from samyama._ops.inspect.directory import Progress as OnProgress
@@ -74,7 +74,7 @@ def command() -> None:
 @DATABASE
 @click.option("--all", "show_all", is_flag=True, help="Show all databases.")
 @click.option("--effects", is_flag=True, help="Show the changes made by each entry.")
-@click.option("--json", "as_json", is_flag=True, help="One JSON object a record, a line each.")
+@json_option
 def show(
     directory: Path,
     first: int | None,
@@ -116,7 +116,7 @@ def show(
 
 @command.command("verify")
 @click.argument("directory", type=DIRECTORY)
-@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@json_option
 def verify_command(directory: Path, as_json: bool) -> None:
     """Check a data directory for corruption.
 
@@ -133,7 +133,11 @@ def verify_command(directory: Path, as_json: bool) -> None:
         document = {
             "identity": plain(verdict.identity),
             "groups": [
-                {"group": number, "database": verdict.names.get(number), "state": plain(group.state)}
+                {
+                    "group": number,
+                    "database": verdict.names.get(number),
+                    "state": plain(group.state),
+                }
                 for number, group in sorted(log.groups.items() if log else ())
             ],
             "records": sum(len(segment.records) for segment in log.segments) if log else 0,
@@ -157,7 +161,7 @@ def verify_command(directory: Path, as_json: bool) -> None:
     "--at", type=int, help="Stop after this log index (default: the last, even if uncommitted)."
 )
 @DATABASE
-@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@json_option
 def graph(directory: Path, at: int | None, database: str | None, as_json: bool) -> None:
     """Replay a database and print its counts and fingerprint.
 
@@ -206,7 +210,7 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
     is_flag=True,
     help="Turn a cluster member's data into a new single-node cluster.",
 )
-@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@json_option
 def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bool) -> None:
     """Recover data from a corrupt directory into a new one.
 

@@ -19,8 +19,8 @@ from samyama._cli.output import echo
 from samyama._cli.terminal import Console
 from samyama._ops.cluster.change import (
     Members,
-    Progress,
     OnProgress,
+    Progress,
     add_member,
     remove_member,
 )
@@ -33,8 +33,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 def _options(function: F) -> F:
     function = click.option(
-        "--timeout",
-        "timeout_s",
+        "--timeout-s",
         default=60.0,
         show_default=True,
         help="Timeout for each step. It restarts while a replica is catching up.",
@@ -158,7 +157,9 @@ def _report(members: Members, message: str) -> None:
     count = len(voters)
     echo(f"voters: {', '.join(voters)}")
     if count == 2:
-        risk = "or after losing its disk it would serve an empty database until a member contacts it"
+        risk = (
+            "or after losing its disk it would serve an empty database until a member contacts it"
+        )
         echo(f"a node that started standalone now needs the setting cluster.join, {risk}", err=True)
     if count % 2 == 0:
         spare = (count - 1) // 2

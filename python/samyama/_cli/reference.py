@@ -3,26 +3,32 @@
 from __future__ import annotations
 
 import inspect
-from collections.abc import Iterator
+from collections.abc import Container, Iterator
 
 import click
 
 from samyama._base.exit_codes import MEANINGS
+from samyama._cli.connection import login_options
 from samyama._cli.root import main
 
 __all__ = ["render", "walk"]
 
 HEAD = """# Command line
 
-`samyama COMMAND --help` says the same. Answers go to standard output, everything else to standard error. Colour only on
-a terminal, and never when `NO_COLOR` is set. Where no address is given, `SAMYAMA_URI` (Bolt) and `SAMYAMA_HTTP` (HTTP
-addresses, blanks between them) say where to go; otherwise this machine. This page is generated from the commands.
+This page is generated from `samyama COMMAND --help`. Results go to stdout, and messages to stderr. `NO_COLOR` disables color.
 
+## Connection options
+
+A `URI` defaults to `SAMYAMA_URI`, or `bolt://127.0.0.1:7687`. With `neo4j://`, commands follow the leader. The scheme suffix `+s`
+enables TLS, and `+ssc` skips certificate verification. `samyama cluster` takes HTTP addresses instead, which default to
+`SAMYAMA_HTTP` (separated by spaces), or `127.0.0.1:7474`. Except for `bench`, commands that connect to Samyama accept:
+{login_options}
 ## Exit codes
 
 | code | meaning |
 | --- | --- |
 """
+_LOGIN = login_options(click.Command("login"))
 
 
 def walk(
@@ -35,13 +41,13 @@ def walk(
     context = click.Context(command)
     for name in command.list_commands(context):
         inner = command.get_command(context, name)
-        assert inner is not None, f"{name} is listed, so it is there"
+        assert inner is not None, f"{name} is listed"
         yield from walk(inner, (*path, name))
 
 
 def render() -> str:
     """Return the whole page as Markdown."""
-    parts = [HEAD]
+    parts = [HEAD.format(login_options=_options(_LOGIN))]
     parts += [f"| {code.value} | {meaning} |\n" for code, meaning in MEANINGS.items()]
     for path, command in walk():
         parts.append(_command(path, command))
@@ -51,19 +57,17 @@ def render() -> str:
 def _command(path: tuple[str, ...], command: click.Command) -> str:
     context = click.Context(command, info_name=" ".join(path))
     usage = " ".join(command.collect_usage_pieces(context))
-    parts = [
-        f"\n## {' '.join(path)}\n\n```text\n{' '.join(path)} {usage}\n```\n\n{_prose(command)}\n"
-    ]
-    rows = [
-        record
-        for parameter in command.get_params(context)
-        if (record := parameter.get_help_record(context)) is not None
-        and "--help" not in parameter.opts
-    ]
-    if rows:
-        parts.append("\n| option | |\n| --- | --- |\n")
-        parts += [f"| `{_cell(name)}` | {_cell(help)} |\n" for name, help in rows]
-    return "".join(parts)
+    heading = f"\n## {' '.join(path)}\n\n```text\n{' '.join(path)} {usage}\n```\n"
+    return f"{heading}\n{_prose(command)}\n{_options(command, [option.name for option in _LOGIN.params])}"
+
+
+def _options(command: click.Command, omit: Container[str | None] = ()) -> str:
+    context = click.Context(command)
+    records = (
+        option.get_help_record(context) for option in command.params if option.name not in omit
+    )
+    rows = "".join(f"| `{_cell(name)}` | {_cell(help)} |\n" for name, help in filter(None, records))
+    return rows and f"\n| option | description |\n| --- | --- |\n{rows}"
 
 
 def _cell(text: str) -> str:

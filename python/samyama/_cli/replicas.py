@@ -66,7 +66,9 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
     for obstacle in obstacles:
         echo(f"  database {obstacle.database} would be unavailable: {obstacle.text}")
     if not allow_downtime and any(obstacle.is_permanent for obstacle in obstacles):
-        echo("A database needs at least 3 primaries to stay available. Add some, or use --allow-downtime.")
+        echo(
+            "A database needs at least 3 primaries to stay available. Add some, or use --allow-downtime."
+        )
     sys.exit(Exit.DONE if is_possible else Exit.NO)
 
 
@@ -74,7 +76,9 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
 @click.argument("database")
 @click.argument("node")
 @cluster_options
-@click.option("--timeout", "timeout_s", default=600.0, show_default=True, help="How long to wait for the new replica.")
+@click.option(
+    "--timeout-s", default=600.0, show_default=True, help="How long to wait for the new replica."
+)
 def rebuild(database: str, node: str, addresses: tuple[str, ...], timeout_s: float) -> None:
     """Rebuild a quarantined replica from its leader.
 

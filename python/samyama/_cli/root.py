@@ -1,4 +1,4 @@
-"""The ``samyama`` command itself: the group that contains all subcommands."""
+"""The root ``samyama`` command."""
 
 from __future__ import annotations
 
@@ -17,43 +17,52 @@ from samyama._cli.output import echo
 
 __all__ = ["main"]
 
-#: Maps each command to its module in this package, followed by ``:NAME`` if it is not called
-#: `command` there.
-COMMANDS = {
-    "server": "server",
-    "cluster": "cluster",
-    "config": "config_command",
-    "bench": "bench",
-    "demo": "demo.command",
-    "shell": "shell.command",
-    "metrics": "metrics",
-    "backup": "backup:backup",
-    "restore": "backup:restore",
-    "archive": "archive",
-    "history": "history",
-    "changes": "changes",
-    "dump": "logical_backup:dump",
-    "export": "export_command",
-    "import": "import_command",
-    "migrate": "migrate",
-    "log": "log",
-    "snapshot": "snapshot",
+#: The sections of ``--help``. Each command maps to ``MODULE``, or ``MODULE:NAME`` if it is not called `command`.
+_SECTIONS = {
+    "Run and query": {"server": "server", "shell": "shell.command", "demo": "demo.command"},
+    "Administer": {
+        "cluster": "cluster",
+        "config": "config_command",
+        "metrics": "metrics",
+        "bench": "bench",
+    },
+    "Back up and restore": {
+        "backup": "backup:backup",
+        "restore": "backup:restore",
+        "archive": "archive",
+        "history": "history",
+    },
+    "Move data": {
+        "import": "import_command",
+        "export": "export_command",
+        "dump": "logical_backup:dump",
+        "migrate": "migrate",
+        "changes": "changes",
+    },
+    "Inspect data files": {"log": "log", "snapshot": "snapshot"},
 }
+_COMMANDS = {name: path for section in _SECTIONS.values() for name, path in section.items()}
 
 
-class _Lazy(click.Group):
-    """Imports a command's module only when the command is used, so that the others start faster."""
+class _Root(click.Group):
+    """Imports commands lazily, for a faster start."""
 
     def list_commands(self, _: click.Context) -> list[str]:
-        return sorted(COMMANDS)
+        return list(_COMMANDS)
 
     def get_command(self, _: click.Context, name: str) -> click.Command | None:
-        if name not in COMMANDS:
-            return None
-        place, _colon, attribute = COMMANDS[name].partition(":")
-        module = importlib.import_module(f"samyama._cli.{place}")
-        command: click.Command = getattr(module, attribute or "command")
-        return command
+        return _load(name) if name in _COMMANDS else None
+
+    def format_commands(self, _: click.Context, formatter: click.HelpFormatter) -> None:
+        width = max(map(len, _COMMANDS))
+        for title, names in _SECTIONS.items():
+            with formatter.section(title):
+                formatter.write_dl(
+                    [
+                        (name.ljust(width), _load(name).get_short_help_str(sys.maxsize))
+                        for name in names
+                    ]
+                )
 
     def invoke(self, context: click.Context) -> Any:
         """Run a command, and turn any exception into a message and an exit code."""
@@ -74,11 +83,19 @@ class _Lazy(click.Group):
             sys.exit(code)
 
 
-@click.group(cls=_Lazy, context_settings={"help_option_names": ["-h", "--help"]})
+def _load(name: str) -> click.Command:
+    module, _, attribute = _COMMANDS[name].partition(":")
+    command: click.Command = getattr(
+        importlib.import_module(f"samyama._cli.{module}"), attribute or "command"
+    )
+    return command
+
+
+@click.group(cls=_Root, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(package_name="samyama-db", prog_name="samyama")
 @click.pass_context
 def main(context: click.Context) -> None:
-    """Samyama: a graph database that stays up, answers correctly and speaks to every Neo4j driver."""
+    """Samyama: a highly available graph database, compatible with Neo4j drivers."""
     if (
         context.invoked_subcommand in ("server", "bench", "import", "migrate", "demo")
         and not _core.is_optimized()

@@ -116,7 +116,9 @@ def command(
     faulthandler.enable()
     with queued_stderr():
         if not settings.storage.fsync:
-            echo("WARNING: storage.fsync is off: a power failure loses acknowledged writes", err=True)
+            echo(
+                "WARNING: storage.fsync is off: a power failure loses acknowledged writes", err=True
+            )
         try:
             procedures = OwnProcedures(settings)
         except ValueError as error:

@@ -10,7 +10,7 @@ import msgspec
 
 from samyama._base.exit_codes import Exit
 from samyama._cli.log import DATABASE, progress_bar
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._ops.inspect import Damage, group_of, open_snapshot, snapshot_files, snapshots_of
 from samyama._ops.inspect.render import plain, snapshot_lines, state_document
 
@@ -25,10 +25,8 @@ def command() -> None:
 @command.command()
 @click.argument("path", type=click.Path(exists=True, path_type=Path))
 @DATABASE
-@click.option(
-    "--head", "head_only", is_flag=True, help="Read only the header."
-)
-@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@click.option("--head", "head_only", is_flag=True, help="Read only the header.")
+@json_option
 def show(path: Path, database: str | None, head_only: bool, as_json: bool) -> None:
     """Print a snapshot's contents and verify its fingerprint.
 

@@ -65,7 +65,9 @@ class Session:
         fetch_size: int = FETCH_ROWS,
     ) -> None:
         if default_access_mode not in ("READ", "WRITE"):
-            raise ValueError(f"default_access_mode must be READ or WRITE, got {default_access_mode!r}")
+            raise ValueError(
+                f"default_access_mode must be READ or WRITE, got {default_access_mode!r}"
+            )
         if fetch_size < 1 and fetch_size != -1:
             raise ValueError(f"fetch_size must be at least 1, or -1 for all rows, got {fetch_size}")
         self._conversation = Conversation(backend, None if fetch_size == -1 else fetch_size)

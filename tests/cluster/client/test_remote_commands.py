@@ -56,7 +56,7 @@ CASES = [
     Case("cluster status {http}", 1),
     Case("cluster members {http}"),
     Case("cluster wait --leader {http}"),
-    Case("cluster verify --timeout 0 {http}", 1),
+    Case("cluster verify --timeout-s 0 {http}", 1),
     Case("cluster can-stop {follower.id} {http}", 1),
     Case("cluster rebuild neo4j {follower.id} {http}", 4),
     Case("cluster add {follower.http} {http}"),

@@ -13,7 +13,7 @@ from neo4j.exceptions import DatabaseError
 from tests.cluster.security.tenants import wait_for_logs
 from tests.cluster.steady import STEADY
 
-from samyama._cli.cluster import command
+from samyama._cli import main
 from samyama._client.admin import Admin
 from samyama._ops.inspect import group_of, verify
 from samyama._ops.inspect.checksum import crc32c
@@ -43,11 +43,11 @@ def run(cluster: Cluster, statement: str, database: str = "system") -> list[list
 def tool(cluster: Cluster, *arguments: str) -> Result:
     """Run ``samyama cluster`` with the addresses of all members."""
     addresses = [node.http for node in cluster]
-    return CliRunner().invoke(command, [*arguments, *addresses], catch_exceptions=False)
+    return CliRunner().invoke(main, ["cluster", *arguments, *addresses], catch_exceptions=False)
 
 
 def wait_healthy(cluster: Cluster) -> None:
-    done = tool(cluster, "wait", "--timeout", str(TIMEOUT_S))
+    done = tool(cluster, "wait", "--timeout-s", str(TIMEOUT_S))
     assert done.exit_code == 0, done.output
 
 
@@ -119,24 +119,24 @@ def test_a_node_can_be_stopped_only_if_every_database_keeps_its_majority(cluster
     run(cluster, "CREATE DATABASE single TOPOLOGY 1 PRIMARY WAIT")
     wait_healthy(cluster)
     [only] = shown(cluster, "single")
-    refused = tool(cluster, "can-stop", only, "--wait", str(TIMEOUT_S))
+    refused = tool(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S))
     assert refused.exit_code == 1
     assert "database single would be unavailable: it has only 1 primary" in refused.output
-    allowed = tool(cluster, "can-stop", only, "--allow-downtime", "--wait", str(TIMEOUT_S))
+    allowed = tool(cluster, "can-stop", only, "--allow-downtime", "--timeout-s", str(TIMEOUT_S))
     assert allowed.exit_code == 0, allowed.output
     assert tool(cluster, "can-stop", "9").exit_code == 4
 
     cluster.node(int(only)).kill()
     found = json.loads(tool(cluster, "status", "--json").output)["findings"]
     assert any("database single has no leader" in one["text"] for one in found)
-    assert tool(cluster, "wait", "--leader", "--timeout", "0").exit_code == 1
+    assert tool(cluster, "wait", "--leader", "--timeout-s", "0").exit_code == 1
     assert shown(cluster, "single") == {only: "unknown"}
     with pytest.raises(DatabaseError, match=r"has taken effect, but .* it has no leader"):
         run(cluster, "START DATABASE single WAIT 0 SECONDS")
     cluster.node(int(only)).start()
     run(cluster, "STOP DATABASE single WAIT")
     wait_healthy(cluster)
-    assert tool(cluster, "can-stop", only, "--wait", str(TIMEOUT_S)).exit_code == 0
+    assert tool(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S)).exit_code == 0
 
     down, other, _ = sorted(shown(cluster, "three"))
     cluster.node(int(down)).kill()
@@ -206,9 +206,9 @@ def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuil
 
     assert tool(cluster, "rebuild", "sound", "2").exit_code == 4
     for name in ("differs", "damaged"):
-        assert tool(cluster, "rebuild", name, "2", "--timeout", str(TIMEOUT_S)).exit_code == 0
+        assert tool(cluster, "rebuild", name, "2", "--timeout-s", str(TIMEOUT_S)).exit_code == 0
     wait_healthy(cluster)
-    verified = tool(cluster, "verify", "--timeout", str(TIMEOUT_S))
+    verified = tool(cluster, "verify", "--timeout-s", str(TIMEOUT_S))
     assert verified.exit_code == 0
     assert "stopped: not compared" in verified.output
     assert "damaged: nodes 1, 2, 3 have the same graph" in verified.output
@@ -307,6 +307,6 @@ def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_damaged() -> None:
             with file.open("r+b") as damaged:
                 damaged.seek(-12, 2)
                 damaged.write(b"damage")
-        added = tool(cluster, "add", cluster.start_spare().http, "--timeout", str(TIMEOUT_S))
+        added = tool(cluster, "add", cluster.start_spare().http, "--timeout-s", str(TIMEOUT_S))
         assert added.exit_code == 0, added.output
         assert "a peer has found this node's snapshot damaged" in node.log_text()

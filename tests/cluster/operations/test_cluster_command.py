@@ -55,7 +55,7 @@ def test_a_cluster_from_well_to_lost_and_back() -> None:
         lost = data("status", leader.http)
         assert lost["findings"][0]["severity"] == "critical"
         assert "a write needs 2" in lost["findings"][0]["text"]
-        late = cluster_command("wait", "--timeout", "0.3", leader.http)
+        late = cluster_command("wait", "--timeout-s", "0.3", leader.http)
         assert late.returncode == 1
         assert "a write needs 2" in late.stderr.replace("\n", " ")
 
@@ -145,7 +145,7 @@ def test_graphs_is_value_used_while_writes_go_on() -> None:
             assert f"{name}: nodes 1, 2, 3 have the same graph at log index " in said
 
         cluster.followers()[0].kill()
-        partial = cluster_command("verify", "--timeout", "0.2", cluster.leader().http)
+        partial = cluster_command("verify", "--timeout-s", "0.2", cluster.leader().http)
         assert partial.returncode == 1
         assert "no answer from" in partial.stdout
 

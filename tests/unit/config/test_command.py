@@ -9,11 +9,15 @@ import subprocess
 import sys
 from pathlib import Path
 
+import click
 import pytest
+from click.testing import CliRunner
 from tests.support.command import samyama_command
 from tests.support.paths import ROOT
 
 from samyama._base.exit_codes import MEANINGS, Exit
+from samyama._cli import main
+from samyama._cli.reference import walk
 
 
 def samyama(
@@ -134,9 +138,29 @@ def test_what_no_command_expected_ends_as_a_bug(tmp_path: Path) -> None:
     assert "this is a bug" in done.stderr
 
 
-def test_every_command_shows_an_example() -> None:
-    from samyama._cli.reference import walk
+def test_help_is_grouped_and_truncates_no_description() -> None:
+    def help_of(*path: str) -> str:
+        return CliRunner().invoke(main, [*path, "--help"], terminal_width=78).output
 
+    assert "Back up and restore:\n  backup " in help_of()
+    for path, _ in walk():
+        for depth in range(1, len(path)):
+            summary = help_of(*path[1 : depth + 1]).split("\n\n")[1].strip()
+            assert summary in help_of(*path[1:depth]), path
+
+
+def test_options_are_described_and_named_consistently() -> None:
+    synonyms = {"--timeout", "--wait", "--seconds", "--into", "--output", "--parameter", "--db"}
+    is_flag: dict[str, bool] = {}
+    for path, command in walk():
+        for option in (param for param in command.params if isinstance(param, click.Option)):
+            name = option.opts[-1]
+            assert option.help, (path, name)
+            assert name not in synonyms, path
+            assert is_flag.setdefault(name, option.is_flag) == option.is_flag, (path, name)
+
+
+def test_every_command_shows_an_example() -> None:
     for path, command in walk():
         assert "Example" in (command.help or ""), f"{' '.join(path)} --help shows none"
 
@@ -145,5 +169,5 @@ def test_every_command_shows_an_example() -> None:
 def test_a_directory_without_a_log_is_said(tmp_path: Path, command: str) -> None:
     done = samyama("log", command, str(tmp_path))
     assert done.returncode == Exit.WRONG_USE
-    assert f"{tmp_path}: there is no log in it" in done.stderr
+    assert f"{tmp_path}: no log found" in done.stderr
     assert "Traceback" not in done.stderr

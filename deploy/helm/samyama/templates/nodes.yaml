@@ -96,7 +96,7 @@ spec:
                   - >-
                     SAMYAMA_USER={{ .Values.canStop.user | squote }}
                     SAMYAMA_PASSWORD="$(cat /etc/samyama/secret/{{ .Values.canStop.passwordKey }})"
-                    samyama cluster can-stop --allow-downtime --wait {{ int .Values.canStop.waitSeconds }}
+                    samyama cluster can-stop --allow-downtime --timeout-s {{ int .Values.canStop.waitSeconds }}
                     {{- if .Values.tlsSecret }}
                     $(test -f /etc/samyama/tls/ca.crt && echo --ca /etc/samyama/tls/ca.crt)
                     {{- end }}

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import click
 
-from samyama._cli.output import echo
 from samyama._cli.terminal import Console
 
 __all__ = ["command"]

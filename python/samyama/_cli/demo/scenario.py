@@ -239,11 +239,11 @@ def return_of_the_dead(demo: Demo) -> None:
     statuses = demo.cluster.wait_equal()
     took_ms = 1000 * (time.monotonic() - began)
     status = statuses[dead.id]
-    demo.say(
-        f"Node {dead.id} replayed its log, caught up, and is at index {status.applied_index}."
-    )
+    demo.say(f"Node {dead.id} replayed its log, caught up, and is at index {status.applied_index}.")
     demo.say(f"All three graphs have the fingerprint {status.fingerprint}.")
-    demo.facts.append(("The killed node catches up", f"{took_ms:.0f} ms from start to equal graphs"))
+    demo.facts.append(
+        ("The killed node catches up", f"{took_ms:.0f} ms from start to equal graphs")
+    )
 
 
 def partition(demo: Demo) -> None:

@@ -89,7 +89,9 @@ class Writers:
         goal = len(self.acknowledged) + more
         while len(self.acknowledged) < goal:
             if time.monotonic() > deadline:
-                raise TimeoutError(f"fewer than {more} writes were acknowledged within {timeout_s:g} s")
+                raise TimeoutError(
+                    f"fewer than {more} writes were acknowledged within {timeout_s:g} s"
+                )
             time.sleep(0.005)
 
     def gap_ms(self, around: float) -> float:

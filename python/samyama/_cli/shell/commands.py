@@ -115,9 +115,7 @@ def _isolation(shell: Shell, text: str) -> None:
     if shell.transaction is not None:
         raise CommandError("a transaction is open; :commit or :rollback ends it")
     if text not in ("serializable", "snapshot", "default"):
-        raise CommandError(
-            "usage: :isolation serializable|snapshot|default"
-        )
+        raise CommandError("usage: :isolation serializable|snapshot|default")
     shell.isolation = None if text == "default" else text
 
 
@@ -259,9 +257,7 @@ def _exit(_shell: Shell, _: str) -> None:
 
 COMMANDS = {
     ":help": Command(_help, "", "this list"),
-    ":auto": Command(
-        _auto, "STATEMENT", "run an auto-commit statement"
-    ),
+    ":auto": Command(_auto, "STATEMENT", "run an auto-commit statement"),
     ":begin": Command(_begin, "", "begin a transaction"),
     ":commit": Command(_commit, "", "commit it"),
     ":rollback": Command(_rollback, "", "roll it back"),

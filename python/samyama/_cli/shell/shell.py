@@ -237,9 +237,7 @@ class Shell:
         """
         if self.transaction is not None:
             self.rollback()
-            self.warn(
-                "the open transaction was rolled back: the script ended without :commit"
-            )
+            self.warn("the open transaction was rolled back: the script ended without :commit")
             raise StatementFailed(Exit.NO)
 
     def use(self, database: str) -> None:

@@ -14,8 +14,8 @@ import msgspec
 
 from samyama._client.admin import Admin
 from samyama._client.login import Login
-from samyama._client.wait_for import Poll
 from samyama._client.status import Follower, NodeStatus
+from samyama._client.wait_for import Poll
 from samyama._ops.cluster.databases import by_database
 from samyama._ops.cluster.survey import Survey, take_survey
 from samyama.errors import Rejected, Unavailable
@@ -94,7 +94,10 @@ class Members:
             try:
                 survey, leader = self.survey()
                 for replica in _catching_up(survey):
-                    reached = (replica.applied, replica.snapshot_bytes[0] if replica.snapshot_bytes else -1)
+                    reached = (
+                        replica.applied,
+                        replica.snapshot_bytes[0] if replica.snapshot_bytes else -1,
+                    )
                     if reached > best.get((replica.database, replica.id), (-1, -1)):
                         best[replica.database, replica.id] = reached
                         poll.reset()
@@ -201,7 +204,9 @@ def _check_caught_up(survey: Survey, leader: NodeStatus, nodes: Container[int]) 
         raise Unavailable("database placement is pending")
     for replica in _catching_up(survey):
         if replica.id in nodes:
-            raise Unavailable(f"the replica of {replica.database} on node {replica.id} is not catching up")
+            raise Unavailable(
+                f"the replica of {replica.database} on node {replica.id} is not catching up"
+            )
 
 
 def _wait_until_caught_up(members: Members, id: int) -> None:
@@ -228,11 +233,14 @@ def _wait_until_placed(members: Members, id: int, state: str) -> None:
             is_wanted = id in database.primaries + database.secondaries
             if database.leader is None and is_wanted:
                 raise Unavailable(f"the database {database.name} has no leader")
-            if database.is_moving or is_wanted != any(member.id == id for member in database.members):
+            if database.is_moving or is_wanted != any(
+                member.id == id for member in database.members
+            ):
                 raise Unavailable(f"the database {database.name} is still being moved")
             if is_wanted and id in survey.addresses and id not in database.replicas:
                 raise Unavailable(f"node {id} does not serve the database {database.name}")
 
     members.wait_for(
-        check, f"Node {id} {state}, and the change continues in the background: see `samyama cluster status`"
+        check,
+        f"Node {id} {state}, and the change continues in the background: see `samyama cluster status`",
     )

@@ -23,7 +23,7 @@ import msgspec
 from samyama._base.directory import create_private
 from samyama._core import make_authority, make_certificate
 from samyama._engine.config.contradictions import contradictions
-from samyama._engine.config.schema import Cluster, Settings
+from samyama._engine.config.schema import Settings
 from samyama.errors import Rejected
 
 __all__ = ["create_cluster", "renew_certificates"]

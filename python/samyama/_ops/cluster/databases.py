@@ -41,7 +41,9 @@ class DatabaseSurvey(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def leader(self) -> int | None:
         """The leader with the highest term."""
-        leading = [(replica.term, id) for id, replica in self.replicas.items() if replica.role == "leader"]
+        leading = [
+            (replica.term, id) for id, replica in self.replicas.items() if replica.role == "leader"
+        ]
         return max(leading)[1] if leading else None
 
     @property
@@ -94,7 +96,9 @@ def by_database(survey: Survey) -> list[DatabaseSurvey]:
             primaries=listed.primaries,
             secondaries=listed.secondaries,
             preferred_leader=listed.preferred_leader,
-            replicas={s.id: entry for s in members for entry in s.databases if entry.group == listed.group},
+            replicas={
+                s.id: entry for s in members for entry in s.databases if entry.group == listed.group
+            },
             quarantined={
                 s.id: entry.quarantined
                 for s in members

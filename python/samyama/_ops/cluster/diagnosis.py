@@ -99,7 +99,7 @@ def _unreachable(survey: Survey) -> Iterator[Finding]:
     yield Finding(
         severity="warning",
         text=f"{nodes} {names} {verb} unreachable: {left} of {len(voters)} voters are up,"
- f" and can tolerate {more or 'no'} more failure{'s' * (more != 1)}",
+        f" and can tolerate {more or 'no'} more failure{'s' * (more != 1)}",
         advice="restart it with its own data directory (never with an empty one under its old id)"
         if len(down) == 1
         else "restart them with their own data directories",
@@ -279,7 +279,9 @@ def _versions(survey: Survey) -> Iterator[Finding]:
 
 def _procedures(survey: Survey) -> Iterator[Finding]:
     if len({status.procedures_hash for status in survey.statuses}) > 1:
-        hashes = (f"node {node.id} has {node.procedures_hash or 'none'}" for node in survey.statuses)
+        hashes = (
+            f"node {node.id} has {node.procedures_hash or 'none'}" for node in survey.statuses
+        )
         yield Finding(
             severity="warning",
             text=f"the nodes have different procedures, so results may depend on the node: {', '.join(hashes)}",

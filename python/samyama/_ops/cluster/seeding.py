@@ -57,7 +57,9 @@ class Seeder:
 
     def send(self, seed: Seed, progress: Callable[[str], None], to: int | None = None) -> str:
         """Send a seed, if possible to the member with the id ``to``, and return its id for CREATE DATABASE."""
-        self._receiver = next((member for member in self.members if member.id == to), self._receiver)
+        self._receiver = next(
+            (member for member in self.members if member.id == to), self._receiver
+        )
 
         def pieces() -> Iterator[bytes]:
             sent = 0
@@ -75,7 +77,9 @@ class Seeder:
 
     def full_members(self) -> list[int]:
         """Return the ids of the members that have reached their memory limit."""
-        return [status.id for status in map(_status, self.members) if status and status.memory_is_full]
+        return [
+            status.id for status in map(_status, self.members) if status and status.memory_is_full
+        ]
 
     def wait_for_copies(self, name: str, fingerprint: str, progress: Callable[[str], None]) -> None:
         """Wait until every member that should host a new database has it. Raises: Unfinished, TimeoutError."""
@@ -95,7 +99,9 @@ class Seeder:
     def _check_not_lost(self, name: str, statuses: dict[Member, NodeStatus | None]) -> None:
         """A receiver that has lost its seed opens an empty replica, as the others do."""
         own = statuses[self._receiver]
-        is_empty = own is not None and any(entry.name == name and entry.is_empty for entry in own.listed)
+        is_empty = own is not None and any(
+            entry.name == name and entry.is_empty for entry in own.listed
+        )
         if is_empty and all(
             status is None or status.about(name).role == "none" for status in statuses.values()
         ):

@@ -36,7 +36,9 @@ class Survey(msgspec.Struct, frozen=True, kw_only=True):
         """Return :attr:`newest`. Raises: Unreachable: no node responded."""
         if self.newest is None:
             hint = "no node responds; expected HTTP addresses (listen.http)"
-            raise Unreachable("\n".join([*(str(response.error) for response in self.responses), hint]))
+            raise Unreachable(
+                "\n".join([*(str(response.error) for response in self.responses), hint])
+            )
         return self.newest
 
     @property
@@ -99,7 +101,9 @@ def take_survey(addresses: Sequence[str], login: Login, timeout_s: float = 2.0) 
         msgspec.structs.replace(a, id=known.get(a.http)) if a.status is None else a
         for a in responses.values()
     ]
-    return Survey(responses=sorted(_deduplicate(named), key=lambda a: (a.id is None, a.id or 0, a.http)))
+    return Survey(
+        responses=sorted(_deduplicate(named), key=lambda a: (a.id is None, a.id or 0, a.http))
+    )
 
 
 def _deduplicate(responses: list[NodeResponse]) -> list[NodeResponse]:

@@ -25,7 +25,7 @@ def _start_spare(run: Run) -> Node:
 
 
 def _options(run: Run) -> list[object]:
-    return [*_addresses(run), "--timeout", run.timeout_s]
+    return [*_addresses(run), "--timeout-s", run.timeout_s]
 
 
 def _has_stopped(run: Run) -> bool:
