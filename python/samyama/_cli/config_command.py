@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -10,9 +9,8 @@ from typing import Any
 import click
 import msgspec
 
-from samyama._base.exit_codes import Exit
 from samyama._cli.output import echo, json_option
-from samyama._engine.config import ConfigError, Loaded, load
+from samyama._engine.config import ConfigError, load
 from samyama._engine.config.schema import Settings
 from samyama._engine.procedures.own import OwnProcedures
 
@@ -34,15 +32,6 @@ config_option = click.option(
 )
 
 
-def _load(config_file: Path | None) -> Loaded:
-    """Load the configuration. If it is wrong, print why and exit."""
-    try:
-        return load(config_file)
-    except ConfigError as error:
-        echo(f"samyama config: {error}", err=True)
-        sys.exit(Exit.WRONG_USE)
-
-
 @command.command()
 @config_option
 def check(config_file: Path | None) -> None:
@@ -54,12 +43,11 @@ def check(config_file: Path | None) -> None:
     \b
     Example: samyama config check --config /etc/samyama.toml
     """
-    loaded = _load(config_file)
+    loaded = load(config_file)
     try:
         OwnProcedures(loaded.settings).close()
     except ValueError as error:
-        echo(f"samyama config: {error}", err=True)
-        sys.exit(Exit.WRONG_USE)
+        raise ConfigError(str(error)) from None
     for warning in _warnings(loaded.settings):
         echo(f"warning: {warning}")
     origins = sorted({o for o in loaded.origins.values() if o != "default"})
@@ -108,7 +96,7 @@ def show(config_file: Path | None, origin: bool, as_json: bool) -> None:
     \b
     Example: samyama config show --origin
     """
-    loaded = _load(config_file)
+    loaded = load(config_file)
     sections: dict[str, dict[str, Any]] = msgspec.to_builtins(loaded.settings)
     if as_json:
         document: object = sections

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from samyama._base.exit_codes import Exit
+from samyama._engine.config import ConfigError
 from samyama.errors import CheckFailed, OutcomeUnknown, SamyamaError
 
 __all__ = ["describe", "exit_code", "on_failure"]
@@ -17,6 +18,7 @@ _EXIT_CODES: dict[type[BaseException], Exit] = {
     CheckFailed: Exit.NO,
     TimeoutError: Exit.NO,
     KeyboardInterrupt: Exit.NO,
+    ConfigError: Exit.WRONG_USE,
     FileExistsError: Exit.WRONG_USE,
     SamyamaError: Exit.REFUSED,
     OSError: Exit.REFUSED,

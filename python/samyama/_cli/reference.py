@@ -15,12 +15,14 @@ __all__ = ["render", "walk"]
 
 HEAD = """# Command line
 
-This page is generated from `samyama COMMAND --help`. Results go to stdout, and messages to stderr. `NO_COLOR` disables color.
+This page is generated from `samyama COMMAND --help`. Results go to stdout, and messages to stderr.
+`NO_COLOR` disables color.
 
 ## Connection options
 
-A `URI` defaults to `SAMYAMA_URI`, or `bolt://127.0.0.1:7687`. With `neo4j://`, commands follow the leader. The scheme suffix `+s`
-enables TLS, and `+ssc` skips certificate verification. `samyama cluster` takes HTTP addresses instead, which default to
+A `URI` defaults to `SAMYAMA_URI`, or `bolt://127.0.0.1:7687`. With `neo4j://`, commands follow the leader.
+The scheme suffix `+s` enables TLS, and `+ssc` skips certificate verification.
+`samyama cluster` takes HTTP addresses instead, which default to
 `SAMYAMA_HTTP` (separated by spaces), or `127.0.0.1:7474`. Except for `bench`, commands that connect to Samyama accept:
 {login_options}
 ## Exit codes

@@ -19,7 +19,7 @@ from samyama._base.directory import check_not_foreign
 from samyama._base.exit_codes import Exit
 from samyama._cli.config_command import config_option
 from samyama._cli.output import echo
-from samyama._engine.config import ConfigError, load
+from samyama._engine.config import load
 from samyama._engine.config.paths import with_absolute_paths
 from samyama._engine.procedures.defined import Definitions
 from samyama._engine.procedures.own import OwnProcedures
@@ -103,11 +103,7 @@ def command(
         "cluster.join": list(join) or None,
         "security.initial_password_file": initial_password_file,
     }
-    try:
-        settings = resolve_join(load(config_file, flags=flags).settings)
-    except ConfigError as error:
-        echo(f"samyama server: {error}", err=True)
-        sys.exit(Exit.WRONG_USE)
+    settings = resolve_join(load(config_file, flags=flags).settings)
     settings = with_absolute_paths(settings)
     # Importing this loads the engine, which most commands do not need.
     from samyama._cli.queued_stderr import queued_stderr

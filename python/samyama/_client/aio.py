@@ -313,7 +313,7 @@ class AsyncDatabase:
 
 
 class AsyncSession:
-    """Runs one statement or transaction at a time. Created by :meth:`AsyncDatabase.session`.
+    """Runs one statement or transaction at a time. Made by :meth:`AsyncDatabase.session`.
 
     Examples:
         >>> import asyncio

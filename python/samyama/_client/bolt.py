@@ -8,7 +8,7 @@ from typing import Any, TypeVar
 
 from samyama import _core
 from samyama._client.pool import NETWORK_ERRORS, Connection, Pool
-from samyama.errors import OutcomeUnknown, SamyamaError, Unavailable, Unreachable
+from samyama.errors import AuthError, OutcomeUnknown, SamyamaError, Unavailable, Unreachable
 
 __all__ = ["BoltBackend"]
 
@@ -105,6 +105,10 @@ class BoltBackend:
             self._pool.demote(connection.server)
             kind = OutcomeUnknown if commits and self._may_write else Unreachable
             raise kind(f"{connection.server}: {error}") from None
+        except AuthError:
+            # The user was dropped or suspended, which invalidates this connection for good.
+            self._connection = None
+            raise
         except SamyamaError as error:
             if error.code == _NOT_HOSTED or isinstance(error, Unavailable | OutcomeUnknown):
                 self._pool.demote(connection.server)

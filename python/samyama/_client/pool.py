@@ -7,14 +7,13 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Iterable
-from contextlib import suppress
 from dataclasses import dataclass
 from weakref import WeakSet
 
 from samyama import _core
 from samyama._client.address import Address
 from samyama._client.login import Login
-from samyama.errors import SamyamaError, TransientError, Unreachable
+from samyama.errors import AuthError, SamyamaError, TransientError, Unreachable
 
 __all__ = ["NETWORK_ERRORS", "Connection", "Pool"]
 
@@ -145,13 +144,19 @@ class Pool:
             members = [router, *roles["WRITE"], *roles["ROUTE"]]
             known = [server for server in self._servers if server in members]
             self._servers = list(dict.fromkeys([*known, *members]))
+        expiry = time.monotonic() + table["ttl"]
         for server in dict.fromkeys([*roles["WRITE"], *roles["READ"]]):
             if server == router:
                 break
-            with suppress(OSError, TransientError):
+            try:
                 connection, unused = self._checkout(server), connection
                 self.release(unused)
-                break
+            except (OSError, TransientError):
+                continue
+            except AuthError:
+                # The password has changed since the router accepted it. Stay there, and do not send it again.
+                expiry = float("inf")
+            break
         with self._lock:
-            self._routes[database] = (connection.server, time.monotonic() + table["ttl"])
+            self._routes[database] = (connection.server, expiry)
         return connection

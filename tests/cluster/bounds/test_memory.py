@@ -176,9 +176,7 @@ def test_the_status_of_a_node_that_refuses_new_data_is_not_healthy() -> None:
         def is_reported() -> bool:
             while run(node, "CREATE ({text: $text + rand()}) RETURN 1", text=text) != GRAPH_IS_FULL:
                 pass
-            return (
-                "at its limit of memory" in samyama_command("cluster", "status", node.http).stdout
-            )
+            return "at its memory limit" in samyama_command("cluster", "status", node.http).stdout
 
         # The node may return some memory between the refusal and the question.
         wait_until("the warning", is_reported, 120)

@@ -177,6 +177,16 @@ def test_the_archiver_stops_when_its_password_changes(cluster: Cluster, tmp_path
     assert failed_logins(cluster, "archiver") == len(cluster.nodes)
 
 
+def test_a_session_survives_the_required_password_change(cluster: Cluster) -> None:
+    create = f"CREATE USER newcomer SET PASSWORD '{PASSWORD}' CHANGE REQUIRED"
+    administer(cluster.leader(), create, "GRANT ROLE reader TO newcomer")
+    uri = cluster.followers()[0].neo4j_uri
+    with samyama.connect(uri, auth=("newcomer", PASSWORD)) as client, client.session() as session:
+        session.run("ALTER CURRENT USER SET PASSWORD FROM $old TO 'a new password'", old=PASSWORD)
+        assert [session.run("RETURN 1").value() for _ in range(3)] == [[1]] * 3
+    assert failed_logins(cluster, "newcomer") <= 1
+
+
 def test_a_lockout_is_distinguished_from_a_wrong_password(cluster: Cluster) -> None:
     def is_locked_out() -> bool:
         with pytest.raises(AuthError) as error:

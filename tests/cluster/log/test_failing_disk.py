@@ -104,9 +104,7 @@ def test_a_snapshot_that_cannot_be_flushed_stops_the_node_too() -> None:
         assert node.exit_code == Exit.DISK_FAILED
         story = node.log_tail(60)
         assert "snapshots/snap-" in story, "the file is named"
-        assert "Free space or replace the disk, then start the node again" in story, (
-            "and what to do"
-        )
+        assert "Free space or replace the disk, then restart" in story, "and what to do"
         disk.remove()
         cluster.start()
         assert acknowledged <= numbers(node)
@@ -145,5 +143,5 @@ def test_a_sync_that_hangs_is_shown_while_it_hangs() -> None:
             findings = diagnose(take_survey([node.http], Login()))
             disk.mend()
             writing.result()
-        assert any("node 1, which leads, has not finished a sync" in one.text for one in findings)
+        assert any("node 1, a leader, has not completed a log sync" in one.text for one in findings)
         wait_until("the sync to end", lambda: node.status().sync_pending_ms == 0)

@@ -100,7 +100,7 @@ def test_a_full_disk_refuses_writes_until_there_is_room_and_loses_nothing() -> N
         node.kill()
         node.start()
         wait_until("the start to be refused", lambda: not node.alive, 60)
-        assert "then start the node again" in node.log_tail()
+        assert "then restart" in node.log_tail()
         disk.free()
         cluster.start()
         assert numbers(cluster) == acknowledged

@@ -65,7 +65,7 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             serves_nobody(node, "waits to be added")
             added = cluster_command("add", node.http, first.http)
             assert added.returncode == 0, added.stderr
-            assert f"node {node.id} is a member and votes" in added.stdout
+            assert f"node {node.id} is a voting member" in added.stdout
             assert ("survive" in added.stderr) == (count % 2 == 0), "an even number is remarked on"
             assert [member.voter for member in first.status().members] == [True] * count
             assert node.status().nodes >= 300, "the data are there when the command ends"

@@ -48,16 +48,16 @@ def test_a_cluster_from_well_to_lost_and_back() -> None:
         hurt = cluster_command("status", leader.http)
         assert hurt.returncode == 1
         assert (
-            f"warning: node {follower.id} ({follower.http}) does not answer"
+            f"warning: node {follower.id} ({follower.http}) is unreachable"
             in hurt.stdout.replace("\n", " ")
         )
         other.kill()
         lost = data("status", leader.http)
         assert lost["findings"][0]["severity"] == "critical"
-        assert "a write needs 2" in lost["findings"][0]["text"]
+        assert "a quorum needs 2" in lost["findings"][0]["text"]
         late = cluster_command("wait", "--timeout-s", "0.3", leader.http)
         assert late.returncode == 1
-        assert "a write needs 2" in late.stderr.replace("\n", " ")
+        assert "a quorum needs 2" in late.stderr.replace("\n", " ")
 
         for node in (follower, other):
             node.start()
@@ -147,7 +147,7 @@ def test_graphs_is_value_used_while_writes_go_on() -> None:
         cluster.followers()[0].kill()
         partial = cluster_command("verify", "--timeout-s", "0.2", cluster.leader().http)
         assert partial.returncode == 1
-        assert "no answer from" in partial.stdout
+        assert "no response from" in partial.stdout
 
 
 @pytest.mark.parametrize(

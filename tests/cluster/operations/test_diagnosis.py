@@ -54,10 +54,10 @@ def test_nothing_is_said_of_a_cluster_that_is_well() -> None:
 def test_a_full_disk_is_said() -> None:
     why = "data/log/: no room for the log"
     assert said(survey(node(1, shortage=why), node(2), node(3))) == [
-        f"critical: node 1, which leads, takes no writes: {why}"
+        f"critical: node 1, a leader, rejects writes: {why}"
     ]
     assert said(survey(node(1), node(2, shortage=why), node(3))) == [
-        f"warning: node 2 has no room: {why}"
+        f"warning: node 2 is out of space: {why}"
     ]
 
 
@@ -68,30 +68,30 @@ def test_a_follower_that_is_cut_off_is_reported_although_nothing_is_written() ->
 
     assert said(with_silence(50)) == []
     assert said(with_silence(2_000)) == [
-        "warning: database system: node 3 does not answer its leader, node 1"
+        "warning: database system: node 3 is not responding to its leader, node 1"
     ]
 
 
 def test_silence_is_weighed_against_the_majority() -> None:
     assert said(survey(node(1), node(2), silent=(3,))) == [
-        "warning: node 3 (h3:7474) does not answer: 2 of 3 serve, and survive no failure more"
+        "warning: node 3 (h3:7474) is unreachable: 2 of 3 voters are up, and can tolerate no more failures"
     ]
     assert said(survey(*(node(i, of=5) for i in (1, 2, 3, 4)), silent=(5,))) == [
-        "warning: node 5 (h5:7474) does not answer: 4 of 5 serve, and survive 1 more failure"
+        "warning: node 5 (h5:7474) is unreachable: 4 of 5 voters are up, and can tolerate 1 more failure"
     ]
     gone = survey(node(3, role="follower", leader=None), silent=(1, 2))
     assert said(gone) == [
-        "critical: nodes 1 (h1:7474) and 2 (h2:7474) do not answer: 1 of 3 are left, and a write needs 2",
-        "critical: database system has no leader with a majority: nothing is written to it;"
+        "critical: nodes 1 (h1:7474) and 2 (h2:7474) are unreachable: 1 of 3 voters are up, and a quorum needs 2",
+        "critical: database system has no leader with a quorum, so writes fail;"
         " 1 of its 3 primaries serve it",
     ]
-    assert "1 more make a majority" in diagnose(gone)[0].advice
+    assert "restart at least 1 of them" in diagnose(gone)[0].advice
 
 
 def test_a_majority_without_a_leader_is_an_election_or_trouble() -> None:
     found = survey(*(node(i, role="candidate", leader=None) for i in (1, 2, 3)))
     assert said(found) == [
-        "critical: database system has no leader with a majority: nothing is written to it;"
+        "critical: database system has no leader with a quorum, so writes fail;"
         " 3 of its 3 primaries serve it"
     ]
 
@@ -112,7 +112,7 @@ def test_one_that_believes_it_leads_and_one_that_follows_another() -> None:
 def test_a_leader_without_acknowledgements_is_in_a_minority() -> None:
     found = survey(node(1, quorum_acked_ms_ago=3000), node(2), node(3))
     assert said(found) == [
-        "critical: database system has no leader with a majority: nothing is written to it;"
+        "critical: database system has no leader with a quorum, so writes fail;"
         " 3 of its 3 primaries serve it"
     ]
     assert diagnose(survey(node(1, of=1, quorum_acked_ms_ago=9000))) == [], "alone it asks nobody"
@@ -166,14 +166,14 @@ def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None
 
 def test_nodes_of_two_clusters_are_not_judged_together() -> None:
     assert said(survey(node(1), node(2, cluster_id="other"))) == [
-        "critical: these are nodes of 2 clusters: h1:7474; h2:7474"
+        "critical: the nodes belong to 2 clusters: h1:7474; h2:7474"
     ]
 
 
 def test_a_member_without_an_http_address_cannot_be_asked() -> None:
     members = [member(1), member(2), Follower(id=3)]
     found = survey(node(1, members=members), node(2, members=members))
-    assert said(found) == ["note: node 3 does not say where its HTTP is, so it cannot be asked"]
+    assert said(found) == ["note: node 3 advertises no HTTP address, so it cannot be queried"]
 
 
 def remembered(id: int, **entries: str) -> Fingerprints:

@@ -65,10 +65,10 @@ def test_the_first_failure_stops_and_says_where() -> None:
         ((*MEMORY, "bolt://127.0.0.1"), 2, "not both"),
         (("--path", "/proc/nothing", "-c", "RETURN 1"), 4, "/proc/nothing"),
         ((*MEMORY, "--database", "other", "-c", "RETURN 1"), 4, "no database `other`"),
-        ((*MEMORY, "-c", ":param x\n"), 2, "write :param"),
+        ((*MEMORY, "-c", ":param x\n"), 2, "usage: :param"),
         ((*MEMORY, "-c", ":graph\n"), 2, "only a server has a console"),
         ((*MEMORY, "-c", ":use nowhere\n"), 4, "no database `nowhere`"),
-        ((*MEMORY, "-c", "RETURN $x", "--param", "x => "), 2, "write :param"),
+        ((*MEMORY, "-c", "RETURN $x", "--param", "x => "), 2, "usage: :param"),
     ],
 )
 def test_exit_codes_tell_what_was_wrong(arguments: tuple[str, ...], code: int, said: str) -> None:
@@ -142,7 +142,7 @@ def test_a_script_that_forgets_to_commit_is_told(tmp_path: Path, end: str) -> No
     here = ("--path", str(tmp_path / "graph"))
     done = shell(*here, stdin=f":begin\nCREATE (:A);\n{end}")
     assert done.returncode == 1
-    assert "rolled back: there was no :commit" in done.stderr
+    assert "rolled back: the script ended without :commit" in done.stderr
     assert shell(*here, "-c", "MATCH (a:A) RETURN a").stdout == "a\n"
     done = shell(*here, stdin=f":begin\nCREATE (:A);\n:commit\n{end}")
     assert done.returncode == 0

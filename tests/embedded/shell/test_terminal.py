@@ -106,7 +106,7 @@ def test_parameters_and_commands(terminal: Terminal) -> None:
     terminal.type("RETURN $age AS a;\n")
     terminal.expect("│ 42 │")
     terminal.type(":hlep\n")
-    terminal.expect("there is no command :hlep")
+    terminal.expect("unknown command :hlep")
     terminal.type(":comm\n")
     terminal.expect("did you mean :commit?")
     terminal.type(":help\n")
@@ -147,7 +147,7 @@ def test_who_leaves_the_pager_does_not_wait_for_the_rest(tmp_path: Path) -> None
     with open_shell(tmp_path, "--path", "MEMORY", pager="head -5") as terminal:
         terminal.expect("neo4j> ")
         terminal.type("UNWIND range(1, 2000000) AS i RETURN i;\n")
-        terminal.expect("the last rows were not looked at", 60)
+        terminal.expect("remaining rows skipped", 60)
         terminal.type("RETURN 'on' AS x;\n")
         terminal.expect("│ 'on' │")
 

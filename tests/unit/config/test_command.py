@@ -40,7 +40,7 @@ def test_show_says_where_values_come_from(tmp_path: Path) -> None:
 def test_check_accepts_warns_and_refuses(tmp_path: Path) -> None:
     good = samyama("config", "check", cwd=tmp_path)
     assert (good.returncode, good.stdout.splitlines()[-1]) == (0, "accepted: defaults only")
-    assert "a node alone" in good.stdout
+    assert "standalone node" in good.stdout
     risky = samyama("config", "check", cwd=tmp_path, SAMYAMA_STORAGE__FSYNC="false")
     assert "storage.fsync is off" in risky.stdout
     wrong = samyama("config", "check", cwd=tmp_path, SAMYAMA_NODE__ID="x")
@@ -62,12 +62,12 @@ def test_check_warns_of_addresses_that_nobody_can_dial(tmp_path: Path) -> None:
         "SAMYAMA_CLUSTER__JOIN": '["h:7474"]',
     }
     checked = samyama("config", "check", cwd=tmp_path, **everywhere)
-    assert "advertise.bolt: others are told to dial 0.0.0.0:7687" in checked.stdout
+    assert "advertise.bolt: 0.0.0.0:7687 is a wildcard" in checked.stdout
     mended = samyama(
         "config", "check", cwd=tmp_path, SAMYAMA_ADVERTISE__BOLT="h:7687", **everywhere
     )
     assert "advertise.bolt" not in mended.stdout
-    assert "a node alone" not in checked.stdout
+    assert "standalone node" not in checked.stdout
     alone = samyama("config", "check", cwd=tmp_path, **everywhere | {"SAMYAMA_CLUSTER__JOIN": "[]"})
     assert "advertise.bolt" not in alone.stdout, "clients are told the address by which they came"
 
@@ -102,7 +102,7 @@ def test_a_directory_that_cannot_be_is_named(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "said"),
     [
-        (["--member", "one,peer=x"], "write ID,peer=HOST:PORT"),
+        (["--member", "one,peer=x"], "expected ID,peer=HOST:PORT"),
         (["--member", "1,peer=127.0.0.1:1,bolt=127.0.0.1:2,web=x"], "cluster.members"),
         (["--id", "2", "--member", "1,peer=127.0.0.1:1,bolt=127.0.0.1:2"], "node's id 2"),
         (["--bolt", "0.0.0.0:7687"], "listen.insecure"),

@@ -14,8 +14,8 @@ import msgspec
 
 from samyama._client.admin import Admin
 from samyama._client.login import Login
+from samyama._client.retry import Poll
 from samyama._client.status import Follower, NodeStatus
-from samyama._client.wait_for import Poll
 from samyama._ops.cluster.databases import by_database
 from samyama._ops.cluster.survey import Survey, take_survey
 from samyama.errors import Rejected, Unavailable
