@@ -109,7 +109,7 @@ def test_the_first_node_of_a_grown_cluster_does_not_begin_anew() -> None:
         cluster.start()
         first.kill()
         shutil.rmtree(first.directory / "data")
-        assert "ids are used once" in refusal(first)
+        assert "ids cannot be reused" in refusal(first)
         # Without the setting it begins a new cluster, until a member calls it.
         del first.environment["SAMYAMA_CLUSTER__JOIN"]
         first.start()

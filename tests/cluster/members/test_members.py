@@ -87,7 +87,7 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             leader = cluster.leader()
             gone = cluster_command("remove", str(leader.id), leader.http)
             assert gone.returncode == 0, gone.stderr
-            assert f"node {leader.id} is no member any more" in gone.stdout
+            assert f"node {leader.id} was removed" in gone.stdout
             cluster.note_members()
             wait_until_removed(leader)
             serves_nobody(leader, "was removed")
