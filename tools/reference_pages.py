@@ -54,10 +54,10 @@ def pages() -> dict[str, Callable[[], str]]:
 
 PYTHON_HEAD = """# Python API
 
-This page describes `samyama` (the embedded database), `samyama.errors`, `samyama.tables` (partitions for other
+This page describes `samyama` (embedded database and client), `samyama.errors`, `samyama.tables` (partitions for other
 engines), and `samyama.testing` (clusters of real
 processes for tests). Sessions, transactions and results have the same names and meanings as in Neo4j's driver. To
-connect to a server, use [that driver](https://pypi.org/project/neo4j/), unchanged.
+connect to a server, use `samyama.connect` or [that driver](https://pypi.org/project/neo4j/), unchanged.
 
 `make site` fills this page from the docstrings. In Python, `help(samyama)` shows the same texts.
 """

@@ -9,7 +9,7 @@ import threading
 
 import click
 
-from samyama._cli.backup import BACKUP_TIMEOUT_S, store_at
+from samyama._cli.backup import BACKUP_TIMEOUT_S, archive_store
 from samyama._cli.connection import (
     connect,
     server_options,
@@ -81,7 +81,7 @@ def command(
     log, stop = logging.getLogger("samyama.archive"), threading.Event()
     log.addHandler(EchoHandler())
     log.setLevel(logging.WARNING if once else logging.INFO)
-    store, policy = store_at(target), Policy(keep, snapshot_every, interval)
+    store, policy = archive_store(target), Policy(keep, snapshot_every, interval)
     archiver = Archiver(connect(uri), store, policy, BACKUP_TIMEOUT_S)
     for number in (signal.SIGINT, signal.SIGTERM):
         # The handler may interrupt this thread while it holds the lock of the event.

@@ -21,7 +21,7 @@ from samyama._cli.output import echo
 from samyama._cli.progress import status_line
 from samyama._transfer.errors import BackupDamaged
 
-# The package for cluster backups is imported where it is used, because that takes as long as a small logical backup.
+# Imported lazily: this takes as long as a small logical backup.
 if TYPE_CHECKING:
     from samyama._transfer.archive import Until
     from samyama._transfer.archive.store import Store
@@ -30,9 +30,9 @@ if TYPE_CHECKING:
 __all__ = [
     "BACKUP_TIMEOUT_S",
     "backup",
-    "moment",
+    "parse_until",
     "restore",
-    "store_at",
+    "archive_store",
 ]
 
 BACKUP_TIMEOUT_S, RESTORE_TIMEOUT_S = 30, 3_600
@@ -53,8 +53,8 @@ def _is_archive(location: str) -> bool:
     return is_archive(location)
 
 
-def moment(_: click.Context, __: click.Parameter, text: str | None) -> Until | None:
-    """Read an option that is a transaction or a time."""
+def parse_until(_: click.Context, __: click.Parameter, text: str | None) -> Until | None:
+    """Parse an option that is a transaction number or a time."""
     if text is None:
         return None
     from samyama._transfer.archive import Until
@@ -65,7 +65,7 @@ def moment(_: click.Context, __: click.Parameter, text: str | None) -> Until | N
         raise click.BadParameter(str(error)) from None
 
 
-def store_at(location: str) -> Store:
+def archive_store(location: str) -> Store:
     from samyama._transfer.archive import open_store
 
     with usage_errors():
@@ -81,7 +81,10 @@ class _CreatesByDefault(click.Group):
 
 @click.group(cls=_CreatesByDefault)
 def backup() -> None:
-    """Take a backup, or verify one. The word `create` may be left out."""
+    """Create or verify a backup.
+
+    `create` is the default subcommand.
+    """
 
 
 @backup.command()
@@ -91,29 +94,29 @@ def backup() -> None:
     "target",
     required=True,
     type=click.Path(path_type=Path),
-    help="What to write; it must not exist.",
+    help="Output path; must not exist.",
 )
 @click.option(
     "--database",
     "databases",
     multiple=True,
-    help="Copy only this database, besides `system`. Can be repeated, except with --logical.",
+    help="Back up only this database and `system`. Repeatable, except with --logical.",
 )
 @click.option(
     "--logical",
     is_flag=True,
-    help="Write one database as a file that other versions can read, without ids and users. --path implies this.",
+    help="Write one database as a portable file, without ids or users. Implied by --path.",
 )
 @logical_backup.path_option
 @click.option(
     "--rescue",
     is_flag=True,
-    help="--path belongs to a member of a larger cluster, which is lost: take what this member knew.",
+    help="Read --path even though it belongs to a member of a lost cluster.",
 )
 @click.option(
     "--timeout-s",
     type=click.IntRange(min=1),
-    help=f"How long to wait for a member that can send a database (default: {BACKUP_TIMEOUT_S}).",
+    help=f"How long to wait for an available replica (default: {BACKUP_TIMEOUT_S}).",
 )
 def create(
     uri: str | None,
@@ -124,12 +127,11 @@ def create(
     rescue: bool,
     timeout_s: int | None,
 ) -> None:
-    """Copy all databases of a cluster, with users and privileges, into a new directory.
+    """Back up a running cluster.
 
-    URI is bolt://HOST:PORT or neo4j://HOST:PORT, by default bolt://127.0.0.1:7687. Reads and writes can
-    go on in the meantime. The backup has every write that was acknowledged before it began. It gets
-    its name only when it is complete and on the disk. The user needs the privilege BACKUP, and the
-    HTTP ports of the members have to be reachable. Exit code 4: nothing was written.
+    Copies all databases, users and privileges without blocking writes. The backup includes every write
+    acknowledged before it began, and appears only when complete. Needs the BACKUP privilege and access to the
+    members' HTTP ports.
 
     \b
     Examples:
@@ -137,29 +139,28 @@ def create(
       samyama backup --logical --database films --to films.backup
     """
     if rescue and path is None:
-        raise click.UsageError("--rescue is about a directory: give --path")
+        raise click.UsageError("--rescue requires --path")
     if logical or path is not None:
         if len(databases) > 1 or timeout_s is not None:
-            raise click.UsageError("a logical backup has one database, and no --timeout-s")
+            raise click.UsageError("a logical backup takes one --database and no --timeout-s")
         logical_backup.write_file(uri, path, next(iter(databases), None), target, rescue=rescue)
         return
     from samyama._transfer.backup.cluster import create_backup
 
     timeout_s = timeout_s or BACKUP_TIMEOUT_S
     client = connect(uri, timeout_s)
-    with status_line("asking for the members") as progress:
+    with status_line("listing the members") as progress:
         written = create_backup(client, target, databases, progress, timeout_s)
-    _list(written, "written")
+    _print_summary(written, "written")
 
 
 @backup.command()
 @_backup_argument
 def verify(location: str) -> None:
-    """Check that a backup or an archive is complete and undamaged. No cluster is needed.
+    """Check a backup or archive offline.
 
-    Each graph is loaded as a node would load it, so this needs the memory of the largest database, and
-    twice that for an archive, whose transactions are all applied. Exit code 1: something is missing or
-    damaged, and each such file is named, with the last point that can be reached.
+    Needs enough memory for the largest database, or twice that for an archive. Exits with 1 and names the
+    files if any are missing or corrupt.
 
     \b
     Examples:
@@ -178,43 +179,39 @@ def verify(location: str) -> None:
         problems = saved.verify(progress)
     if problems:
         raise BackupDamaged("\n".join(problems))
-    _list(saved, "whole")
+    _print_summary(saved, "intact")
 
 
 def _verify_archive(location: str) -> None:
     from samyama._transfer.archive import Archive
 
     with status_line("listing the archive") as progress:
-        verdict = Archive(store_at(location), progress).verify()
+        verdict = Archive(archive_store(location), progress).verify()
     for line in verdict.ranges:
         echo(line)
     if verdict.problems:
         raise BackupDamaged("\n".join(verdict.problems))
-    echo(f"{location}: whole")
+    echo(f"{location}: intact")
 
 
 @click.command()
 @_backup_argument
 @login_options
-@click.option(
-    "--into", "target", required=True, help="The URI of a cluster, or a directory to be made."
-)
+@click.option("--to", "target", required=True, help="A cluster URI, or a new data directory.")
 @click.option(
     "--database",
-    help="Restore only this database of a cluster backup. For a logical backup: a new or empty database.",
+    help="Restore only this database. For a logical backup, the target database.",
 )
-@click.option(
-    "--as", "name", help="The name that this database gets, to have it beside the present one."
-)
+@click.option("--as", "name", help="Restore the database under this name.")
 @click.option(
     "--until",
-    callback=moment,
-    help="For an archive: the moment just before this time, or before this transaction of --database.",
+    callback=parse_until,
+    help="Stop just before this time, or this transaction of --database. Archives only.",
 )
 @click.option(
     "--timeout-s",
     type=click.IntRange(min=1),
-    help=f"How long to wait until all members have a database (default: {RESTORE_TIMEOUT_S}).",
+    help=f"How long to wait for replication (default: {RESTORE_TIMEOUT_S}).",
 )
 def restore(
     location: str,
@@ -224,43 +221,41 @@ def restore(
     until: Until | None,
     timeout_s: int | None,
 ) -> None:
-    """Bring back a whole cluster, or one database, from a backup or an archive. Nothing is ever replaced.
+    """Restore from a backup or archive.
 
-    A whole cluster needs a new one, of any size, which gets the databases, aliases, users and privileges
-    of the backup. With --database, a cluster that is in use gets one more database. If either is
-    interrupted, the same command goes on. A logical backup is restored atomically into a new
-    directory or database, or in many transactions into an existing empty database.
-    Exit code 1: the backup is damaged. 4: nothing was changed. 5: the restore is incomplete.
+    Never overwrites data. A full restore needs a new cluster, of any size; --database adds one database to a
+    cluster in use. Both resume when run again. A logical backup creates a new database atomically, or fills
+    an empty one. Exits with 1 if the backup is corrupt, and with 5 if the restore is incomplete.
 
     \b
     Examples:
-      samyama restore monday --into neo4j://127.0.0.1:7687
-      samyama restore monday --into neo4j://127.0.0.1:7687 --database films --as films-monday
-      samyama restore /mnt/archive --into neo4j://127.0.0.1:7687 --until 2026-12-29T14:02:00Z
-      samyama restore /mnt/archive --into neo4j://127.0.0.1:7687 --database films --until 4711 --as films-before
-      samyama restore monday --into ./graph --database films
-      samyama restore films.backup --into neo4j://127.0.0.1:7687 --database films
+      samyama restore monday --to neo4j://127.0.0.1:7687
+      samyama restore monday --to neo4j://127.0.0.1:7687 --database films --as films-monday
+      samyama restore /mnt/archive --to neo4j://127.0.0.1:7687 --until 2026-12-29T14:02:00Z
+      samyama restore /mnt/archive --to neo4j://127.0.0.1:7687 --database films --until 4711 --as films-before
+      samyama restore monday --to ./graph --database films
+      samyama restore films.backup --to neo4j://127.0.0.1:7687 --database films
     """
     source, is_archive = Path(location), _is_archive(location)
     is_online = (is_archive or source.is_dir()) and "://" in target
     if "://" not in target:
         check_local()
     if until is not None and not is_archive:
-        raise click.UsageError("--until is for an archive; a backup has only one moment")
+        raise click.UsageError("--until requires an archive")
     if until is not None and until.number is not None and database is None:
         raise click.UsageError(
-            "each database numbers its own transactions: give --database, or --until a time"
+            "transaction numbers are per database: specify --database, or a time for --until"
         )
     if "://" not in target and timeout_s is not None:
         raise click.UsageError("--timeout-s requires a URI")
     if not is_online and name is not None:
         raise click.UsageError("--as applies only to a cluster backup that is restored to a URI")
     if name is not None and database is None:
-        raise click.UsageError("--as renames one database: give --database")
+        raise click.UsageError("--as requires --database")
     with ExitStack() as stack:
         if is_archive:
             directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="samyama-restore-"))
-            saved = _moment_of_archive(location, Path(directory), until, database)
+            saved = _replay_archive(location, Path(directory), until, database)
         elif source.is_dir():
             saved = _directory(source)
         else:
@@ -272,7 +267,7 @@ def restore(
             _restore_into_directory(saved, Path(target), database)
 
 
-def _moment_of_archive(
+def _replay_archive(
     location: str, directory: Path, until: Until | None, database: str | None
 ) -> BackupDirectory:
     from samyama._transfer.archive import Archive, Until
@@ -280,7 +275,7 @@ def _moment_of_archive(
     notes: list[str] = []
     try:
         with status_line("listing the archive") as progress:
-            notes = (archive := Archive(store_at(location), progress)).notes
+            notes = (archive := Archive(archive_store(location), progress)).notes
             saved = archive.as_backup(directory, until or Until(), database and database.lower())
     finally:
         for note in dict.fromkeys(notes):
@@ -304,9 +299,9 @@ def _restore_into_cluster(
             name = (source if name is None else name).lower()
             restoring.database(source, name)
     if source is None:
-        _list(saved, "restored")
+        _print_summary(saved, "restored")
     else:
-        echo(f"{name}: {_words(saved.graphs[source])}")
+        echo(f"{name}: {_describe(saved.graphs[source])}")
     for note in restoring.notes:
         echo(note)
 
@@ -316,13 +311,13 @@ def _restore_into_directory(saved: BackupDirectory, target: Path, database: str 
 
     if database is None:
         raise click.UsageError(
-            f"a directory gets one database: give --database ({', '.join(saved.databases)}), or a URI"
+            f"a directory holds one database: specify --database ({', '.join(saved.databases)}), or a URI"
         )
     source, directory = _saved_database(saved, database), NewDirectory(target)
     with status_line("checking the file") as progress:
         directory.load(saved.seed(source), (), progress)
     echo(
-        f"{target}: {_words(saved.graphs[source])}, as the database neo4j, without users and privileges"
+        f"{target}: {_describe(saved.graphs[source])}, as the database neo4j, without users and privileges"
     )
 
 
@@ -334,23 +329,23 @@ def _directory(path: Path) -> BackupDirectory:
 
 def _saved_database(saved: BackupDirectory, name: str) -> str:
     if name.lower() not in saved.databases:
-        raise click.UsageError(f"--database is one of these: {', '.join(saved.databases)}")
+        raise click.UsageError(f"--database must be one of: {', '.join(saved.databases)}")
     return name.lower()
 
 
-def _list(saved: BackupDirectory, verdict: str) -> None:
+def _print_summary(saved: BackupDirectory, verdict: str) -> None:
     for name in saved.databases:
-        echo(f"{name}: {_words(saved.graphs[name])}")
+        echo(f"{name}: {_describe(saved.graphs[name])}")
     echo(
         f"{saved.location}: {verdict}, with users and privileges, as of {saved.began:%Y-%m-%d %H:%M:%S} UTC"
     )
     for name, database in saved.catalog().databases.items():
         if database.seeding:
-            what = f"`{name}` is a read-only copy, or an import or a restore of it had not ended"
-            echo(f"Warning: {what}. Then the cluster may have lacked something.", err=True)
+            what = f"`{name}` is a read-only copy, or was still being imported or restored"
+            echo(f"Warning: {what}, in which case it may be incomplete.", err=True)
 
 
-def _words(graph: SavedGraph) -> str:
+def _describe(graph: SavedGraph) -> str:
     nodes, relationships = "s" * (graph.nodes != 1), "s" * (graph.relationships != 1)
     return (
         f"{graph.nodes:,} node{nodes}, {graph.relationships:,} relationship{relationships},"

@@ -98,7 +98,7 @@ def run(
         echo(msgspec.json.format(msgspec.json.encode({"load": load, "report": report})))
     else:
         _print_report(report)
-    sys.exit(Exit.NO if report.errors else Exit.DONE)
+    sys.exit(Exit.FAILED if report.errors else Exit.OK)
 
 
 def _parameter(text: str) -> tuple[str, Generator]:

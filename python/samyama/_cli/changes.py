@@ -30,10 +30,10 @@ def _selectors(
     _: click.Context, __: click.Parameter, texts: tuple[str, ...]
 ) -> list[dict[str, Any]]:
     with suppress(ValueError):
-        if all(isinstance(one, dict) for one in map(json.loads, texts)):
+        if all(isinstance(selector, dict) for selector in map(json.loads, texts)):
             return [json.loads(text) for text in texts]
     raise click.BadParameter(
-        'a selector is an object of JSON, such as {"select": "n", "labels": ["Person"]}'
+        'expected a JSON object, such as {"select": "n", "labels": ["Person"]}'
     )
 
 
@@ -41,33 +41,32 @@ def _options(_: click.Context, __: click.Parameter, file: Path | None) -> dict[s
     lines = [line.strip() for line in file.read_text("utf-8").splitlines()] if file else []
     pairs = [line.partition("=") for line in lines if line and not line.startswith("#")]
     if not all(equals for _, equals, _ in pairs):
-        raise click.BadParameter("each line is KEY=VALUE")
+        raise click.BadParameter("expected KEY=VALUE on each line")
     return {key.strip(): value.strip() for key, _, value in pairs}
 
 
 @click.command()
 @server_options
-@click.option("--database", default=DEFAULT_DATABASE, show_default=True)
+@click.option("--database", default=DEFAULT_DATABASE, show_default=True, help="Database name.")
 @click.option(
     "--from",
     "start",
     default="now",
     show_default=True,
-    help="Where to begin if no position is stored: now, earliest, the id of a change,"
-    " or snapshot (all that exists, and then its changes).",
+    help="Where to start without a stored position: now, earliest, a change id, or snapshot (existing data first).",
 )
 @click.option(
     "--select",
     "selectors",
     multiple=True,
     callback=_selectors,
-    help="A selector of db.cdc.query, as JSON. Can be repeated.",
+    help="A db.cdc.query selector, as JSON. Repeatable.",
 )
-@click.option("--once", is_flag=True, help="End when there are no more changes at present.")
+@click.option("--once", is_flag=True, help="Exit after catching up.")
 @click.option(
     "--position-file",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="Store the position after each batch of lines, and go on from there.",
+    help="Save the position here after each batch, and resume from it.",
 )
 @click.option(
     "--kafka",
@@ -75,13 +74,13 @@ def _options(_: click.Context, __: click.Parameter, file: Path | None) -> dict[s
     metavar="HOST:PORT",
     help="Write to Kafka instead, which also stores the position.",
 )
-@click.option("--topic", help="The topic (default: samyama.DATABASE).")
+@click.option("--topic", help="Kafka topic (default: samyama.DATABASE).")
 @click.option(
     "--kafka-config",
     "options",
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     callback=_options,
-    help="A file with further settings of librdkafka, as lines KEY=VALUE.",
+    help="File of librdkafka settings, one KEY=VALUE per line.",
 )
 def command(
     uri: str | None,
@@ -94,11 +93,11 @@ def command(
     topic: str | None,
     options: dict[str, str],
 ) -> None:
-    """Print the changes of a database as lines of JSON, or write them to Kafka in Debezium's envelope.
+    """Stream changes (CDC) to stdout or Kafka.
 
-    URI is bolt://HOST:PORT or neo4j://HOST:PORT, by default bolt://127.0.0.1:7687. With neo4j://, it goes on at
-    another member if one fails. The database needs the option txLogEnrichment. Exit code 4: the feed is off, or
-    the changes after the position are no longer kept.
+    Prints JSON Lines, or writes Debezium events to Kafka. The database needs the option txLogEnrichment. With
+    neo4j://, the stream survives a failover. Exits with 4 if CDC is off or the position is no longer
+    retained.
 
     \b
     Examples:
@@ -107,7 +106,7 @@ def command(
     """
     if (brokers is None and (topic or options)) or (brokers and position_file):
         raise click.UsageError(
-            "--topic and --kafka-config need --kafka, and --position-file does not go with it"
+            "--topic and --kafka-config need --kafka, and --position-file cannot be combined with it"
         )
     if sys.stdout is None:
         raise click.UsageError("standard output is closed")

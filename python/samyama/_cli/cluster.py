@@ -73,7 +73,7 @@ def status(addresses: tuple[str, ...], name: str | None, as_json: bool) -> None:
         _print_replicas(console, survey, database)
         _print_databases(console, survey)
         _print_findings(console, findings)
-    sys.exit(Exit.DONE if is_healthy(findings) else Exit.NO)
+    sys.exit(Exit.OK if is_healthy(findings) else Exit.FAILED)
 
 
 @command.command()
@@ -188,7 +188,7 @@ def wait(addresses: tuple[str, ...], timeout_s: float, leader_only: bool) -> Non
     except Unreachable as error:
         raise TimeoutError(str(error)) from None
     _print_findings(console, findings)
-    sys.exit(Exit.NO)
+    sys.exit(Exit.FAILED)
 
 
 @command.command("verify")
@@ -230,7 +230,7 @@ def verify_command(addresses: tuple[str, ...], timeout_s: float, as_json: bool) 
     is_equal = all(result["equal"] for result in results.values())
     if as_json:
         _print_json({"equal": is_equal, "databases": results})
-    sys.exit(Exit.DONE if is_equal else Exit.NO)
+    sys.exit(Exit.OK if is_equal else Exit.FAILED)
 
 
 for _subcommand in (

@@ -11,7 +11,7 @@ from samyama._cli.connection import (
     server_options,
 )
 from samyama._cli.logical_backup import path_option
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._cli.progress import status_line
 from samyama._cli.requirements import require_pyarrow
 from samyama._cli.transfer import open_graph, writing_to
@@ -22,17 +22,22 @@ __all__ = ["command"]
 @click.command("export")
 @server_options
 @path_option
-@click.option("--database", help="The database, if it is not the one with which a session begins.")
+@click.option("--database", help="Database name (default: the home database).")
 @click.option(
-    "--to", "target", type=click.Path(path_type=Path), required=True, help="A directory to be made."
+    "--to",
+    "target",
+    type=click.Path(path_type=Path),
+    required=True,
+    help="Output directory; must not exist.",
 )
-@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@json_option
 def command(
     uri: str | None, path: str | None, database: str | None, target: Path, as_json: bool
 ) -> None:
-    """Write a database at one transaction as Parquet files, for other programs and for `samyama import --from`.
+    """Export a database to Parquet files.
 
-    There is one file for each set of labels, and one for each type of relationship.
+    Writes a consistent snapshot, with one file per label set and relationship type. `samyama import --from`
+    reads it back.
 
     \b
     Example: samyama export neo4j://127.0.0.1:7687 --database people --to people-tables

@@ -15,13 +15,13 @@ __all__ = ["describe", "exit_code", "on_failure"]
 _EXIT_CODES: dict[type[BaseException], Exit] = {
     OutcomeUnknown: Exit.UNKNOWN,
     ConnectionError: Exit.UNREACHABLE,
-    CheckFailed: Exit.NO,
-    TimeoutError: Exit.NO,
-    KeyboardInterrupt: Exit.NO,
-    ConfigError: Exit.WRONG_USE,
-    FileExistsError: Exit.WRONG_USE,
-    SamyamaError: Exit.REFUSED,
-    OSError: Exit.REFUSED,
+    CheckFailed: Exit.FAILED,
+    TimeoutError: Exit.FAILED,
+    KeyboardInterrupt: Exit.FAILED,
+    ConfigError: Exit.USAGE,
+    FileExistsError: Exit.USAGE,
+    SamyamaError: Exit.REJECTED,
+    OSError: Exit.REJECTED,
 }
 
 

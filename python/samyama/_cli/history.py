@@ -7,7 +7,7 @@ from typing import Any
 
 import click
 
-from samyama._cli.backup import moment, store_at
+from samyama._cli.backup import archive_store, parse_until
 from samyama._cli.connection import (
     DEFAULT_URI,
     URI_VARIABLE,
@@ -38,8 +38,8 @@ _QUERY = """CALL samyama.history.transactions($after)
 @click.argument("source", required=False, envvar=URI_VARIABLE)
 @login_options
 @click.option("--database", default=DEFAULT_DATABASE, show_default=True, help="Database name.")
-@click.option("--since", callback=moment, help="Start at this transaction or time.")
-@click.option("--until", callback=moment, help="Stop before this transaction or time.")
+@click.option("--since", callback=parse_until, help="Start at this transaction or time.")
+@click.option("--until", callback=parse_until, help="Stop before this transaction or time.")
 @click.option("--by", help="Only transactions run as this user.")
 @click.option(
     "--min-deleted",
@@ -83,7 +83,7 @@ def command(
             rows = session.execute_read(_from_cluster, since or Until(), until, filters)
     else:
         check_local()
-        archive = Archive(store_at(source), lambda _: None)
+        archive = Archive(archive_store(source), lambda _: None)
         transactions = archive.transactions(database.lower(), since, until)
         wanted = (
             row

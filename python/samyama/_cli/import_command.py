@@ -17,7 +17,7 @@ from samyama._cli.connection import (
     login_options,
 )
 from samyama._cli.failures import on_failure
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._cli.progress import status_line
 from samyama._cli.requirements import require_pyarrow
 from samyama._cli.transfer import interruptible, snapshot_sink
@@ -25,13 +25,13 @@ from samyama._transfer.importer.rejects import Rejects
 
 __all__ = ["command"]
 
-_WITH_AN_EXPORT = ("export", "to", "database", "rejects_file", "timeout_s", "as_json")
+_EXPORT_OPTIONS = ("export", "to", "database", "rejects_file", "timeout_s", "as_json")
 
 
 def _character(_: click.Context, __: click.Parameter, text: str) -> str:
     text = "\t" if text in ("TAB", "\\t") else text
     if len(text.encode()) != 1 or text in "\r\n":
-        raise click.BadParameter("give one ASCII character, or TAB")
+        raise click.BadParameter("expected one ASCII character, or TAB")
     return text
 
 
@@ -53,30 +53,30 @@ def _switch(name: str, help: str) -> Callable[[Any], Any]:
     "--nodes",
     multiple=True,
     metavar="[LABELS=]FILES",
-    help="Files of nodes, separated by commas; the first has the header. Can be repeated.",
+    help="Comma-separated node files; the first has the header. Repeatable.",
 )
 @click.option(
     "--relationships",
     multiple=True,
     metavar="[TYPE=]FILES",
-    help="Files of relationships, in the same way.",
+    help="Relationship files, as for --nodes.",
 )
 @click.option(
     "--from",
     "export",
     type=click.Path(exists=True, file_okay=False, path_type=Path),
-    help="A directory of `samyama export`, instead of --nodes and --relationships.",
+    help="Import the output of `samyama export` instead.",
 )
-@click.option("--to", required=True, help="A data directory to be made, or the URI of a server.")
-@click.option("--database", help="With a URI: the name of the new database.")
-@click.option("--delimiter", default=",", callback=_character, help="Between the fields of CSV.")
-@click.option("--array-delimiter", default=";", callback=_character, help="Between list items.")
-@click.option("--quote", default='"', callback=_character, help="Around a field of CSV.")
-@_switch("--multiline-fields", "Quoted fields may have line breaks.")
-@_switch("--trim-strings", "Remove spaces and tabs around the fields and list items of CSV.")
-@_switch("--short-rows", "A row of CSV may end early. Its missing fields are empty.")
-@_switch("--skip-duplicate-nodes", "Leave out every node whose id an earlier node has.")
-@_switch("--skip-bad-relationships", "Leave out every relationship whose start or end is no node.")
+@click.option("--to", required=True, help="A cluster URI, or a new data directory.")
+@click.option("--database", help="Name of the new database. Required with a URI.")
+@click.option("--delimiter", default=",", callback=_character, help="CSV field delimiter.")
+@click.option("--array-delimiter", default=";", callback=_character, help="List item delimiter.")
+@click.option("--quote", default='"', callback=_character, help="CSV quote character.")
+@_switch("--multiline-fields", "Allow line breaks in quoted fields.")
+@_switch("--trim-strings", "Trim spaces and tabs around CSV fields and list items.")
+@_switch("--short-rows", "Treat missing trailing CSV fields as empty.")
+@_switch("--skip-duplicate-nodes", "Skip nodes with a duplicate id.")
+@_switch("--skip-bad-relationships", "Skip relationships that refer to a missing node.")
 @click.option(
     "--id-type",
     type=click.Choice(["string", "integer"], case_sensitive=False),
@@ -87,19 +87,19 @@ def _switch(name: str, help: str) -> Callable[[Any], Any]:
     "--bad-tolerance",
     type=click.IntRange(0),
     default=0,
-    help="Leave out up to this many bad rows. With more, nothing is imported.",
+    help="Skip up to this many bad rows before failing.",
 )
 @click.option(
     "--rejects",
     "rejects_file",
     type=click.Path(dir_okay=False, path_type=Path),
     default="import-rejects.jsonl",
-    help="Bad rows are written here, with the reasons.",
+    help="File for rejected rows and their errors.",
 )
 @click.option(
-    "--timeout-s", type=click.IntRange(1), default=3600, help="How long to wait for the members."
+    "--timeout-s", type=click.IntRange(1), default=3600, help="How long to wait for replication."
 )
-@click.option("--json", "as_json", is_flag=True, help="One JSON object.")
+@json_option
 @login_options
 def command(
     nodes: tuple[str, ...],
@@ -115,9 +115,10 @@ def command(
     as_json: bool,
     **csv: Any,
 ) -> None:
-    """Make a new database from CSV in neo4j-admin's form, Parquet or Arrow files, or from an export.
+    """Bulk-load CSV, Parquet or Arrow files into a new database.
 
-    Exit code 1: invalid input or a timeout; nothing was imported. 5: an incomplete database may remain.
+    CSV files use the neo4j-admin header format. Exits with 1 if the input is invalid, and with 5 if the
+    database has not yet reached all members.
 
     \b
     Example: samyama import --nodes Person=people.csv --relationships KNOWS=knows.parquet --to data
@@ -128,7 +129,7 @@ def command(
     from samyama._transfer.importer.source import FileSource
     from samyama._transfer.parquet.source import ParquetSource
 
-    _check_origin(nodes, export)
+    _check_source(nodes, export)
     skips = {"duplicate node": skip_duplicate_nodes, "missing node": skip_bad_relationships}
     rejects = Rejects(rejects_file, bad_tolerance, [kind for kind, is_on in skips.items() if is_on])
     dialect = Dialect(**csv)
@@ -163,12 +164,12 @@ def command(
         echo(f"Rejected rows: {rejects.count:,}, listed in {rejects_file}")
 
 
-def _check_origin(nodes: tuple[str, ...], export: Path | None) -> None:
-    """An export is imported whole and as it is, so the options about files and bad rows do not apply to it."""
+def _check_source(nodes: tuple[str, ...], export: Path | None) -> None:
+    """Reject the options for files and bad rows when importing an export, which is loaded as is."""
     context = click.get_current_context()
     if export is None and not nodes:
-        raise click.UsageError("give --nodes, or --from with the directory of an export")
+        raise click.UsageError("specify --nodes, or --from with the directory of an export")
     for option in context.command.params if export else ():
         is_given = context.get_parameter_source(option.name or "") == ParameterSource.COMMANDLINE
-        if is_given and option.expose_value and option.name not in _WITH_AN_EXPORT:
+        if is_given and option.expose_value and option.name not in _EXPORT_OPTIONS:
             raise click.UsageError(f"{option.opts[0]} does not apply to --from")

@@ -111,7 +111,7 @@ def show(
             echo(line)
     if log.damage is not None:
         echo(f"DAMAGED {log.damage}", err=True)
-        sys.exit(Exit.NO)
+        sys.exit(Exit.FAILED)
 
 
 @command.command("verify")
@@ -152,7 +152,7 @@ def verify_command(directory: Path, as_json: bool) -> None:
     else:
         for line in verdict_lines(verdict):
             echo(line)
-    sys.exit(Exit.NO if verdict.damages else Exit.DONE)
+    sys.exit(Exit.FAILED if verdict.damages else Exit.OK)
 
 
 @command.command()
@@ -177,7 +177,7 @@ def graph(directory: Path, at: int | None, database: str | None, as_json: bool) 
             found = replay(directory, at, on_progress, group_of(directory, database, log), log)
     except (Damage, ValueError) as error:
         echo(str(error), err=True)
-        sys.exit(Exit.NO)
+        sys.exit(Exit.FAILED)
     document = {
         "index": found.index,
         "transaction_number": found.graph.transaction_number,
@@ -225,7 +225,7 @@ def salvage_command(directory: Path, target: Path, standalone: bool, as_json: bo
             done = salvage(directory, target, standalone=standalone, progress=on_progress)
     except (Refused, Damage, OSError) as error:
         echo(f"samyama: {error}", err=True)
-        sys.exit(Exit.REFUSED)
+        sys.exit(Exit.REJECTED)
     if as_json:
         echo(msgspec.json.format(msgspec.json.encode(done), indent=2))
         return
@@ -285,7 +285,7 @@ def move(directory: Path, to: str) -> None:
         entries = _core.move_log(directory, to)
     except OSError as error:
         echo(str(error), err=True)
-        sys.exit(Exit.NO)
+        sys.exit(Exit.FAILED)
     if entries is None:
         echo(f"{directory}: the log is kept in {to} already")
     else:

@@ -1,4 +1,4 @@
-"""``samyama dump``, and what ``samyama backup`` and ``samyama restore`` do with a logical backup."""
+"""``samyama dump``, and the logical forms of ``backup`` and ``restore``."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ __all__ = ["check_file", "dump", "path_option", "restore_file", "write_file"]
 path_option = click.option(
     "--path",
     type=click.Path(exists=True, file_okay=False),
-    help="The directory of an embedded database that nobody has open, instead of a URI.",
+    help="Read this data directory instead of a URI. It must not be in use.",
 )
 
 
@@ -44,8 +44,8 @@ def write_file(
     """Write a logical backup, and print what it holds."""
     if rescue:
         echo(
-            "This member alone does not know whether its newest writes are committed, and leaves them out. To get"
-            " them too, or a stopped database, use `samyama log salvage --standalone` first.",
+            "Writes that this member does not know to be committed are omitted. To recover"
+            " them, or a stopped database, use `samyama log salvage --standalone` first.",
             err=True,
         )
     with (
@@ -63,7 +63,7 @@ def check_file(file: Path) -> None:
     """Print what a logical backup holds. Raises: BackupDamaged."""
     backup = BackupSource(file)
     header, counts = backup.header, backup.counts
-    echo(f"{file}: whole; {_describe(counts)}; of {header.created}, log index {header.index}")
+    echo(f"{file}: intact; {_describe(counts)}; created {header.created}, log index {header.index}")
 
 
 def restore_file(file: Path, target: str, database: str | None, timeout_s: float) -> None:
@@ -95,29 +95,28 @@ def _restore_sink(
 @click.command()
 @server_options
 @path_option
-@click.option("--database", help="The database, if it is not the one with which a session begins.")
+@click.option("--database", help="Database name (default: the home database).")
 @click.option(
     "--format",
     "format_",
     type=click.Choice(["cypher", "jsonl"]),
     default="cypher",
     show_default=True,
-    help="A script, or the lines of a backup.",
+    help="Output format.",
 )
 @click.option(
     "--to",
     "target",
     type=click.Path(dir_okay=False, path_type=Path),
-    help="The file to write (default: standard output); it must not exist.",
+    help="Output file; must not exist (default: stdout).",
 )
 def dump(
     uri: str | None, path: str | None, database: str | None, format_: str, target: Path | None
 ) -> None:
-    """Write everything in a database as a Cypher script, or as lines of JSON.
+    """Write a database as a Cypher script or JSON Lines.
 
-    The script creates the same graph in an empty database, of Samyama or of Neo4j: samyama shell -f
-    FILE. Byte arrays have no literal in Cypher, so a graph that contains any can only be written as
-    JSON.
+    The script recreates the graph in an empty Samyama or Neo4j database: samyama shell -f FILE. A graph with
+    byte arrays needs JSON, because Cypher has no literal for them.
 
     \b
     Examples:

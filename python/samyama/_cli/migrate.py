@@ -24,7 +24,7 @@ from samyama._cli.migrate_options import (
     source_options,
     target_options,
 )
-from samyama._cli.output import echo
+from samyama._cli.output import echo, json_option
 from samyama._cli.progress import status_line
 from samyama._cli.transfer import check_target, interruptible, snapshot_sink
 from samyama._client.database import Database
@@ -36,15 +36,13 @@ from samyama._transfer.migrate.migration import Migration
 
 __all__ = ["command"]
 
-_json = click.option("--json", "as_json", is_flag=True, help="One JSON object.")
-
 
 class _CopiesByDefault(click.Group):
     def parse_args(self, context: click.Context, arguments: list[str]) -> list[str]:
         if (
             arguments
             and arguments[0] not in self.commands
-            and any("://" in one for one in arguments)
+            and any("://" in argument for argument in arguments)
         ):
             arguments = ["copy", *arguments]
         return super().parse_args(context, arguments)
@@ -52,7 +50,9 @@ class _CopiesByDefault(click.Group):
 
 @click.group("migrate", cls=_CopiesByDefault)
 def command() -> None:
-    """Move a database from Neo4j 5.26 or later. `samyama migrate URI` is short for `samyama migrate copy URI`.
+    """Migrate a database from Neo4j 5.26 or later.
+
+    `copy` is the default subcommand.
 
     \b
     Examples:
@@ -66,22 +66,22 @@ def command() -> None:
 @source_options
 @choice_options
 @click.option("--skip-graph", is_flag=True, help="Do not read the nodes and relationships.")
-@_json
+@json_option
 def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **options: Any) -> None:
-    """Say what will not work: of a running Neo4j, of files of queries, or of both. Nothing is changed.
+    """Report incompatibilities, without changing anything.
 
-    A file has statements with semicolons. If it ends in .log, .json or .jsonl, it is a query log in
-    JSON. Exit code 1: there are problems.
+    Checks a running Neo4j, query files, or both. A file contains Cypher statements, or a JSON query log if it
+    ends in .log, .json or .jsonl. Exits with 1 if there are problems.
 
     \b
     Example: samyama migrate check neo4j://old.example.org queries.cypher
     """
     uris, files = (
-        [one for one in inputs if "://" in one],
-        [Path(one) for one in inputs if "://" not in one],
+        [name for name in inputs if "://" in name],
+        [Path(name) for name in inputs if "://" not in name],
     )
     if len(uris) > 1:
-        raise click.UsageError("give at most one URI")
+        raise click.UsageError("specify at most one URI")
     if not uris:
         reject_options((*options, "skip_graph"), "needs the URI of a source")
     source = source_of(uris[0], options) if uris else None
@@ -95,13 +95,15 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
             recent, found = check_source(source, choices, progress, reads_graph=not skip_graph)
         queries, findings = queries + recent, findings + found
     if as_json:
-        echo(json.dumps({"queries": queries, "findings": [asdict(one) for one in findings]}))
+        echo(
+            json.dumps({"queries": queries, "findings": [asdict(finding) for finding in findings]})
+        )
     else:
-        for finding in sorted(findings, key=lambda one: one.is_problem):
+        for finding in sorted(findings, key=lambda finding: finding.is_problem):
             echo(str(finding))
-        problems = sum(one.is_problem for one in findings)
+        problems = sum(finding.is_problem for finding in findings)
         echo(f"Queries checked: {queries:,}. Problems: {problems:,}")
-    sys.exit(Exit.NO if has_problems(findings) else Exit.DONE)
+    sys.exit(Exit.FAILED if has_problems(findings) else Exit.OK)
 
 
 @command.command("copy", context_settings={"show_default": True})
@@ -110,17 +112,16 @@ def check_command(inputs: tuple[str, ...], skip_graph: bool, as_json: bool, **op
 @target_options
 @choice_options
 @click.option(
-    "--timeout-s", type=click.IntRange(1), default=3600, help="How long to wait for the members."
+    "--timeout-s", type=click.IntRange(1), default=3600, help="How long to wait for replication."
 )
-@_json
+@json_option
 def copy_command(
     uri: str, to: str, database: str | None, timeout_s: int, as_json: bool, **options: Any
 ) -> None:
-    """Copy the graph, schema and roles of the Neo4j at URI into a new database, and compare the two.
+    """Copy a graph, its schema and roles, and verify the copy.
 
-    The word `copy` may be left out. Neo4j is only read, and nobody may write to it in the meantime.
-    Exit code 1: there are problems, or the source has changed, and nothing was made. 5: something may
-    be left, and the message says what.
+    The Neo4j at URI is only read; stop its writers first. Exits with 1, creating nothing, if there are
+    problems or the source changes, and with 5 if cleanup is needed.
 
     \b
     Example: samyama migrate copy neo4j://old.example.org --source-user neo4j --to data
@@ -130,7 +131,7 @@ def copy_command(
         sink = snapshot_sink(to, database, timeout_s)
         migration = Migration(source, sink, choices)
         plan = migration.plan
-        for finding in sorted(plan.findings, key=lambda one: one.is_problem):
+        for finding in sorted(plan.findings, key=lambda finding: finding.is_problem):
             echo(str(finding), err=True)
         with status_line("copying") as progress:
             outcome = migration.run(progress)
@@ -139,9 +140,9 @@ def copy_command(
         about = {
             "nodes": outcome.nodes,
             "relationships": outcome.relationships,
-            "schema": [one.name for one in plan.schema],
+            "schema": [item.name for item in plan.schema],
             "roles": plan.roles.roles,
-            "findings": [asdict(one) for one in plan.findings],
+            "findings": [asdict(finding) for finding in plan.findings],
             "steps_s": outcome.steps_s,
             "total_s": total_s,
         }
@@ -158,18 +159,18 @@ def copy_command(
 @click.argument("uri")
 @source_options
 @target_options
-@_json
+@json_option
 def compare_command(uri: str, to: str, database: str | None, as_json: bool, **options: Any) -> None:
-    """Compare the graph and schema of the Neo4j at URI with a database of Samyama, without their ids.
+    """Compare a Neo4j database with its copy, ignoring ids.
 
-    Exit code 1: they differ.
+    Exits with 1 if the graphs or schemas differ.
 
     \b
     Example: samyama migrate compare neo4j://old.example.org --to neo4j://127.0.0.1:7687 --database people
     """
     check_target(to, database)
     if database is None and not Path(to, "IDENTITY").is_file():
-        raise click.UsageError(f"{to} is no data directory")
+        raise click.UsageError(f"{to} is not a data directory")
     source = source_of(uri, options)
     with interruptible(), status_line("comparing") as progress, ExitStack() as stack:
         if database is None:
@@ -181,12 +182,12 @@ def compare_command(uri: str, to: str, database: str | None, as_json: bool, **op
         echo(json.dumps(_comparison_json(digest, found)))
     else:
         echo("\n  ".join(["The two differ:", *found]) if found else _equal(digest))
-    sys.exit(Exit.NO if found else Exit.DONE)
+    sys.exit(Exit.FAILED if found else Exit.OK)
 
 
 def _equal(digest: Digest) -> str:
     nodes, relationships = (
-        sum((one for pattern, one in digest.items() if pattern.startswith(bracket)), Sum())
+        sum((total for pattern, total in digest.items() if pattern.startswith(bracket)), Sum())
         for bracket in "(["
     )
     return (
@@ -197,7 +198,7 @@ def _equal(digest: Digest) -> str:
 
 def _comparison_json(digest: Digest, found: list[str]) -> dict[str, Any]:
     sums = {
-        pattern: {"count": one.count, "hashes": f"{one.hashes:032x}"}
-        for pattern, one in sorted(digest.items())
+        pattern: {"count": total.count, "hashes": f"{total.hashes:032x}"}
+        for pattern, total in sorted(digest.items())
     }
     return {"equal": not found, "differences": found, "sums": sums}

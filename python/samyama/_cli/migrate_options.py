@@ -1,4 +1,4 @@
-"""The options of ``samyama migrate`` that name its two sides. Each side has credentials of its own."""
+"""The source and target options of ``samyama migrate``. Each side has its own credentials."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ __all__ = [
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-#: These are the variables of cypher-shell.
+#: The same variables as in cypher-shell.
 USER_VARIABLE, PASSWORD_VARIABLE = "NEO4J_USERNAME", "NEO4J_PASSWORD"
 _FILE = click.Path(exists=True, dir_okay=False, path_type=Path)
 
@@ -45,20 +45,20 @@ def _options(*options: Callable[[Any], Any]) -> Callable[[F], F]:
 
 
 source_options: Callable[[Any], Any] = _options(
-    click.option("--source-database", help="The database of Neo4j (default: the home database)."),
+    click.option("--source-database", help="Neo4j database (default: the home database)."),
     click.option(
         "--source-user",
-        help=f"Log on to Neo4j as this user (default: {USER_VARIABLE}, or else {DEFAULT_USER}).",
+        help=f"Neo4j user (default: {USER_VARIABLE}, or {DEFAULT_USER}).",
     ),
     click.option(
         "--source-password-file",
         type=_FILE,
-        help=f"The first line is the password for Neo4j (default: {PASSWORD_VARIABLE}, or else you are asked).",
+        help=f"File with the Neo4j password (default: {PASSWORD_VARIABLE}, or a prompt).",
     ),
     click.option(
         "--source-ca",
         type=_FILE,
-        help="PEM: the authority of Neo4j's certificate (default: those of the system).",
+        help="CA certificates for Neo4j (default: the system's).",
     ),
 )
 
@@ -67,15 +67,15 @@ choice_options: Callable[[Any], Any] = _options(
         "--skip",
         multiple=True,
         metavar="NAME",
-        help="Leave out this index or constraint. Can be repeated.",
+        help="Skip this index or constraint. Repeatable.",
     ),
-    click.option("--skip-roles", is_flag=True, help="Copy no roles and privileges."),
-    click.option("--role-prefix", help="Put this before the name of each copied role."),
+    click.option("--skip-roles", is_flag=True, help="Skip roles and privileges."),
+    click.option("--role-prefix", help="Prefix for the names of copied roles."),
 )
 
 target_options: Callable[[Any], Any] = _options(
-    click.option("--to", required=True, help="Samyama: a data directory, or the URI of a server."),
-    click.option("--database", help="With a URI: the name of the database in Samyama."),
+    click.option("--to", required=True, help="A cluster URI, or a data directory."),
+    click.option("--database", help="Target database. Required with a URI."),
     login_options,
 )
 

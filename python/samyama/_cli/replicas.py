@@ -69,7 +69,7 @@ def can_stop(node: str, addresses: tuple[str, ...], timeout_s: float, allow_down
         echo(
             "A database needs at least 3 primaries to stay available. Add some, or use --allow-downtime."
         )
-    sys.exit(Exit.DONE if is_possible else Exit.NO)
+    sys.exit(Exit.OK if is_possible else Exit.FAILED)
 
 
 @click.command()

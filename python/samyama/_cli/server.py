@@ -119,7 +119,7 @@ def command(
             procedures = OwnProcedures(settings)
         except ValueError as error:
             echo(f"samyama server: {error}", err=True)
-            sys.exit(Exit.WRONG_USE)
+            sys.exit(Exit.USAGE)
         code = run(msgspec.json.encode(settings).decode(), procedures.definitions)
         procedures.close()
     # Skip interpreter shutdown: it restores default signal handlers, so a late signal would change the exit code.
@@ -171,10 +171,10 @@ def run(document: str, procedures: Definitions) -> int:
         node = Node.start(document, procedures, CONSOLE, compilers)
     except ValueError as error:
         echo(f"samyama server: {error}", err=True)
-        return Exit.WRONG_USE
+        return Exit.USAGE
     except OSError as error:
         echo(f"samyama server: {error}", err=True)
-        return Exit.REFUSED
+        return Exit.REJECTED
     # A collection that visited all modules would make a quick compilation look slow.
     gc.freeze()
     trimmed_at = time.monotonic()
@@ -194,4 +194,4 @@ def run(document: str, procedures: Definitions) -> int:
     except RuntimeError as error:
         echo(f"samyama server: the node failed: {error}", err=True)
         return Exit.BUG
-    return Exit.DONE
+    return Exit.OK

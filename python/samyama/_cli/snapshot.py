@@ -44,7 +44,7 @@ def show(path: Path, database: str | None, head_only: bool, as_json: bool) -> No
                 content = snapshot.scan(lambda done, total: on_progress(file.name, done, total))
     except Damage as damage:
         echo(f"DAMAGED {damage}", err=True)
-        sys.exit(Exit.NO)
+        sys.exit(Exit.FAILED)
     if as_json:
         header = plain(snapshot.header) | {"fingerprint": f"{snapshot.header.fingerprint:032x}"}
         document = {

@@ -22,7 +22,7 @@ __all__ = ["Node", "StartFailed", "Timeout", "wait_until"]
 T = TypeVar("T")
 
 #: The exit codes of a node that was stopped, refused to start, or lost its disk. Any other code means a crash.
-_EXPECTED_EXIT_CODES = {Exit.DONE, Exit.WRONG_USE, Exit.REFUSED, Exit.DISK_FAILED} | {
+_EXPECTED_EXIT_CODES = {Exit.OK, Exit.USAGE, Exit.REJECTED, Exit.DISK_FAILED} | {
     -number for number in (signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
 }
 

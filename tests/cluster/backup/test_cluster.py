@@ -30,7 +30,7 @@ from samyama._ops.cluster.seeding import Unfinished
 from samyama._transfer.backup.cluster import BackupDirectory, Restore, create_backup
 from samyama._transfer.backup.cluster.graphs import check_checksums
 from samyama._transfer.errors import BackupDamaged
-from samyama.errors import Rejected, Unavailable
+from samyama.errors import Rejected
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
@@ -134,7 +134,7 @@ def test_a_new_cluster_of_another_size_gets_everything(backup: SimpleNamespace) 
     node = cluster.node(1)
     with cluster:
         administer(node, f"ALTER USER neo4j SET PASSWORD '{FIRST_PASSWORD}' CHANGE NOT REQUIRED")
-        done = run("restore", backup.path, "--into", cluster.uri, password=FIRST_PASSWORD)
+        done = run("restore", backup.path, "--to", cluster.uri, password=FIRST_PASSWORD)
         assert done.returncode == 0, done.stderr
         assert "`films` has TOPOLOGY 1 PRIMARIES 0 SECONDARIES" in done.stdout
         node.kill()
@@ -201,7 +201,7 @@ def test_a_database_is_restored_beside_the_present_one_and_hides_what_that_hides
 ) -> None:
     node, arguments = (
         source.node(1),
-        ("restore", backup.path, "--into", source.uri, "--database", "Films"),
+        ("restore", backup.path, "--to", source.uri, "--database", "Films"),
     )
     ask(node, "MATCH (n:Film) DETACH DELETE n", "films")
     ask(node, "DENY READ {title} ON GRAPH films TO editor")
@@ -248,7 +248,7 @@ def test_a_stopped_database_has_the_writes_that_one_member_missed(
     for i in range(1, 31):
         ask(second, f"CREATE (:N {{i: {i}}})", "late")
     ask(second, "STOP DATABASE late WAIT")
-    with pytest.raises(Unavailable, match="any member may have its last writes"):
+    with pytest.raises(Rejected, match="any member may have its last writes"):
         create_backup(samyama.connect(second.bolt_uri), tmp_path / "early", ["late"], print, 1)
     assert list(tmp_path.iterdir()) == []
     source.start()
@@ -262,8 +262,7 @@ def test_a_stopped_database_has_the_writes_that_one_member_missed(
     assert last_entry(first) < last_entry(second), "the member that is asked first is not behind"
     assert (saved.databases, saved.graphs["late"].nodes) == (["late"], 31)
     assert (
-        run("restore", saved.path, "--into", tmp_path / "copy", "--database", "late").returncode
-        == 0
+        run("restore", saved.path, "--to", tmp_path / "copy", "--database", "late").returncode == 0
     )
     with samyama.open(tmp_path / "copy") as db:
         assert db.execute("MATCH (n:N) RETURN sum(n.i)").single(strict=True)[0] == 465

@@ -42,7 +42,7 @@ def test_a_directory_goes_into_a_file_and_back(source: Path, tmp_path: Path) -> 
     said = ok("backup", "--path", str(source), "--to", file)
     assert "55 nodes, 52 relationships, 9 indexes and constraints" in said
     assert "whole; 55 nodes" in ok("backup", "verify", file)
-    ok("restore", file, "--into", str(copy))
+    ok("restore", file, "--to", str(copy))
     assert picture_of(copy) == picture_of(source)
     with samyama.open(copy) as db, pytest.raises(samyama.SamyamaError):
         db.execute("CREATE (:Person {id: 1})")
@@ -51,7 +51,7 @@ def test_a_directory_goes_into_a_file_and_back(source: Path, tmp_path: Path) -> 
 
 def test_a_backup_of_an_earlier_directory_format_restores(source: Path, tmp_path: Path) -> None:
     """Commit 678a650 has written the file, from the same graph as ``source``."""
-    ok("restore", str(Path(__file__).with_name("678a650.backup")), "--into", str(tmp_path / "copy"))
+    ok("restore", str(Path(__file__).with_name("678a650.backup")), "--to", str(tmp_path / "copy"))
     assert picture_of(tmp_path / "copy") == picture_of(source)
 
 
@@ -78,7 +78,7 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
             stop.set()
             writer.join()
     with Cluster(1) as cluster, cluster.driver() as driver:
-        ok("restore", file, "--into", cluster.uri)
+        ok("restore", file, "--to", cluster.uri)
         count = "MATCH (n:N) RETURN count(n) AS n"
         assert driver.execute_query(count).records[0]["n"] == 5000
         chain = "MATCH (a:N)-[:NEXT]->(b) WHERE a.i + 1 = b.i RETURN count(*) AS n"
@@ -90,7 +90,7 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
             ).records
         }
         assert sides.get("left") == sides.get("right"), "half a transaction was kept"
-        again = run("restore", file, "--into", cluster.uri)
+        again = run("restore", file, "--to", cluster.uri)
         assert (again.returncode, "is not empty: it has" in again.stderr) == (4, True)
 
 
@@ -114,7 +114,7 @@ def test_the_directory_of_one_member_gives_what_it_knew_when_the_others_are_lost
             assert refused.returncode == 4
             assert f"belongs to node {survivor.id} of a cluster of 3" in refused.stderr
         ok("backup", "--path", directory, "--rescue", "--to", file)
-    ok("restore", file, "--into", str(tmp_path / "copy"))
+    ok("restore", file, "--to", str(tmp_path / "copy"))
     with samyama.open(tmp_path / "copy") as db:
         assert db.execute("MATCH (n:N) RETURN count(n), sum(n.i)").single(strict=True).values() == [
             100,
@@ -127,12 +127,12 @@ def test_what_cannot_be_is_refused_with_a_code(source: Path, tmp_path: Path) -> 
     ok("backup", "--path", str(source), "--to", str(file))
     twice = run("backup", "--path", str(source), "--to", str(file))
     assert (twice.returncode, "already exists" in twice.stderr) == (2, True)
-    assert run("restore", str(file), "--into", str(source)).returncode == 2
+    assert run("restore", str(file), "--to", str(source)).returncode == 2
     assert run("restore", str(file)).returncode == 2
     assert run("backup", "bolt://127.0.0.1:1", "--to", str(tmp_path / "x")).returncode == 3
     damaged = tmp_path / "damaged"
     damaged.write_bytes(file.read_bytes()[:-30])
-    broken = run("restore", str(damaged), "--into", str(tmp_path / "target"))
+    broken = run("restore", str(damaged), "--to", str(tmp_path / "target"))
     assert (broken.returncode, "truncated" in broken.stderr) == (1, True)
     assert not (tmp_path / "target").exists()
     with samyama.open(source):
@@ -184,9 +184,9 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             done = as_ada("backup", uri, "--logical", "--to", str(file))
             assert ("2 nodes" in done.stdout, "Users" in done.stderr) == (True, True)
             driver.execute_query("DENY TRAVERSE ON GRAPH * TO admin")
-            refused = as_ada("restore", str(file), "--into", uri)
+            refused = as_ada("restore", str(file), "--to", uri)
             assert (refused.returncode, "may not be empty" in refused.stderr) == (4, True)
-        refused = as_ada("restore", str(file), "--into", uri, "--database", "system")
+        refused = as_ada("restore", str(file), "--to", uri, "--database", "system")
         assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
 
 
@@ -222,5 +222,5 @@ def test_a_large_graph_fits_in_batches(tmp_path: Path) -> None:
         db.execute("CREATE (:Big {text: $text})", text="y" * 5_000_000).consume()
     file = str(tmp_path / "f")
     ok("backup", "--path", str(tmp_path / "source"), "--to", file)
-    ok("restore", file, "--into", str(tmp_path / "copy"))
+    ok("restore", file, "--to", str(tmp_path / "copy"))
     assert picture_of(tmp_path / "copy") == picture_of(tmp_path / "source")

@@ -42,8 +42,8 @@ VALUES = [
 ]
 
 #: The commands that write a file from the source, and that load it into the target.
-BACKUP = "backup {source} --logical --to file", "restore file --into {target}"
-JSON_LINES = "dump {source} --format jsonl --to file", "restore file --into {target}"
+BACKUP = "backup {source} --logical --to file", "restore file --to {target}"
+JSON_LINES = "dump {source} --format jsonl --to file", "restore file --to {target}"
 EXPORT = "export {source} --to file", "import --from file --to {target}"
 SCRIPT = "dump {source} --to file", "shell {target} --file file"
 MIGRATE = "", "migrate {source} --skip-roles --to {target}"
@@ -173,7 +173,7 @@ def test_values_of_older_versions_are_normalized(server: samyama.Client, target:
     """Older versions stored mixed lists, and time zone rules change. The instant is what must be kept."""
     properties = {"mixed": [1, 2.5], "zoned": {"$datetime": [0, 0, 7200, "Europe/Berlin"]}}
     write_backup(Path("file"), [NODE | {"p": properties}])
-    run(f"restore file --into {target_of(server, target)}")
+    run(f"restore file --to {target_of(server, target)}")
     with samyama.open() as db:
         db.execute(
             "CREATE (:N {mixed: [1.0, 2.5], zoned: datetime('1970-01-01T01:00[Europe/Berlin]')})"
@@ -185,22 +185,22 @@ def test_values_of_older_versions_are_normalized(server: samyama.Client, target:
 @pytest.mark.parametrize(
     ("records", "code", "message"),
     [
-        ([INDEX, VIOLATED, NODE], Exit.REFUSED, "onstraint"),
-        ([NODE, NODE], Exit.NO, "cannot copy node 1"),
+        ([INDEX, VIOLATED, NODE], Exit.REJECTED, "onstraint"),
+        ([NODE, NODE], Exit.FAILED, "cannot copy node 1"),
         (
             [NODE, {"r": 7, "t": "R", "s": 1, "e": 2, "p": {}}],
-            Exit.NO,
+            Exit.FAILED,
             "cannot copy relationship 7",
         ),
-        ([NODE | {"p": {"x": [1, "a"]}}], Exit.NO, "cannot copy node 1: property `x`"),
-        ([NODE | {"p": {"x": 1 << 63}}], Exit.NO, "64 bits"),
+        ([NODE | {"p": {"x": [1, "a"]}}], Exit.FAILED, "cannot copy node 1: property `x`"),
+        ([NODE | {"p": {"x": 1 << 63}}], Exit.FAILED, "64 bits"),
     ],
 )
 def test_a_failed_restore_leaves_nothing(
     server: samyama.Client, target: str, records: list[dict[str, Any]], code: Exit, message: str
 ) -> None:
     file = write_backup(Path("file"), records)
-    actual, output = command("restore", file, "--into", *target_of(server, target).split())
+    actual, output = command("restore", file, "--to", *target_of(server, target).split())
     assert (actual, message in output) == (code, True), output
     assert list(Path().iterdir()) == [file]
     assert "target" not in server.execute("SHOW DATABASES").value()
@@ -211,7 +211,7 @@ def test_a_partial_restore_into_an_existing_database_says_so(server: samyama.Cli
         write_backup(Path("file"), [VIOLATED, NODE]),
         target_of(server, "existing database"),
     )
-    code, output = command("restore", file, "--into", *target.split())
+    code, output = command("restore", file, "--to", *target.split())
     assert (code, "The restore is incomplete" in output) == (Exit.UNKNOWN, True)
 
 

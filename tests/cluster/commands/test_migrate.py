@@ -221,7 +221,7 @@ def test_files_of_queries_are_checked(tmp_path: Path) -> None:
     )
     log.write_text('{"query": "RETURN 1"}\n{"event": "commit"}\n{"query": "RETURN nothing(1)"}\n')
     done = CliRunner().invoke(main, ["migrate", "check", str(script), str(log), "--json"])
-    assert done.exit_code == Exit.NO, done.output
+    assert done.exit_code == Exit.FAILED, done.output
     answer = json.loads(done.stdout)
     places = [Path(finding["subject"]).name for finding in answer["findings"]]
     assert places == ["app.cypher:3", "app.cypher:8", "app.cypher:9", "query.log:3"]
@@ -254,16 +254,16 @@ def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("arguments", "code", "told"),
     [
-        ("neo4j://me:hunter22@host --to data", Exit.WRONG_USE, "must not contain credentials"),
-        ("neo4j://host --to neo4j://host", Exit.WRONG_USE, "together with --database"),
-        ("neo4j://host --to data --timeout-s 5", Exit.WRONG_USE, "--timeout-s needs a URI"),
-        ("neo4j://host --to data --skip-roles --role-prefix p", Exit.WRONG_USE, "no effect"),
-        ("neo4j://host --to data --source-user ada", Exit.WRONG_USE, "NEO4J_PASSWORD"),
-        ("check empty.cypher --skip-graph", Exit.WRONG_USE, "needs the URI"),
-        ("check empty.cypher", Exit.WRONG_USE, "no query"),
-        ("check missing.cypher", Exit.WRONG_USE, "missing.cypher"),
-        ("compare neo4j://host --to data", Exit.WRONG_USE, "no data directory"),
-        ("bolt://127.0.0.1:1 --to .", Exit.WRONG_USE, "exists"),
+        ("neo4j://me:hunter22@host --to data", Exit.USAGE, "must not contain credentials"),
+        ("neo4j://host --to neo4j://host", Exit.USAGE, "together with --database"),
+        ("neo4j://host --to data --timeout-s 5", Exit.USAGE, "--timeout-s needs a URI"),
+        ("neo4j://host --to data --skip-roles --role-prefix p", Exit.USAGE, "no effect"),
+        ("neo4j://host --to data --source-user ada", Exit.USAGE, "NEO4J_PASSWORD"),
+        ("check empty.cypher --skip-graph", Exit.USAGE, "needs the URI"),
+        ("check empty.cypher", Exit.USAGE, "no query"),
+        ("check missing.cypher", Exit.USAGE, "missing.cypher"),
+        ("compare neo4j://host --to data", Exit.USAGE, "not a data directory"),
+        ("bolt://127.0.0.1:1 --to .", Exit.USAGE, "exists"),
         ("bolt://127.0.0.1:1 --to data", Exit.UNREACHABLE, "comes from the source"),
     ],
 )

@@ -56,7 +56,7 @@ def test_files_with_data_are_for_their_owner_alone(data: Path, tmp_path: Path) -
     rejects.write_text("of an earlier import")
     run("backup", "--path", data, "--to", tmp_path / "backup")
     run("dump", "--path", data, "--to", tmp_path / "dump")
-    run("restore", tmp_path / "backup", "--into", tmp_path / "restored")
+    run("restore", tmp_path / "backup", "--to", tmp_path / "restored")
     options = ["--bad-tolerance", 1, "--rejects", rejects]
     run("import", "--nodes", nodes, "--to", tmp_path / "imported", *options)
     modes = {one.name: one.stat().st_mode & 0o077 for one in tmp_path.iterdir()}

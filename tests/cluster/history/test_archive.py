@@ -250,7 +250,7 @@ def test_stopped_and_dropped_databases_come_back(source: Source) -> None:
     administer(source.node, "DROP DATABASE films WAIT")
     source.archive()
     assert "films: 2 nodes" in run(
-        "restore", source.store, "--into", source.cluster.uri, "--database", "films"
+        "restore", source.store, "--to", source.cluster.uri, "--database", "films"
     )
     assert source.node.status(database="films").fingerprint == source.fingerprints[number]
     assert administer(source.node, "SHOW DATABASE films YIELD options").rows == [
@@ -324,7 +324,7 @@ def test_a_dropped_database_comes_back_with_its_earlier_and_later_denials(
     run(
         "restore",
         source.store,
-        "--into",
+        "--to",
         source.cluster.uri,
         "--database",
         "films",
@@ -347,7 +347,7 @@ def test_a_database_that_is_no_longer_a_home_comes_back_with_the_denials_on_home
     source.write()
     source.archive()
     administer(source.node, "DROP DATABASE films WAIT", "ALTER USER mover REMOVE HOME DATABASE")
-    run("restore", source.store, "--into", source.cluster.uri, "--database", "films")
+    run("restore", source.store, "--to", source.cluster.uri, "--database", "films")
     denied = "SHOW ROLE moved PRIVILEGES YIELD graph WHERE graph = 'films'"
     assert administer(source.node, denied).rows == [["films"]]
     administer(source.node, "DROP USER mover", "DROP ROLE moved")
@@ -359,7 +359,7 @@ def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> N
         run(
             "restore",
             source.store,
-            "--into",
+            "--to",
             source.cluster.uri,
             "--database",
             "films",

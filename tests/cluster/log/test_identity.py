@@ -27,7 +27,7 @@ def refusal(node: Node) -> str:
     node.start()
     with pytest.raises(StartFailed):
         node.wait_ready(20)
-    assert node.exit_code == Exit.REFUSED
+    assert node.exit_code == Exit.REJECTED
     return node.log_tail()
 
 

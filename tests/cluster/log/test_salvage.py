@@ -250,7 +250,7 @@ def test_a_directory_that_is_whole_or_in_use_is_refused(source: Path) -> None:
     assert "nothing is damaged" in run(source).output
     with samyama.open(source):
         result = CliRunner().invoke(command, ["salvage", str(source), "--to", f"{source}-new"])
-    assert (result.exit_code, "a process uses" in result.output) == (Exit.REFUSED, True)
+    assert (result.exit_code, "a process uses" in result.output) == (Exit.REJECTED, True)
 
 
 def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path) -> None:
@@ -265,7 +265,7 @@ def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path)
     file, record = place(source, "<films 6>")
     flip(file, record + 100)
     refused = run(source)
-    assert refused.exit_code == Exit.REFUSED
+    assert refused.exit_code == Exit.REJECTED
     assert "samyama cluster replace" in refused.output
     assert salvaged(source, "--standalone")[1] == WRITES | {"films": 6}
     assert read_identity(tmp_path / "salvaged").cluster != read_identity(source).cluster
@@ -285,7 +285,7 @@ def test_a_member_is_recognised_without_the_file_of_its_peers(tmp_path: Path) ->
         (source / "PEERS").unlink(missing_ok=True)
         flip(source / "REPLICAS", 12)
         refused = run(source)
-        assert (refused.exit_code, "belongs to a member" in refused.output) == (Exit.REFUSED, True)
+        assert (refused.exit_code, "belongs to a member" in refused.output) == (Exit.REJECTED, True)
         assert salvaged(source, "--standalone")[1] == {"neo4j": 1}
 
 

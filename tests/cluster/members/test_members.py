@@ -66,7 +66,7 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             added = cluster_command("add", node.http, first.http)
             assert added.returncode == 0, added.stderr
             assert f"node {node.id} is a voting member" in added.stdout
-            assert ("survive" in added.stderr) == (count % 2 == 0), "an even number is remarked on"
+            assert ("tolerate" in added.stderr) == (count % 2 == 0), "an even number is remarked on"
             assert [member.voter for member in first.status().members] == [True] * count
             assert node.status().nodes >= 300, "the data are there when the command ends"
             cluster.note_members()
@@ -136,7 +136,7 @@ def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() 
             "--bolt", lost.bolt, "--peer", lost.peer, "--http", lost.http,
         )  # fmt: skip
         assert used.returncode == 4
-        assert "give the node an id of 4 or higher" in used.stderr
+        assert "choose 4 or higher" in used.stderr
         new = cluster.join(instead_of=lost.id)
         assert new.id == 4
         assert lost not in cluster.nodes

@@ -49,7 +49,7 @@ def neo4j(server: str) -> Iterator[Session]:
         yield session
 
 
-def run(*arguments: object, code: Exit = Exit.DONE) -> str:
+def run(*arguments: object, code: Exit = Exit.OK) -> str:
     done = samyama_command(*map(str, arguments))
     assert done.returncode == code, done.stdout + done.stderr
     return done.stdout + done.stderr
@@ -66,10 +66,10 @@ def test_there_and_back(server: str, neo4j: Session, tmp_path: Path) -> None:
             assert graphs.contents(copy) == graphs.contents(expected.session())
 
         empty(neo4j)
-        assert "(:`Value`)" in run("migrate", "compare", *sides, code=Exit.NO)
+        assert "(:`Value`)" in run("migrate", "compare", *sides, code=Exit.FAILED)
         file = tmp_path / "people.backup"
         run("backup", "create", uri, "--logical", "--database", "people", "--to", file)
-        run("restore", file, "--into", server)
+        run("restore", file, "--to", server)
         assert "Both sides are equal" in run("migrate", "compare", *sides)
 
 
@@ -84,9 +84,11 @@ def test_a_write_during_the_copy_is_noticed(server: str, neo4j: Session, tmp_pat
 def test_what_will_not_work_is_said_beforehand(server: str, neo4j: Session, tmp_path: Path) -> None:
     options = "OPTIONS {indexConfig: {`fulltext.analyzer`: 'url'}}"
     neo4j.run(f"CREATE FULLTEXT INDEX links FOR (n:Page) ON EACH [n.link] {options}")
-    said = run("migrate", "check", server, code=Exit.NO)
+    said = run("migrate", "check", server, code=Exit.FAILED)
     assert "problem: index `links`" in said
     assert 'problem: recent query "CREATE FULLTEXT INDEX links' in said
-    assert "problem: index `links`" in run("migrate", server, "--to", tmp_path / "a", code=Exit.NO)
+    assert "problem: index `links`" in run(
+        "migrate", server, "--to", tmp_path / "a", code=Exit.FAILED
+    )
     assert not list(tmp_path.iterdir())
     run("migrate", server, "--to", tmp_path / "a", "--skip", "links")

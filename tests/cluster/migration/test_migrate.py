@@ -73,7 +73,7 @@ def migrate(*arguments: object) -> Any:
 def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -> None:
     sides = [source.neo4j_uri, "--to", target.neo4j_uri, "--database", "people"]
     done = migrate(*sides, "--json")
-    assert done.returncode == Exit.DONE, done.stderr
+    assert done.returncode == Exit.OK, done.stderr
     answer = json.loads(done.stdout)
     assert answer["equal"]
     assert sorted(answer["schema"]) == sorted(graphs.SCHEMA | RULES)
@@ -93,14 +93,14 @@ def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -
     assert "not copied: GRANT CREATE USER ON DBMS" in done.stderr
 
     again = migrate(*sides[:-1], "second")
-    assert again.returncode == Exit.NO
+    assert again.returncode == Exit.FAILED
     assert "role `support`: a different role with this name exists" in again.stderr
     assert "second" not in rows(target, "SHOW DATABASES")
 
     rows(target, "MATCH (n:Other) SET n.id = -1.0", "people")
     rows(target, "DROP INDEX texts", "people")
     compared = migrate("compare", *sides)
-    assert compared.returncode == Exit.NO
+    assert compared.returncode == Exit.FAILED
     assert "(:`Other`): 1 on both sides, but with different properties" in compared.stdout
     assert "index `texts`: only the source has it" in compared.stdout
 
@@ -111,7 +111,7 @@ def test_a_directory_gets_roles_with_a_prefix_and_lacks_what_was_skipped(
     done = migrate(
         source.bolt_uri, "--to", tmp_path / "data", "--role-prefix", "old_", "--skip", "words"
     )
-    assert done.returncode == Exit.DONE, done.stderr
+    assert done.returncode == Exit.OK, done.stderr
     assert "Both sides are equal" in done.stdout
     with samyama.open(tmp_path / "data") as database:
         assert {"old_support", "old_admin"} <= {*database.execute("SHOW ROLES").value()}
@@ -194,13 +194,13 @@ def test_the_password_of_the_target_is_not_sent_to_the_source(source: Node, tmp_
     done = samyama_command(
         "migrate", source.bolt_uri, "--to", str(tmp_path / "data"), SAMYAMA_PASSWORD=PASSWORD
     )
-    assert done.returncode == Exit.REFUSED
+    assert done.returncode == Exit.REJECTED
     assert "--source-password-file" in done.stderr
 
 
 def test_the_check_reads_a_running_source(source: Node) -> None:
     done = migrate("check", source.bolt_uri, "--source-database", "other", "--skip", "missing")
-    assert done.returncode == Exit.NO
+    assert done.returncode == Exit.FAILED
     assert "relationships can be copied" in done.stdout
     assert "problem: --skip missing: the source has no index or constraint" in done.stdout
     assert "note: other databases: not copied: neo4j" in done.stdout

@@ -193,7 +193,7 @@ def remembered(id: int, **entries: str) -> Fingerprints:
         ([], None),
     ],
 )
-def test_graphs_is_value_used_at_the_newest_entry_that_all_remember(
+def test_graphs_are_compared_at_the_newest_entry_that_all_remember(
     nodes: list[Fingerprints], expected: object
 ) -> None:
     assert compare(nodes) == expected

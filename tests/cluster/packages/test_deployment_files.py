@@ -105,7 +105,7 @@ def test_the_service_of_systemd_finds_its_files(tmp_path: Path) -> None:
     users = (DEPLOY / "systemd/samyama.sysusers").read_text("utf-8")
     assert users.split()[1] == service["User"] == service["Group"]
     codes = {int(code) for code in service["RestartPreventExitStatus"].split()}
-    assert codes == {Exit.WRONG_USE, Exit.DISK_FAILED}
+    assert codes == {Exit.USAGE, Exit.DISK_FAILED}
     package = (DEPLOY / "debian/build.py").read_text("utf-8")
     assert service["ExecStart"].split()[-1].lstrip("/") in package
 

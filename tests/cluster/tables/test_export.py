@@ -53,7 +53,7 @@ def test_a_value_that_would_change_is_refused_and_nothing_is_left(
     # Every type of property has a column, so one is taken away.
     monkeypatch.delitem(columns._TYPES, "FLOAT")
     code, said = export(tmp_path, "CREATE (:A), (:B {numbers: [1, 2.5]})")
-    assert code == Exit.REFUSED
+    assert code == Exit.REJECTED
     assert "nodes :`B`: property `numbers`" in said
     assert [path.name for path in tmp_path.iterdir()] == ["data"]
 
@@ -61,7 +61,7 @@ def test_a_value_that_would_change_is_refused_and_nothing_is_left(
 def test_a_damaged_or_hostile_export_is_refused(tmp_path: Path) -> None:
     export(tmp_path, "CREATE (:A {x: 1})")
     tables, to = tmp_path / "tables", ["--to", tmp_path / "copy"]
-    assert command("export", "--path", tmp_path / "data", "--to", tables)[0] == Exit.WRONG_USE
+    assert command("export", "--path", tmp_path / "data", "--to", tables)[0] == Exit.USAGE
     assert "does not apply" in command("import", "--from", tables, *to, "--bad-tolerance", 1)[1]
     hostile, short = manifest.read_manifest(tables), manifest.read_manifest(tables)
     hostile.schema.append({"index": "MATCH (n) DELETE n"})
@@ -76,7 +76,7 @@ def test_a_damaged_or_hostile_export_is_refused(tmp_path: Path) -> None:
     ]:
         (tables / name).write_bytes(damaged)
         code, said = command("import", "--from", tables, *to)
-        assert code == Exit.NO
+        assert code == Exit.FAILED
         assert words in said
         assert not (tmp_path / "copy").exists()
         (tables / "manifest.json").write_bytes(whole)

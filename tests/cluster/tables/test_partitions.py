@@ -174,7 +174,7 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     ):
         run(cluster, statement, "system")
     done = command("export", cluster.uri, "--to", "half", SAMYAMA_USER="half")
-    assert done.exit_code == Exit.REFUSED
+    assert done.exit_code == Exit.REJECTED
     assert "hide part" in done.stderr
     assert [path.name for path in tmp_path.iterdir()] == ["tables"]
 

@@ -272,7 +272,7 @@ class Run:
         is_refused_midway = "The restore is incomplete. Empty" in said and "connection" not in said
         is_unknown = done.returncode == Exit.UNKNOWN and not is_refused_midway
         is_allowed = may_refuse or is_passing or self.has_fault or is_unknown
-        if done.returncode in (Exit.BUG, Exit.WRONG_USE) or (done.returncode and not is_allowed):
+        if done.returncode in (Exit.BUG, Exit.USAGE) or (done.returncode and not is_allowed):
             raise Finding(f"{name} has failed", said)
         return done.returncode == 0
 

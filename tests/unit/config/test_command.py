@@ -86,7 +86,7 @@ def test_a_port_in_use_is_named_with_its_setting(tmp_path: Path, listener: str) 
         # A node that is alone opens its peer port only if it is to speak with others.
         others = {"SAMYAMA_CLUSTER__UNPROVEN_PEERS_ALLOWED": "true"}
         done = samyama("server", "--data", data, *ports(), f"--{listener}", address, **others)
-    assert done.returncode == Exit.REFUSED
+    assert done.returncode == Exit.REJECTED
     assert f"listen.{listener} = {address}: cannot listen: Address already in use" in done.stderr
     assert "Traceback" not in done.stderr
 
@@ -95,7 +95,7 @@ def test_a_directory_that_cannot_be_is_named(tmp_path: Path) -> None:
     in_the_way = tmp_path / "file"
     in_the_way.write_text("not a directory")
     done = samyama("server", "--data", str(in_the_way), *ports())
-    assert done.returncode == Exit.REFUSED
+    assert done.returncode == Exit.REJECTED
     assert f"samyama server: {in_the_way}: there is something that is no directory" in done.stderr
 
 
@@ -111,7 +111,7 @@ def test_a_directory_that_cannot_be_is_named(tmp_path: Path) -> None:
 )
 def test_a_wrong_command_line_is_refused(tmp_path: Path, arguments: list[str], said: str) -> None:
     done = samyama("server", *arguments, cwd=tmp_path)
-    assert done.returncode == Exit.WRONG_USE
+    assert done.returncode == Exit.USAGE
     assert said in done.stderr
     assert "Traceback" not in done.stderr
 
@@ -168,6 +168,6 @@ def test_every_command_shows_an_example() -> None:
 @pytest.mark.parametrize("command", ["show", "graph"])
 def test_a_directory_without_a_log_is_said(tmp_path: Path, command: str) -> None:
     done = samyama("log", command, str(tmp_path))
-    assert done.returncode == Exit.WRONG_USE
+    assert done.returncode == Exit.USAGE
     assert f"{tmp_path}: no log found" in done.stderr
     assert "Traceback" not in done.stderr

@@ -238,7 +238,7 @@ class Shell:
         if self.transaction is not None:
             self.rollback()
             self.warn("the open transaction was rolled back: the script ended without :commit")
-            raise StatementFailed(Exit.NO)
+            raise StatementFailed(Exit.FAILED)
 
     def use(self, database: str) -> None:
         """Switch to another database, if it exists."""
@@ -311,11 +311,11 @@ class Shell:
             raise
         except CommandError as error:
             self.warn(str(error))
-            raise StatementFailed(Exit.WRONG_USE) from None
+            raise StatementFailed(Exit.USAGE) from None
         except KeyboardInterrupt:
             self._note_end_of_transaction()
             self.warn("cancelled")
-            raise StatementFailed(Exit.NO) from None
+            raise StatementFailed(Exit.FAILED) from None
         except SamyamaError as error:
             self.warn(error.message)
             self.say(error.code, "red")
@@ -328,7 +328,7 @@ class Shell:
         except (OverflowError, TypeError, ValueError) as error:
             # The engine has no type for the value of a parameter.
             self.warn(str(error))
-            raise StatementFailed(Exit.WRONG_USE) from None
+            raise StatementFailed(Exit.USAGE) from None
 
     def _note_end_of_transaction(self) -> None:
         if self.transaction is not None and self.transaction.closed():

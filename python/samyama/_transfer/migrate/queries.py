@@ -19,7 +19,7 @@ from samyama._cypher.tree import walk
 from samyama._engine.procedures.defined import built_in
 from samyama._transfer.migrate.endpoint import Endpoint
 from samyama._transfer.migrate.findings import Finding, note, problem
-from samyama.errors import ClientError
+from samyama.errors import AuthError, ClientError
 
 __all__ = ["check_queries", "missing_extensions", "queries_in", "recent_queries"]
 
@@ -87,6 +87,8 @@ def recent_queries(source: Endpoint) -> tuple[list[tuple[str, str]], list[Findin
     """Return the queries that Neo4j remembers, each with a description."""
     try:
         rows = source.read("CALL db.stats.retrieve('QUERIES') YIELD data RETURN data.query AS text")
+    except AuthError:
+        raise
     except ClientError:
         return [], [
             note("recent queries", "not available from the source; pass query files instead")

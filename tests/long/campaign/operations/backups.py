@@ -41,7 +41,7 @@ def restore_beside(run: Run) -> None:
     if copy.topology:
         primaries = min(copy.topology[0], len(run.cluster.nodes))
         copy.topology = (primaries, min(copy.topology[1], len(run.cluster.nodes) - primaries))
-    arguments = ["--into", run.cluster.uri, "--database", source.name, "--as", copy.name]
+    arguments = ["--to", run.cluster.uri, "--database", source.name, "--as", copy.name]
     if not run.command("restore", directory, *arguments, "--timeout-s", int(run.timeout_s)):
         run.administer("DROP DATABASE $name IF EXISTS", name=copy.name)
         raise Skip
@@ -80,7 +80,7 @@ def restore_a_new_cluster(run: Run) -> None:
         cluster.start(run.timeout_s)
         restored = Run(cluster, {}, run.directory, run.timeout_s, model, trace=run.trace)
         restored.wait_caught_up()
-        if not restored.command("restore", directory, "--into", cluster.uri):
+        if not restored.command("restore", directory, "--to", cluster.uri):
             raise Skip
         check_everything(restored)
         for database in model.stopped():

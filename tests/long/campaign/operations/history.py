@@ -244,7 +244,7 @@ def restore_a_moment(run: Run) -> None:
     moment, name = run.pick(_restorable(run)), f"past{run.model.number()}"
     run.command("history", ARCHIVE, "--database", moment.database.name)
     arguments = (
-        "--into",
+        "--to",
         run.cluster.uri,
         "--database",
         moment.database.name,

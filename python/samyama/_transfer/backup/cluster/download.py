@@ -14,7 +14,7 @@ from samyama._client.status import SYSTEM_DATABASE
 from samyama._transfer.backup.cluster.catalog import Catalog
 from samyama._transfer.backup.cluster.graphs import check_checksums, replay_in_place
 from samyama._transfer.pipeline import Progress
-from samyama.errors import Unavailable
+from samyama.errors import Rejected, Unavailable
 
 __all__ = ["Download", "download_catalog"]
 
@@ -40,7 +40,7 @@ class Download:
     def run(self, members: list[Member], *, retries: bool = True) -> None:
         """Try each member until one sends the graph, retrying for ``timeout_s``.
 
-        Raises: Unavailable: with each member's error. DatabaseGone. OSError: the file cannot be written.
+        Raises: Rejected: with each member's error. DatabaseGone. OSError: the file cannot be written.
         """
 
         def attempt() -> None:
@@ -50,7 +50,10 @@ class Download:
                     "\n  ".join([f"no member can send `{self.database}`:", *problems])
                 )
 
-        RetryPolicy(self.timeout_s if retries else 0).call(attempt)
+        try:
+            RetryPolicy(self.timeout_s if retries else 0).call(attempt)
+        except Unavailable as error:
+            raise Rejected(error.message) from None
 
     def _ask_all(self, members: list[Member]) -> list[str]:
         """Return the errors, or an empty list on success."""
