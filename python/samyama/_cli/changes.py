@@ -15,6 +15,7 @@ import click
 from samyama._cli.connection import (
     connect,
     server_options,
+    usage_errors,
 )
 from samyama._cli.output import EchoHandler
 from samyama._client.status import DEFAULT_DATABASE
@@ -114,7 +115,7 @@ def command(
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with suppress(KeyboardInterrupt, BrokenPipeError):
         sink: KafkaSink | LinesSink = LinesSink(sys.stdout.buffer, position_file)
-        try:
+        with usage_errors():
             source = connect(uri)
             if brokers is not None:
                 sink = KafkaSink(
@@ -130,8 +131,6 @@ def command(
                 selectors=selectors,
                 follow=not once,
             )
-        except ValueError as error:
-            raise click.UsageError(str(error)) from None
         try:
             if start in ("now", "earliest", "snapshot"):
                 sink.write([], feed.position)

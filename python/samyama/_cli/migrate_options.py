@@ -13,6 +13,7 @@ from samyama._cli.connection import (
     login_options,
     read_password,
     reject_options,
+    usage_errors,
 )
 from samyama._client.address import Address
 from samyama._client.client import Client
@@ -80,13 +81,6 @@ target_options: Callable[[Any], Any] = _options(
 )
 
 
-def _address(uri: str) -> Address:
-    try:
-        return Address.parse(uri)
-    except ValueError as error:
-        raise click.UsageError(str(error)) from None
-
-
 def choices_of(options: dict[str, Any]) -> Choices:
     if options["skip_roles"]:
         reject_options(("role_prefix",), "has no effect with --skip-roles")
@@ -95,8 +89,8 @@ def choices_of(options: dict[str, Any]) -> Choices:
 
 def source_of(uri: str, options: dict[str, Any]) -> Endpoint:
     """Return the source. It never gets the credentials of the target."""
-    if not _address(uri).verify:
-        reject_options(("source_ca",), "needs a source with neo4j+s:// or bolt+s://")
+    with usage_errors():
+        Address.parse(uri).check_ca(options["source_ca"], "--source-ca")
     user = options["source_user"] or os.environ.get(USER_VARIABLE)
     password = read_password(
         user, options["source_password_file"], PASSWORD_VARIABLE, "--source-password-file"

@@ -91,7 +91,7 @@ class BoltBackend:
             try:
                 return self._send(request)
             except Unreachable:
-                if not connection.was_idle:
+                if connection.idle_since is None:
                     raise
 
     def _send(self, request: Callable[[_core.Client], T], *, commits: bool = False) -> T:

@@ -21,14 +21,16 @@ __all__ = ["NETWORK_ERRORS", "Connection", "Pool"]
 NETWORK_ERRORS = (ConnectionError, TimeoutError)
 _CONNECT_TIMEOUT_S = 5.0
 _MAX_IDLE_PER_SERVER = 32
+#: A firewall may silently drop an idle connection, and only RESET has a timeout to detect that.
+_PING_AFTER_IDLE_S = 30.0
 
 
 @dataclass(eq=False)
 class Connection:
     server: str
     bolt: _core.Client
-    #: The server may have closed such a connection while it was in the pool.
-    was_idle: bool = False
+    #: Set if the connection comes from the pool, where the server may have closed it.
+    idle_since: float | None = None
 
 
 class Pool:
@@ -68,7 +70,7 @@ class Pool:
 
     def release(self, connection: Connection) -> None:
         """Take back a connection that has no open result or transaction."""
-        connection.was_idle = True
+        connection.idle_since = time.monotonic()
         with self._lock:
             idle = self._idle[connection.server]
             if len(idle) < _MAX_IDLE_PER_SERVER:
@@ -109,8 +111,16 @@ class Pool:
 
     def _checkout(self, server: str) -> Connection:
         with self._lock:
-            if idle := self._idle[server]:
-                return idle.pop()
+            idle = self._idle[server].pop() if self._idle[server] else None
+        if idle is not None:
+            try:
+                if time.monotonic() - (idle.idle_since or 0) > _PING_AFTER_IDLE_S:
+                    idle.bolt.reset()
+                return idle
+            except (*NETWORK_ERRORS, SamyamaError):
+                with self._lock:
+                    # The others have been idle for even longer.
+                    self._idle[server].clear()
         login, verify = self._login, self._address.verify
         bolt = _core.Client.connect(
             server, self._user_agent, _CONNECT_TIMEOUT_S, login.auth, verify, login.ca
@@ -130,14 +140,14 @@ class Pool:
         try:
             table = connection.bolt.route(router, database)
         except NETWORK_ERRORS:
-            if not connection.was_idle:
+            if connection.idle_since is None:
                 raise
             return self._route(router, database)
         except SamyamaError:
             # The database is missing, stopped or forbidden.
             connection.bolt.reset()
             return connection
-        connection.was_idle = False
+        connection.idle_since = None
         roles = defaultdict(list, {entry["role"]: entry["addresses"] for entry in table["servers"]})
         with self._lock:
             # Keep the order, so that a demoted server stays last.

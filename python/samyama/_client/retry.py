@@ -23,6 +23,10 @@ _FIRST_PAUSE_S, _MAX_PAUSE_S = 0.002, 0.5
 _POLL_INTERVAL_S = 0.1
 
 
+def _is_transient(error: Exception) -> bool:
+    return isinstance(error, TransientError)
+
+
 @dataclass(frozen=True)
 class RetryPolicy:
     """Retries transient errors for ``timeout_s`` after the first failure."""
@@ -33,17 +37,24 @@ class RetryPolicy:
         if not self.timeout_s >= 0:
             raise ValueError(f"`retry_s` must be at least 0, got {self.timeout_s}")
 
-    def call(self, work: Callable[[], T], *, idempotent: bool = False) -> T:
+    def call(
+        self,
+        work: Callable[[], T],
+        *,
+        idempotent: bool = False,
+        retryable: Callable[[Exception], bool] = _is_transient,
+    ) -> T:
         """Call ``work`` until it succeeds. An unknown outcome is retried only if it is ``idempotent``."""
-        retryable = (TransientError, OutcomeUnknown) if idempotent else TransientError
         backoff = Backoff(self)
         while True:
             try:
                 return work()
-            except retryable as error:
-                backoff.wait(error)
             except AuthError as error:
                 raise backoff.unknown_outcome or error from None
+            except Exception as error:
+                if not (idempotent if isinstance(error, OutcomeUnknown) else retryable(error)):
+                    raise
+                backoff.wait(error)
 
 
 DEFAULT_RETRY = RetryPolicy()

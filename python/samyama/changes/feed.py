@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from samyama._client.retry import Backoff, RetryPolicy
 from samyama._transfer.graph_source import LATEST_TRANSACTION
@@ -14,7 +14,6 @@ from samyama.changes.initial_snapshot import SnapshotPosition, read_snapshot
 
 __all__ = ["ChangeFeed"]
 
-T = TypeVar("T")
 
 BATCH_CHANGES_MAX = 2_000
 #: A request waits this long for a change. Then it is sent again, perhaps to another member.
@@ -80,12 +79,12 @@ class ChangeFeed:
             database,
             [dict(selector) for selector in selectors],
         )
-        self._follow, self._backoff = follow, Backoff(RetryPolicy(retry_s))
+        self._follow, self._retry = follow, RetryPolicy(retry_s)
         #: Save this to resume later. It follows the last change yielded, and also advances past changes that the
         #: selectors exclude.
         self.position = after
         if after in ("now", "earliest", "snapshot"):
-            self.position = self._retried(self._first_position)
+            self.position = self._retry.call(self._first_position, retryable=_is_retryable)
 
     def __iter__(self) -> Iterator[Change]:
         for batch in self.batches():
@@ -108,13 +107,18 @@ class ChangeFeed:
             >>> [len(batch) for batch in feed.batches()]
             [2]
         """
+        backoff = Backoff(self._retry)
         while at := SnapshotPosition.parse(self.position):
             try:
-                yield from self._snapshot_batches(at)
+                yield from self._snapshot_batches(at, backoff)
             except Exception as error:
-                self._pause_after(error)
+                if not _is_retryable(error):
+                    raise
+                backoff.wait(error)
         while True:
-            changes, position, is_caught_up = self._retried(self._next_batch)
+            changes, position, is_caught_up = self._retry.call(
+                self._next_batch, retryable=_is_retryable
+            )
             if position != self.position:
                 self.position = position
                 yield changes
@@ -144,12 +148,12 @@ class ChangeFeed:
             [[number]] = transaction.run(LATEST_TRANSACTION).values()
         return str(SnapshotPosition(cursor, number) if self.position == "snapshot" else cursor)
 
-    def _snapshot_batches(self, at: SnapshotPosition) -> Iterator[list[Change]]:
+    def _snapshot_batches(self, at: SnapshotPosition, backoff: Backoff) -> Iterator[list[Change]]:
         with self._transaction({"samyama.as_of": at.tx_id}) as transaction:
             changes = read_snapshot(transaction, at)
             while batch := list(itertools.islice(changes, BATCH_CHANGES_MAX)):
                 self.position = batch[-1].id
-                self._backoff.reset()
+                backoff.reset()
                 yield batch
         self.position = at.cursor
         yield []
@@ -168,21 +172,6 @@ class ChangeFeed:
                 return changes, changes[-1].id, False
             [[current]] = transaction.run("CALL db.cdc.current()").values()
         return changes, current, True
-
-    def _retried(self, work: Callable[[], T]) -> T:
-        while True:
-            try:
-                result = work()
-                self._backoff.reset()
-                return result
-            except Exception as error:
-                self._pause_after(error)
-
-    def _pause_after(self, error: Exception) -> None:
-        """Back off, or raise the error if it is permanent or the retry time is up."""
-        if not _is_retryable(error):
-            raise error
-        self._backoff.wait(error)
 
 
 def _is_retryable(error: Exception) -> bool:

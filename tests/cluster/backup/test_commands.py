@@ -41,7 +41,7 @@ def test_a_directory_goes_into_a_file_and_back(source: Path, tmp_path: Path) -> 
     file, copy = str(tmp_path / "graph.backup"), tmp_path / "copy"
     said = ok("backup", "--path", str(source), "--to", file)
     assert "55 nodes, 52 relationships, 9 indexes and constraints" in said
-    assert "whole; 55 nodes" in ok("backup", "verify", file)
+    assert "intact; 55 nodes" in ok("backup", "verify", file)
     ok("restore", file, "--to", str(copy))
     assert picture_of(copy) == picture_of(source)
     with samyama.open(copy) as db, pytest.raises(samyama.SamyamaError):

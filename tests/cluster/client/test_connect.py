@@ -21,7 +21,7 @@ from samyama.testing import Cluster
 pytestmark = pytest.mark.cluster
 
 #: The first two bytes of Bolt requests.
-RUN, PULL, COMMIT = b"\xb3\x10", b"\xb1\x3f", b"\xb0\x12"
+RUN, PULL, COMMIT, RESET = b"\xb3\x10", b"\xb1\x3f", b"\xb0\x12", b"\xb0\x0f"
 INCREMENT = "MATCH (c:Counter) SET c.n = c.n + 1 RETURN c.n"
 
 
@@ -140,6 +140,15 @@ def test_a_write_whose_reply_is_lost_is_applied_once(
         proxy.lose.append(PULL)
         found = db.execute_query("MATCH (o:Order {id: $id}) RETURN o", id=id, routing_="r")
         assert (len(found.records), proxy.lose) == (1, [])
+
+
+def test_an_idle_connection_is_checked_and_replaced(
+    proxy: LossyProxy, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("samyama._client.pool._PING_AFTER_IDLE_S", -1)
+    with samyama.connect(proxy.uri) as db:
+        proxy.lose = [RESET]
+        assert (db.execute("RETURN 1").value(), proxy.lose) == ([1], [])
 
 
 def test_failed_retries_do_not_hide_an_unknown_outcome(proxy: LossyProxy) -> None:

@@ -122,7 +122,7 @@ def test_every_transaction_can_be_restored_and_damage_is_named(source: Source) -
     ):
         with pytest.raises(Rejected):
             source.fingerprint(until)
-    assert "whole" in run("backup", "verify", source.store)
+    assert "intact" in run("backup", "verify", source.store)
 
     for file in (source.files("run")[1], source.files("run")[-1]):
         whole, reached = file.read_bytes(), int(file.name.partition("-")[0]) - 1

@@ -26,8 +26,7 @@ def command() -> None:
         import neo4j  # noqa: F401
     except ImportError:
         raise click.UsageError("this command needs the Neo4j driver: pip install neo4j") from None
-    from samyama._cli.demo import run_demo
-    from samyama._cli.demo.scenario import DemoFailed
+    from samyama._cli.demo.scenario import DemoFailed, run_demo
     from samyama.testing.node import StartFailed, Timeout
 
     console = Console() if sys.stdout.isatty() else Console(width=110)

@@ -49,12 +49,14 @@ def print_plan(console: Console, plan: dict[str, Any]) -> None:
         console.print(f"{top['SpilledBytes']:,} bytes spilled to disk")
     stages = top.get("Consensus")
     if stages:
-        console.print(_way(stages))
+        console.print(_timeline(stages))
 
 
-def _way(stages: dict[str, Any]) -> str:
+def _timeline(stages: dict[str, Any]) -> str:
     """
-    >>> _way({"index": 7, "term": 2, "proposed_us": 0, "on_disk_here_us": 310, "on_quorum_us": 420, "applied_us": 460})
+    >>> _timeline(
+    ...     {"index": 7, "term": 2, "proposed_us": 0, "on_disk_here_us": 310, "on_quorum_us": 420, "applied_us": 460}
+    ... )
     'log entry 7, term 2: proposed 0 us, on disk here 310 us, on a quorum 420 us, applied 460 us'
     """
     names = {
