@@ -19,7 +19,7 @@ def cluster() -> Iterator[Cluster]:
         yield started
 
 
-def test_a_consumer_that_leaves_a_first_copy_after_a_failure_misses_nothing(
+def test_a_consumer_that_leaves_the_initial_snapshot_after_a_failure_misses_nothing(
     cluster: Cluster,
 ) -> None:
     node = cluster.followers()[0]

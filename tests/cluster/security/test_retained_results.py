@@ -105,7 +105,7 @@ def test_projections_and_past_graphs_at_every_moment(ada: Ada, grant: str, loss:
 
 @pytest.mark.parametrize("denied", ["TRAVERSE ON GRAPH * RELATIONSHIPS R", "READ {w} ON GRAPH *"])
 @pytest.mark.parametrize("delivered", range(4))
-def test_the_first_copy_of_a_feed_is_complete_despite_a_denial(
+def test_the_initial_snapshot_of_a_feed_is_complete_despite_a_denial(
     ada: Ada, denied: str, delivered: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(feed, "BATCH_CHANGES_MAX", 1)
