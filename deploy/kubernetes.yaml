@@ -2,7 +2,7 @@
 #     kubectl create namespace samyama
 #     kubectl apply --namespace samyama --filename deploy/kubernetes.yaml
 # Made by tools/render_chart.py from the chart in deploy/helm/samyama, with its default values.
-# Checksum of the chart: 7277a78342cd184a7b04e808705e16ae74ea326becb6efebeb9b9974de6b34db
+# Checksum of the chart: c07600900ea5dec64bc6d4e224b3385b42b6c7af09abc8c0673d91354855ace4
 ---
 # Source: samyama/templates/protection.yaml
 apiVersion: networking.k8s.io/v1
