@@ -57,7 +57,7 @@ fn source(session: &SessionState) -> Result<Source, ExecError> {
 fn scan_failure(history: &History) -> ExecError {
     let message = format!(
         "The changes up to transaction {} are not kept: they are too old or too large (history.retention_ms, history.bytes_max, \
-         limits.memory_bytes_max), or the feed was off. Take a new first copy, or go on from db.cdc.earliest() without them.",
+         limits.memory_bytes_max), or the feed was off. Take a new initial snapshot, or continue from db.cdc.earliest() without them.",
         history.feed_base()
     );
     ExecError::database_error("Neo.DatabaseError.ChangeDataCapture.ScanFailure", "52N29", message)
