@@ -1,7 +1,7 @@
 """Every command, procedure and HTTP route runs with exactly the privileges of its row in ``privilege_rows.py``.
 
 A cell of the matrix is a row, what the user holds, how the databases are named, and the path of the statement.
-``make long NAME=privileges`` tries all cells. ``make test`` tries each row with everything that the user can hold, and
+``make long NAME=privileges`` tries all cells. CI tries each row with everything that the user can hold, and
 takes the names and paths in turn.
 """
 

@@ -1,4 +1,4 @@
-"""The judge is judged: the reference interpreter on the quarter of the openCypher TCK that ``make test`` runs."""
+"""Checks the reference interpreter against a fixed quarter of the openCypher TCK."""
 
 from __future__ import annotations
 

@@ -9,9 +9,7 @@ from typing import Any, ClassVar, NamedTuple, TypeVar
 from samyama._engine.gds.configuration import Keys, Name
 from samyama._engine.gds.engine import Array
 from samyama._engine.gds.projection import Subgraph
-from samyama._engine.gds.requests import (
-    Operation,
-)
+from samyama._engine.gds.requests import Operation
 from samyama._engine.gds.results import NodeResult, Result
 
 __all__ = ["Algorithm", "Outcome", "Size", "Weighted", "seed_or_random"]

@@ -14,14 +14,10 @@ from samyama._engine.gds.catalog import Caller
 from samyama._engine.gds.declaration import gds
 from samyama._engine.gds.engine import Array
 from samyama._engine.gds.projection import Subgraph
-from samyama._engine.gds.requests import (
-    IsOnLeader,
-)
+from samyama._engine.gds.requests import IsOnLeader
 from samyama._engine.procedures import Context, Map, ProcedureError
 from samyama._engine.procedures.graph_arrays import Buffer, ProjectionBuffers
-from samyama._engine.procedures.requests import (
-    ReadProjection,
-)
+from samyama._engine.procedures.requests import ReadProjection
 
 __all__ = ["lend", "stream_arrays"]
 

@@ -11,11 +11,7 @@ from datetime import UTC, datetime
 from samyama._engine.gds.configuration import JobKeys
 from samyama._engine.gds.engine import Engine, ProgressGauge, ReadScope
 from samyama._engine.gds.projection import Projection
-from samyama._engine.gds.requests import (
-    DescribeCaller,
-    HasNewNodes,
-    MayTerminate,
-)
+from samyama._engine.gds.requests import DescribeCaller, HasNewNodes, MayTerminate
 from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["Caller", "Entry", "Job"]

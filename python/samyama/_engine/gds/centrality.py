@@ -110,13 +110,8 @@ class Degree(Weighted, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         self.orientation = choice(self.orientation, ORIENTATIONS, "orientation")
-        return _scored(
-            graph,
-            self.compute(
-                graph,
-                ops.DegreeCentrality(graph=self.topology(graph), orientation=self.orientation),
-            ),
-        )
+        operation = ops.DegreeCentrality(graph=self.topology(graph), orientation=self.orientation)
+        return _scored(graph, self.compute(graph, operation))
 
 
 class Betweenness(Weighted, kw_only=True):
@@ -131,13 +126,10 @@ class Betweenness(Weighted, kw_only=True):
         if len({one.is_undirected for one in graph.types.values()}) > 1:
             raise ProcedureError("the relationship types must all be UNDIRECTED, or none")
         seed = seed_or_random(self.sampling_seed)
-        return _scored(
-            graph,
-            self.compute(
-                graph,
-                ops.Betweenness(graph=self.topology(graph), samples=self.sampling_size, seed=seed),
-            ),
+        operation = ops.Betweenness(
+            graph=self.topology(graph), samples=self.sampling_size, seed=seed
         )
+        return _scored(graph, self.compute(graph, operation))
 
 
 class Closeness(Algorithm, kw_only=True):
@@ -148,15 +140,10 @@ class Closeness(Algorithm, kw_only=True):
     use_wasserman_faust: bool = False
 
     def run(self, graph: Subgraph) -> Outcome:
-        return _scored(
-            graph,
-            self.compute(
-                graph,
-                ops.Closeness(
-                    graph=self.topology(graph), is_wasserman_faust=self.use_wasserman_faust
-                ),
-            ),
+        operation = ops.Closeness(
+            graph=self.topology(graph), is_wasserman_faust=self.use_wasserman_faust
         )
+        return _scored(graph, self.compute(graph, operation))
 
 
 class _MutateSuffix(Keys, kw_only=True):
@@ -188,17 +175,13 @@ class Hits(Algorithm, kw_only=True):
         self.partitioning = choice(self.partitioning, ("AUTO", "RANGE", "DEGREE"), "partitioning")
         if self.auth_property == self.hub_property:
             raise ProcedureError("`authProperty` and `hubProperty` must differ")
-        arrays = self.compute(
-            graph, ops.Hits(graph=self.topology(graph), rounds=self.hits_iterations)
-        )
+        operation = ops.Hits(graph=self.topology(graph), rounds=self.hits_iterations)
+        arrays = self.compute(graph, operation)
         keys = (self.auth_property, self.hub_property)
 
         def streamed() -> list[Array]:
-            return [
-                graph.engine.compute(
-                    ops.ZipArrays(arrays=arrays, keys=keys), 192 * graph.node_count
-                )
-            ]
+            operation = ops.ZipArrays(arrays=arrays, keys=keys)
+            return [graph.engine.compute(operation, 192 * graph.node_count)]
 
         # GDS counts four steps for each iteration.
         statistics = {"ranIterations": 4 * self.hits_iterations, "didConverge": False}

@@ -36,9 +36,8 @@ def _grouped(
     """Returns the result for the group of each node, and the function for its statistics."""
 
     def group() -> tuple[Array, Array, Array]:
-        return graph.engine.compute(
-            ops.GroupCommunities(communities=ids, size_min=size_min or 0), 72 * ids.count
-        )
+        operation = ops.GroupCommunities(communities=ids, size_min=size_min or 0)
+        return graph.engine.compute(operation, 72 * ids.count)
 
     consecutive, _, kept = group() if is_consecutive or size_min else (ids, None, None)
 
@@ -82,14 +81,10 @@ class Wcc(_Seeded, kw_only=True):
             raise ProcedureError(
                 "Specifying a threshold requires `relationshipWeightProperty` to be set."
             )
-        ids = self.compute(
-            graph,
-            ops.WeakComponents(
-                graph=self.topology(graph),
-                seeds=self.seeds(graph),
-                threshold=self.threshold or None,
-            ),
+        operation = ops.WeakComponents(
+            graph=self.topology(graph), seeds=self.seeds(graph), threshold=self.threshold or None
         )
+        ids = self.compute(graph, operation)
         return Outcome(
             *_grouped(
                 graph,
@@ -131,16 +126,14 @@ class LabelPropagation(_Seeded, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         key = self.node_weight_property
-        ids, rounds, has_converged = self.compute(
-            graph,
-            ops.LabelPropagation(
-                graph=self.topology(graph),
-                ids=graph.ids,
-                seeds=self.seeds(graph),
-                node_weights=graph.node_property(key, "Integer", "Float") if key else None,
-                rounds=self.max_iterations,
-            ),
+        operation = ops.LabelPropagation(
+            graph=self.topology(graph),
+            ids=graph.ids,
+            seeds=self.seeds(graph),
+            node_weights=graph.node_property(key, "Integer", "Float") if key else None,
+            rounds=self.max_iterations,
         )
+        ids, rounds, has_converged = self.compute(graph, operation)
         statistics = {"ranIterations": rounds, "didConverge": has_converged}
         size_min = self.min_community_size
         return Outcome(
@@ -174,19 +167,17 @@ class _Hierarchical(_Seeded, kw_only=True):
             raise ProcedureError(
                 "`includeIntermediateCommunities` and `consecutiveIds` cannot be used at the same time."
             )
-        levels, modularities, has_converged = self.compute(
-            graph,
-            ops.ModularityLevels(
-                graph=self.topology(graph),
-                seeds=self.seeds(graph),
-                levels=self.max_levels,
-                tolerance=self.tolerance,
-                rounds=rounds,
-                resolution=resolution,
-                randomness=randomness,
-                seed=seed,
-            ),
+        operation = ops.ModularityLevels(
+            graph=self.topology(graph),
+            seeds=self.seeds(graph),
+            levels=self.max_levels,
+            tolerance=self.tolerance,
+            rounds=rounds,
+            resolution=resolution,
+            randomness=randomness,
+            seed=seed,
         )
+        levels, modularities, has_converged = self.compute(graph, operation)
         result, statistics = _grouped(
             graph,
             levels[-1],
@@ -246,9 +237,8 @@ class TriangleCount(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         graph.require_undirected()
-        counts, _, total = self.compute(
-            graph, ops.Triangles(graph=self.topology(graph), degree_max=self.max_degree)
-        )
+        operation = ops.Triangles(graph=self.topology(graph), degree_max=self.max_degree)
+        counts, _, total = self.compute(graph, operation)
         return Outcome(
             NodeResult(graph, {"": counts}),
             lambda: {"globalTriangleCount": total, "nodeCount": graph.node_count},
@@ -264,9 +254,8 @@ class LocalClusteringCoefficient(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         graph.require_undirected()
-        _, values, _ = self.compute(
-            graph, ops.Triangles(graph=self.topology(graph), degree_max=2**63 - 1)
-        )
+        operation = ops.Triangles(graph=self.topology(graph), degree_max=2**63 - 1)
+        _, values, _ = self.compute(graph, operation)
 
         def statistics() -> dict[str, object]:
             mean = distribution(graph.engine, values, "scores")["mean"]

@@ -48,20 +48,18 @@ class FastRp(Weighted, kw_only=True):
             raise ProcedureError(
                 "The value of `iterationWeights` must not be empty, unless there is a `nodeSelfInfluence`"
             )
-        embeddings = self.compute(
-            graph,
-            ops.FastRp(
-                graph=self.topology(graph),
-                ids=graph.ids,
-                dimension=self.embedding_dimension,
-                seed=seed_or_random(self.random_seed),
-                round_weights=tuple(self.iteration_weights),
-                self_weight=self.node_self_influence,
-                degree_power=self.normalization_strength,
-                feature_dimension=int(self.embedding_dimension * self.property_ratio),
-                features=tuple(map(graph.node_property, dict.fromkeys(self.feature_properties))),
-            ),
+        operation = ops.FastRp(
+            graph=self.topology(graph),
+            ids=graph.ids,
+            dimension=self.embedding_dimension,
+            seed=seed_or_random(self.random_seed),
+            round_weights=tuple(self.iteration_weights),
+            self_weight=self.node_self_influence,
+            degree_power=self.normalization_strength,
+            feature_dimension=int(self.embedding_dimension * self.property_ratio),
+            features=tuple(map(graph.node_property, dict.fromkeys(self.feature_properties))),
         )
+        embeddings = self.compute(graph, operation)
         return Outcome(NodeResult(graph, {"": embeddings}), lambda: {"nodeCount": graph.node_count})
 
 

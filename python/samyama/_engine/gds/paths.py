@@ -127,16 +127,14 @@ class Bfs(Algorithm, kw_only=True):
     max_depth: Annotated[int, msgspec.Meta(ge=-1)] = -1
 
     def run(self, graph: Subgraph) -> Outcome:
-        forest = self.compute(
-            graph,
-            ops.Traverse(
-                graph=self.topology(graph),
-                source=graph.find([self.source_node], "sourceNode")[0],
-                targets=graph.find(_as_list(self.target_nodes), "targetNodes"),
-                depth_max=None if self.max_depth < 0 else self.max_depth,
-                is_depth_first=isinstance(self, Dfs),
-            ),
+        operation = ops.Traverse(
+            graph=self.topology(graph),
+            source=graph.find([self.source_node], "sourceNode")[0],
+            targets=graph.find(_as_list(self.target_nodes), "targetNodes"),
+            depth_max=None if self.max_depth < 0 else self.max_depth,
+            is_depth_first=isinstance(self, Dfs),
         )
+        forest = self.compute(graph, operation)
         return Outcome(TraversalResult(graph, forest))
 
 

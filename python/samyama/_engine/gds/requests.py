@@ -8,9 +8,7 @@ from msgspec import Struct
 
 from samyama._core import EngineArray as Array
 from samyama._core import ProgressGauge, ReadScope
-from samyama._engine.procedures.requests import (
-    Request,
-)
+from samyama._engine.procedures.requests import Request
 
 __all__ = [
     "Array",

@@ -16,9 +16,7 @@ from samyama._engine.gds.projection import (
     Relationships,
     Subgraph,
 )
-from samyama._engine.gds.requests import (
-    Forest,
-)
+from samyama._engine.gds.requests import Forest
 from samyama._engine.procedures import ProcedureError
 
 __all__ = [

@@ -76,18 +76,16 @@ class NodeSimilarity(Weighted, kw_only=True):
         )
         if self.use_components and not self.similarity_cutoff:
             raise ProcedureError("`useComponents` needs a `similarityCutoff` above 0")
-        arrays, compared = self.compute(
-            graph,
-            ops.NodeSimilarity(
-                graph=self.topology(graph),
-                metric=self.similarity_metric,
-                cutoff=self.similarity_cutoff,
-                top_k=self.top_k,
-                top_n=self.top_n,
-                degree_min=self.degree_cutoff,
-                degree_max=self.upper_degree_cutoff,
-            ),
+        operation = ops.NodeSimilarity(
+            graph=self.topology(graph),
+            metric=self.similarity_metric,
+            cutoff=self.similarity_cutoff,
+            top_k=self.top_k,
+            top_n=self.top_n,
+            degree_min=self.degree_cutoff,
+            degree_max=self.upper_degree_cutoff,
         )
+        arrays, compared = self.compute(graph, operation)
         return _paired(graph, arrays, nodesCompared=compared)
 
 
@@ -136,19 +134,19 @@ class Knn(Algorithm, kw_only=True):
 
     def run(self, graph: Subgraph) -> Outcome:
         self.initial_sampler = choice(self.initial_sampler, ("UNIFORM",), "initialSampler")
+        operation = ops.Knn(
+            count=graph.node_count,
+            properties=self._properties(graph),
+            top_k=self.top_k,
+            cutoff=self.similarity_cutoff,
+            rounds=self.max_iterations,
+            seed=seed_or_random(self.random_seed),
+            sample_rate=self.sample_rate,
+            random_joins=self.random_joins,
+            change_min=self.delta_threshold,
+        )
         arrays, rounds, comparisons, has_converged = graph.engine.compute(
-            ops.Knn(
-                count=graph.node_count,
-                properties=self._properties(graph),
-                top_k=self.top_k,
-                cutoff=self.similarity_cutoff,
-                rounds=self.max_iterations,
-                seed=seed_or_random(self.random_seed),
-                sample_rate=self.sample_rate,
-                random_joins=self.random_joins,
-                change_min=self.delta_threshold,
-            ),
-            self.memory_bytes(Size(graph.node_count, 0, graph.engine.threads)),
+            operation, self.memory_bytes(Size(graph.node_count, 0, graph.engine.threads))
         )
         statistics = {
             "ranIterations": rounds,

@@ -25,12 +25,7 @@ from samyama._cypher.definitions import definitions_in
 from samyama._cypher.procedures.signature import Mode, Procedure, parse_signature
 from samyama._engine.procedures.context import Context, ProcedureError, StatusError
 from samyama._engine.procedures.declaration import PythonProcedure
-from samyama._engine.procedures.requests import (
-    Fail,
-    Request,
-    Send,
-    Yield,
-)
+from samyama._engine.procedures.requests import Fail, Request, Send, Yield
 
 __all__ = [
     "Call",

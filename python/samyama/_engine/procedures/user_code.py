@@ -17,14 +17,7 @@ from samyama._engine.procedures.context import Context, ProcedureContext, Proced
 from samyama._engine.procedures.declaration import PythonProcedure
 from samyama._engine.procedures.functions import PythonFunction
 from samyama._engine.procedures.host import Rows
-from samyama._engine.procedures.requests import (
-    Columns,
-    Commit,
-    ReadProjection,
-    Request,
-    Run,
-    Send,
-)
+from samyama._engine.procedures.requests import Columns, Commit, ReadProjection, Request, Run, Send
 from samyama._engine.procedures.values import ValueChecker
 
 __all__ = ["InProcess", "ThreadState", "UserCode", "check_declaration", "checked_rows", "serve"]

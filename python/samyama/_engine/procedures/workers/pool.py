@@ -21,12 +21,7 @@ from samyama._cypher.procedures import Procedure
 from samyama._engine.config.schema import Procedures
 from samyama._engine.procedures.context import Context, ProcedureError, StatusError
 from samyama._engine.procedures.host import Rows
-from samyama._engine.procedures.requests import (
-    Fail,
-    OutOfMemory,
-    Request,
-    Yield,
-)
+from samyama._engine.procedures.requests import Fail, OutOfMemory, Request, Yield
 from samyama._engine.procedures.user_code import serve
 from samyama._engine.workers.channel import POLL_INTERVAL_S, RETURNED, Channel
 from samyama._engine.workers.process import WorkerProcess, worker_environment

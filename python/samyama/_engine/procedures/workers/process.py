@@ -27,12 +27,7 @@ import msgspec
 
 from samyama._engine.procedures.context import ProcedureError
 from samyama._engine.procedures.host import Rows, described, send_rows
-from samyama._engine.procedures.requests import (
-    Fail,
-    OutOfMemory,
-    Request,
-    Send,
-)
+from samyama._engine.procedures.requests import Fail, OutOfMemory, Request, Send
 from samyama._engine.procedures.user_code import UserCode, check_declaration, checked_rows
 from samyama._engine.workers.channel import RETURNED, Channel
 from samyama._engine.workers.process import connect_to_node, data_bytes, limit_memory
