@@ -1,4 +1,4 @@
-"""Types for values that Python has no type for: nodes, relationships, paths, durations, points, vectors, exact times.
+"""Cypher values with no Python equivalent: nodes, relationships, paths, durations, points, vectors, exact times.
 
 Dates and times are returned as ``datetime`` objects if these can hold them exactly, else as
 :class:`Temporal` (nanoseconds, years beyond 9999, time zones that this machine does not know). No
@@ -29,7 +29,7 @@ _ALL_SECONDS = range(
 
 
 class _Entity(Mapping[str, Any]):
-    """Maps property names to values. Two objects are equal if they stand for the same entity."""
+    """Maps property names to values. Two objects are equal if they represent the same entity."""
 
     __slots__ = ("_properties", "element_id", "id")
 
@@ -63,7 +63,7 @@ class Node(_Entity):
 
     Args:
         id: The number that Cypher's ``id()`` returns.
-        element_id: The text that Cypher's ``elementId()`` returns.
+        element_id: The string that Cypher's ``elementId()`` returns.
         labels: The labels. The attribute is a frozenset.
         properties: The values by property key. The object is a read-only mapping of them.
 
@@ -98,11 +98,11 @@ class Relationship(_Entity):
 
     Args:
         id: The number that Cypher's ``id()`` returns.
-        element_id: The text that Cypher's ``elementId()`` returns.
+        element_id: The string that Cypher's ``elementId()`` returns.
         type: The relationship type.
         properties: The values by property key. The object is a read-only mapping of them.
-        start_node: The node from which the relationship leads.
-        end_node: The node to which it leads.
+        start_node: The source node.
+        end_node: The target node.
 
     Examples:
         >>> (knows,) = db.execute("CREATE ()-[r:KNOWS {since: 1833}]->() RETURN r").value()
@@ -127,8 +127,8 @@ class Relationship(_Entity):
         self.end_node = end_node
 
     def __reduce__(self) -> tuple[Any, ...]:
-        own = (self.id, self.element_id, self.type, dict(self._properties))
-        return Relationship, (*own, self.start_node, self.end_node)
+        fields = (self.id, self.element_id, self.type, dict(self._properties))
+        return Relationship, (*fields, self.start_node, self.end_node)
 
     def __repr__(self) -> str:
         return f"<Relationship {self.id} :{self.type} {dict(self)}>"
@@ -216,7 +216,7 @@ class Vector:
 
     Attributes:
         coordinate_type: ``INTEGER8``, ``INTEGER16``, ``INTEGER32``, ``INTEGER64``, ``FLOAT32`` or ``FLOAT64``.
-        coordinates: 1 to 4,096 finite numbers. As a parameter, they are converted as ``vector()`` does it.
+        coordinates: 1 to 4,096 finite numbers. As a parameter, they are converted as by ``vector()``.
 
     Examples:
         >>> db.execute("RETURN vector_norm($v, EUCLIDEAN)", v=samyama.Vector("INTEGER8", (3, 4))).value()
@@ -334,7 +334,7 @@ def _seconds_of(delta: dt.timedelta | None) -> int:
 
 
 def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
-    """Split a parameter into what the engine reads: the name of its type and a tuple of parts.
+    """Convert a parameter to the engine's form: a type name and a tuple of components.
 
     Raises: TypeError: values of this type cannot be parameters.
     """
@@ -343,7 +343,7 @@ def to_parts(value: object) -> tuple[str, tuple[Any, ...]]:
             carried, rest = divmod(value.nanoseconds, _SECOND_NS)
             return "duration", (value.months, value.days, value.seconds + carried, rest)
         case dt.timedelta():
-            # The subclasses of pandas have nanoseconds.
+            # The pandas subclasses carry nanoseconds.
             rest = value.microseconds * 1000 + getattr(value, "nanoseconds", 0)
             return "duration", (0, value.days, value.seconds, rest)
         case Point():
@@ -394,16 +394,16 @@ def _offset_of(value: dt.datetime | dt.time) -> int:
 
 
 def path_parts(path: Path) -> tuple[int, list[tuple[int, bool, int]]]:
-    """Return the id of the first node, and for each step the relationship, whether it leads forward, and the next node.
+    """Return the first node's id, and (relationship id, is forward, next node id) for each step.
 
     Raises: ValueError: the relationships do not connect the nodes.
     """
     steps = []
-    for before, one, after in zip(path.nodes[:-1], path.relationships, path.nodes[1:], strict=True):
-        ends = (one.start_node, one.end_node)
+    for before, rel, after in zip(path.nodes[:-1], path.relationships, path.nodes[1:], strict=True):
+        ends = (rel.start_node, rel.end_node)
         if ends not in ((before, after), (after, before), (None, None)):
-            raise ValueError(f"{one} does not connect the nodes beside it in its path")
-        steps.append((one.id, one.start_node == before, after.id))
+            raise ValueError(f"{rel} does not connect the nodes beside it in its path")
+        steps.append((rel.id, rel.start_node == before, after.id))
     return path.start_node.id, steps
 
 

@@ -1,4 +1,4 @@
-"""Starts clusters of real processes on this machine, breaks them, and checks what their clients saw.
+"""Run local multi-process clusters, inject faults, and check the histories that clients observe.
 
 It serves Samyama's own tests and yours. Nothing is simulated: three nodes are three
 operating-system processes with their own directories, sockets and fsyncs. Example::
@@ -17,14 +17,14 @@ operating-system processes with their own directories, sockets and fsyncs. Examp
   processes behind.
 - :class:`Links` runs every connection between nodes through a proxy, which can cut, delay or break
   it (``links=True``).
-- :mod:`~samyama.testing.faults` disturbs a cluster by a random seed, and proves that each fault
-  really happened.
+- :mod:`~samyama.testing.faults` injects faults chosen from a seed, and proves that each fault
+  took effect.
 - :mod:`~samyama.testing.checkers` decides whether a recorded history is linearizable, serializable
   and complete.
 - :mod:`~samyama.testing.bolt` is a plain client, without the retries and the routing of a driver.
-- :func:`wait_for_rest` finds what a node has kept after its clients have gone: a busy thread, a
+- :func:`wait_for_rest` finds resources that a node leaks after its clients disconnect: a busy thread, a
   transaction, memory.
-- :class:`Worker` runs load in a process of its own, so that it does not disturb time measurements.
+- :class:`Worker` runs load in a separate process, so that it does not skew timings.
 
 The examples in this package assume that they run inside ``with Cluster(3, links=True) as cluster``,
 and that the public names of their module are imported.

@@ -1,4 +1,4 @@
-"""Runs a cluster of real processes on this machine, with ports and directories of its own."""
+"""Runs a local multi-process cluster with its own ports and directories."""
 
 from __future__ import annotations
 
@@ -33,27 +33,27 @@ CLUSTER_NAME = "samyama.cluster"
 class Cluster:
     """A cluster of 1, 3, 5 or 7 nodes, to which more can be added.
 
-    The nodes recognise each other by a secret that the cluster makes. ``{"cluster": {"secret_file": ""}}`` in
-    ``settings`` makes a cluster without one.
+    Nodes authenticate each other with a generated shared secret. To disable it, pass
+    ``{"cluster": {"secret_file": ""}}`` in ``settings``.
 
-    Use it as a context manager: it starts all nodes, waits until they are ready, and ends all their
-    processes when it is closed. If the test's own process is killed, a guard process ends them.
+    Use it as a context manager: it starts all nodes, waits until they are ready, and kills all their processes when
+    it is closed. If the test's own process is killed, a guard process kills them.
 
-    Each database elects its own leader. Methods that take a ``database`` are about ``neo4j`` by default.
+    Each database elects its own leader. Methods that take a ``database`` default to ``neo4j``.
 
     If ``SAMYAMA_TESTING_KEEP`` is set in the environment, the directory is kept when an exception
     leaves the block.
 
     Args:
         size: The number of nodes.
-        spares: The number of further nodes, which do not run and belong to no cluster yet. :meth:`join`
+        spares: The number of extra nodes, which do not run and belong to no cluster yet. :meth:`join`
             adds one of them.
         links: Run every connection between nodes through a proxy that can cut, delay or break it
             (:attr:`links`).
         settings: Configuration for every node, such as ``{"raft": {"snapshot_log_entries": 100}}``.
         directory: Holds the files of the nodes, and is kept. None means a temporary directory that is
             removed at the end.
-        seed: For the random choices of the links.
+        seed: The seed for link jitter and loss.
 
     Examples:
         >>> with Cluster(1, spares=2) as growing:
@@ -80,7 +80,7 @@ class Cluster:
             Path(tempfile.mkdtemp(prefix="samyama-")) if directory is None else directory
         ).absolute()
         self.settings = {section: dict(values) for section, values in (settings or {}).items()}
-        #: The file with the secret by which the nodes recognise each other.
+        #: The shared secret for peer authentication.
         self.directory.mkdir(parents=True, exist_ok=True)
         self.secret_file = self.directory / "secret"
         if not self.secret_file.exists():
@@ -116,7 +116,7 @@ class Cluster:
         path.mkdir(parents=True, exist_ok=True)
         return path
 
-    # ------------------------------------------------------------------------------------------------- life
+    # ------------------------------------------------------------------------------------------------- lifecycle
 
     def __enter__(self) -> Cluster:
         try:
@@ -136,10 +136,10 @@ class Cluster:
         """Start every node that is not running, and wait until all are ready.
 
         Args:
-            timeout_s: The longest wait for each step, in seconds.
+            timeout_s: The timeout for each step, in seconds.
 
         Raises:
-            StartFailed: A process ended before it was ready.
+            StartFailed: A process exited before it was ready.
             Timeout: A node was not ready in time.
 
         Examples:
@@ -186,7 +186,7 @@ class Cluster:
         """Start the next spare node, which then waits to be added.
 
         Args:
-            timeout_s: The longest wait, in seconds.
+            timeout_s: The timeout, in seconds.
 
         Returns:
             The node.
@@ -206,11 +206,11 @@ class Cluster:
         return node
 
     def join(self, *, instead_of: int | None = None, timeout_s: float = 60.0) -> Node:
-        """Start the next spare node and make it a member that has its copies of the databases.
+        """Start the next spare node, add it as a member, and wait until it has its database replicas.
 
         Args:
             instead_of: The id of the member that it replaces, if any.
-            timeout_s: The longest wait for each step, in seconds.
+            timeout_s: The timeout for each step, in seconds.
 
         Returns:
             The new member.
@@ -225,11 +225,11 @@ class Cluster:
         return node
 
     def remove(self, id: int, timeout_s: float = 60.0) -> Node:
-        """Remove a member. Its process goes on running, but serves no clients.
+        """Remove a member. Its process keeps running, but serves no clients.
 
         Args:
             id: The id of the member, from 1.
-            timeout_s: The longest wait for each step, in seconds.
+            timeout_s: The timeout for each step, in seconds.
 
         Returns:
             The former member.
@@ -244,7 +244,7 @@ class Cluster:
         return node
 
     def note_members(self) -> None:
-        """Update :attr:`nodes` from the leader, after a change of members that was not made through this object.
+        """Update :attr:`nodes` from the leader, after a membership change that was not made through this object.
 
         Examples:
             >>> cluster.note_members()
@@ -296,7 +296,7 @@ class Cluster:
             lines += [f'{key} = "{getattr(member, key)}"' for key in ("peer", "bolt", "http")]
         node.config_file.write_text("\n".join(lines) + "\n", "utf-8")
 
-    # ------------------------------------------------------------------------------------------------ asking
+    # ------------------------------------------------------------------------------------------------ status
 
     def __iter__(self) -> Iterator[Node]:
         return iter(self.nodes)
@@ -372,7 +372,7 @@ class Cluster:
         """Return the leader that a majority follows.
 
         Args:
-            timeout_s: The longest wait, in seconds.
+            timeout_s: The timeout, in seconds.
             database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Raises:
@@ -394,8 +394,8 @@ class Cluster:
         """Wait for a leader that a majority follows.
 
         Args:
-            other_than: The id of a node that does not count, such as the former leader.
-            timeout_s: The longest wait, in seconds.
+            other_than: The id of a node to exclude, such as the former leader.
+            timeout_s: The timeout, in seconds.
             database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Returns:
@@ -455,7 +455,7 @@ class Cluster:
         return len(self.nodes) // 2 + 1
 
     def followers(self, database: str = DEFAULT_DATABASE) -> list[Node]:
-        """Return the running nodes that do not lead.
+        """Return the running nodes other than the leader.
 
         Args:
             database: The name of a database, or ``system`` for the Raft group of the cluster itself.
@@ -473,7 +473,7 @@ class Cluster:
         """Wait until all running nodes have applied the same log index and have the same graph, for each database.
 
         Args:
-            timeout_s: The longest wait, in seconds.
+            timeout_s: The timeout, in seconds.
             database: The database that the returned statuses describe. All databases are compared.
 
         Returns:
@@ -501,12 +501,12 @@ class Cluster:
 
     @property
     def has_links(self) -> bool:
-        """True if the links can be disturbed, which needs ``links=True``."""
+        """True if link faults can be injected, which requires ``links=True``."""
         return self._links is not None
 
     @property
     def links(self) -> Links:
-        """The links between the nodes, to disturb them. The cluster must have been made with ``links=True``."""
+        """The links between nodes, for fault injection. Requires ``links=True``."""
         assert self._links is not None, "make the cluster with links=True to disturb its links"
         return self._links
 
@@ -517,7 +517,7 @@ class Cluster:
             *groups: The ids of the nodes in each group.
 
         Raises:
-            AssertionError: The cluster was made without ``links=True``.
+            AssertionError: The cluster was created without ``links=True``.
 
         Examples:
             >>> cluster.partition([1], [2, 3])
@@ -536,7 +536,7 @@ class Cluster:
             id: The id of the node.
 
         Raises:
-            AssertionError: The cluster was made without ``links=True``.
+            AssertionError: The cluster was created without ``links=True``.
 
         Examples:
             >>> old = cluster.leader()
@@ -547,7 +547,7 @@ class Cluster:
         self.partition([id], [node.id for node in self.all_nodes if node.id != id])
 
     def heal(self) -> None:
-        """Undo all faults of the links.
+        """Clear all link faults.
 
         Examples:
             >>> cluster.partition([1], [2, 3])
@@ -559,23 +559,32 @@ class Cluster:
 
 
 def _have_equal_databases(statuses: Sequence[NodeStatus]) -> bool:
-    """Return whether all wanted copies of each running database are served, and have applied the same index.
+    """Return whether all assigned replicas of each running database are served, and have applied the same index.
 
     Raises: AssertionError: the graphs at the same index differ.
     """
-    copies: dict[str, list[DatabaseStatus]] = {}
+    replicas_by_name: dict[str, list[DatabaseStatus]] = {}
     for status in statuses:
         served = {database.group for database in status.databases}
-        wanted = (one for one in status.listed if status.id in one.primaries + one.secondaries)
-        if not all(one.group in served or one.is_stopped or one.quarantined for one in wanted):
+        assigned = (db for db in status.listed if status.id in db.primaries + db.secondaries)
+        if not all(db.group in served or db.is_stopped or db.quarantined for db in assigned):
             return False
         for database in (status.system, *status.databases):
-            copies.setdefault(database.name, []).append(database)
-    for name, all_ in copies.items():
-        if len({index for one in all_ for index in (one.applied_index, one.last_log_index)}) != 1:
+            replicas_by_name.setdefault(database.name, []).append(database)
+    for name, replicas in replicas_by_name.items():
+        if (
+            len(
+                {
+                    index
+                    for replica in replicas
+                    for index in (replica.applied_index, replica.last_log_index)
+                }
+            )
+            != 1
+        ):
             return False
-        fingerprints = {one.fingerprint for one in all_}
-        assert len(fingerprints) == 1, f"the graphs of {name} differ at the same index: {all_}"
+        fingerprints = {replica.fingerprint for replica in replicas}
+        assert len(fingerprints) == 1, f"the graphs of {name} differ at the same index: {replicas}"
     return True
 
 
@@ -587,6 +596,6 @@ def _toml(value: object) -> str:
     if isinstance(value, list | tuple):
         return f"[{', '.join(map(_toml, value))}]"
     if isinstance(value, dict):
-        return f"{{ {', '.join(f'{_toml(key)} = {_toml(one)}' for key, one in value.items())} }}"
+        return f"{{ {', '.join(f'{_toml(key)} = {_toml(item)}' for key, item in value.items())} }}"
     assert isinstance(value, str), f"no TOML form for {value!r}"
     return '"' + value.replace("\\", "\\\\").replace('"', '\\"') + '"'

@@ -1,4 +1,4 @@
-"""Ends a cluster's processes if the process that started them dies without doing so, for example by ``kill -9``.
+"""Kills a cluster's processes if their parent dies without cleaning up, for example after ``kill -9``.
 
 The guard is a small process of its own. It receives the process ids of the nodes through a pipe.
 When the other end of the pipe closes, it kills the processes that are still on its list. A parent

@@ -1,4 +1,4 @@
-"""Connections between nodes that can be disturbed: one TCP proxy for each ordered pair of nodes, all in one thread.
+"""Fault injection between nodes: one TCP proxy per ordered pair of nodes, all on one thread.
 
 A *wire* (i, j) is all data that travel from node i to node j, whichever of them opened the
 connection. Node i dials the proxy of (i, j) instead of j's own address. The proxy passes data
@@ -6,15 +6,14 @@ through the wires (i, j) and (j, i), so a fault can affect a single direction.
 
 There are four faults:
 
-- *cut*: nothing passes, but nothing is closed. Data and new connections wait, and go on when the
+- *cut*: nothing passes, but nothing is closed. Data and new connections wait, and resume when the
   wire is healed, as TCP would do.
 - *delay*: each chunk arrives later by a fixed time plus a random one. The order is kept.
 - *drop*: each chunk is lost with some probability. With TCP, this means that its connection breaks.
 - *reset*: all connections of the pair are closed at once.
 
-Every effect of a fault is counted (:class:`WireCounts`), because a run in which no data met the
-fault proves nothing. Limits of bandwidth are not supported, and neither is reordering, which TCP
-hides anyway.
+Every effect of a fault is counted (:class:`WireCounts`), because a run in which the fault affected no traffic proves
+nothing. Bandwidth limits are not supported, and neither is reordering, which TCP hides anyway.
 """
 
 from __future__ import annotations
@@ -77,7 +76,7 @@ class _Wire:
 
 
 async def _hold(reader: asyncio.StreamReader, *wires: _Wire) -> bytes:
-    """Let an attempt to connect hang while a wire is cut, as a lost SYN does. Return what its node has sent meanwhile.
+    """Stall a connection attempt while a wire is cut, like a lost SYN. Return the bytes sent in the meantime.
 
     Raises: ConnectionError: the node has given up. On a real network, the other node never sees such an attempt.
     """
@@ -128,15 +127,15 @@ class _Proxy:
             writer.transport.abort()
 
     async def _carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        there, back = (
+        outbound, inbound = (
             self.links.wires[self.source, self.target],
             self.links.wires[self.target, self.source],
         )
-        early = await _hold(reader, there, back)
+        early = await _hold(reader, outbound, inbound)
         far_reader, far_writer = await asyncio.open_connection(*self.address)
         pumps = [
-            asyncio.create_task(self._pump(reader, far_writer, there, early)),
-            asyncio.create_task(self._pump(far_reader, writer, back)),
+            asyncio.create_task(self._pump(reader, far_writer, outbound, early)),
+            asyncio.create_task(self._pump(far_reader, writer, inbound)),
         ]
         try:
             await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
@@ -218,8 +217,7 @@ class Links:
         """``addresses`` maps node ids to the peer addresses (host:port) of the nodes."""
         self.random = random.Random(seed)
         self.wires: dict[tuple[int, int], _Wire] = {}
-        #: Is called in the thread of the links with every chunk that a node sends, to search it for what must not be
-        #: there.
+        #: Called on the proxy thread with every chunk that a node sends, so that tests can scan for leaked data.
         self.listener: Callable[[bytes], object] = lambda _: None
         self._proxies: dict[tuple[int, int], _Proxy] = {}
         self._loop = asyncio.new_event_loop()
@@ -257,7 +255,7 @@ class Links:
         return {t: f"127.0.0.1:{p.port}" for (s, t), p in self._proxies.items() if s == source}
 
     def cut(self, source: int, target: int) -> None:
-        """Let nothing pass from ``source`` to ``target``. The other direction is not affected.
+        """Block traffic from ``source`` to ``target``. The other direction is not affected.
 
         Args:
             source: The id of the sending node.
@@ -291,7 +289,7 @@ class Links:
             source: The id of the sending node.
             target: The id of the receiving node.
             delay_ms: The fixed delay, in milliseconds.
-            jitter_ms: The largest additional delay, in milliseconds.
+            jitter_ms: The maximum additional delay, in milliseconds.
 
         Raises:
             KeyError: There is no such wire.
@@ -304,7 +302,7 @@ class Links:
         self._run(work())
 
     def drop(self, source: int, target: int, probability: float) -> None:
-        """Lose each chunk on one wire with this probability, which also breaks the connection that carried it.
+        """Drop each chunk on one wire with this probability, which also breaks the connection that carried it.
 
         Args:
             source: The id of the sending node.

@@ -1,4 +1,4 @@
-"""Runs one node of a test cluster: a process of ``samyama server`` with a directory of its own."""
+"""Runs one node of a test cluster: a ``samyama server`` process with its own directory."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ _EXPECTED_EXIT_CODES = {Exit.OK, Exit.USAGE, Exit.REJECTED, Exit.DISK_FAILED} | 
 
 
 class Timeout(AssertionError):
-    """The event that was waited for did not happen in time."""
+    """The awaited event did not happen in time."""
 
 
 class StartFailed(RuntimeError):
-    """The process ended before it was ready. The message contains the end of its log."""
+    """The process exited before it was ready. The message contains the end of its log."""
 
 
 def wait_until(
@@ -41,10 +41,10 @@ def wait_until(
     """Call ``condition`` until its result is true.
 
     Args:
-        what: What is waited for, in words for the error message.
+        what: A description of the condition, for the error message.
         condition: A function without arguments.
-        timeout_s: The longest wait, in seconds.
-        every_s: The pause between two calls, in seconds.
+        timeout_s: The timeout, in seconds.
+        every_s: The polling interval, in seconds.
 
     Returns:
         The first true result.
@@ -108,7 +108,7 @@ class Node:
         self.log_file = directory / "node.log"
         #: Variables that are added to the environment of the process at its next start.
         self.environment: dict[str, str] = {}
-        #: The interpreter that runs the node. One of another environment can have another version of Samyama.
+        #: The node's interpreter. Use one from another environment to run a different version of Samyama.
         self.interpreter = sys.executable
         self._process: subprocess.Popen[bytes] | None = None
         self._earlier_exit_codes: list[int] = []
@@ -121,7 +121,7 @@ class Node:
 
     @property
     def pid(self) -> int | None:
-        """The id of the process, or None if it does not run."""
+        """The process id, or None if the node is not running."""
         return (
             self._process.pid
             if self._process is not None and self._process.poll() is None
@@ -150,14 +150,14 @@ class Node:
 
     @property
     def http_url(self) -> str:
-        """The address at which the node's HTTP pages are asked for; it begins with ``https://`` if that is required."""
+        """The node's HTTP address, prefixed with ``https://`` if TLS is required."""
         return f"{'https://' * self.requires_tls}{self.http}"
 
     def start(self) -> None:
         """Start the process and return at once; :meth:`wait_ready` waits for it.
 
         Raises:
-            AssertionError: The node runs already.
+            AssertionError: The node is already running.
         """
         assert not self.alive, f"node {self.id} runs already"
         if (code := self.exit_code) is not None:
@@ -185,10 +185,10 @@ class Node:
         """Wait until ``/health/ready`` says that the node can serve all its running databases.
 
         Args:
-            timeout_s: The longest wait, in seconds.
+            timeout_s: The timeout, in seconds.
 
         Raises:
-            StartFailed: A process ended before it was ready.
+            StartFailed: A process exited before it was ready.
             Timeout: A node was not ready in time.
         """
 
@@ -202,7 +202,7 @@ class Node:
         wait_until(f"node {self.id} to be ready", ready, timeout_s)
 
     def check_alive(self) -> None:
-        """Check that the process runs.
+        """Check that the process is running.
 
         Raises:
             StartFailed: The process has ended.
@@ -218,10 +218,10 @@ class Node:
         self._reap()
 
     def stop(self, timeout_s: float = 20.0) -> int:
-        """Stop the process with SIGTERM, so that it ends in order and hands leadership over.
+        """Stop the process with SIGTERM, so that it shuts down gracefully and transfers leadership.
 
         Args:
-            timeout_s: The longest wait, in seconds.
+            timeout_s: The timeout, in seconds.
 
         Returns:
             The exit code.
@@ -251,7 +251,7 @@ class Node:
             return False
 
     def resume(self) -> None:
-        """Continue a paused process with SIGCONT."""
+        """Resume a paused process with SIGCONT."""
         self._signal(signal.SIGCONT)
         self.paused = False
 
@@ -259,10 +259,10 @@ class Node:
         """Stop the process if it runs, start it, and wait until it is ready.
 
         Args:
-            timeout_s: The longest wait after the start, in seconds.
+            timeout_s: The startup timeout, in seconds.
 
         Raises:
-            StartFailed: A process ended before it was ready.
+            StartFailed: A process exited before it was ready.
             Timeout: A node was not ready in time.
         """
         if self.alive:
@@ -271,7 +271,7 @@ class Node:
         self.wait_ready(timeout_s)
 
     def status(self, database: str = DEFAULT_DATABASE) -> NodeStatus:
-        """Return the answer of ``/status``, with the role, term, members, indexes and graph of one database.
+        """Return the ``/status`` response, with the role, term, members, indexes and graph of one database.
 
         If the node does not serve that database, the role is ``none`` and the numbers are 0.
 
@@ -279,12 +279,12 @@ class Node:
             database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Raises:
-            Unreachable: The node does not answer.
+            Unreachable: The node does not respond.
         """
         return Admin(self.http_url).status().about(database)
 
     def try_status(self, database: str = DEFAULT_DATABASE) -> NodeStatus | None:
-        """Return what :meth:`status` does, or None if the node does not answer.
+        """Return what :meth:`status` does, or None if the node does not respond.
 
         Args:
             database: The name of a database, or ``system`` for the Raft group of the cluster itself.
@@ -297,13 +297,13 @@ class Node:
             return None
 
     def metrics(self, database: str = DEFAULT_DATABASE) -> dict[str, float]:
-        """Return the numbers of ``/metrics`` by their names, which include the labels as they are printed.
+        """Return the samples of ``/metrics``, keyed by name and labels as printed.
 
         Args:
-            database: The database whose numbers are named without the label ``database``.
+            database: The database whose metrics are named without the label ``database``.
 
         Raises:
-            Unreachable: The node does not answer.
+            Unreachable: The node does not respond.
         """
         _, text = Admin(self.http_url).get("/metrics")
         label = f'database="{database}"'
@@ -335,7 +335,7 @@ class Node:
         """Return the last lines of the node's log.
 
         Args:
-            lines: The largest number of lines.
+            lines: The maximum number of lines.
         """
         if not self.log_file.exists():
             return "(no log)"

@@ -1,9 +1,8 @@
-"""Finds out what an error says about a write: it was certainly not done, or its outcome is unknown.
+"""Classifies a failed write as definitely not applied, or of unknown outcome.
 
-Drivers retry only what was certainly not done, and the checkers of histories rely on the same
-distinction. The rule is that of Bolt: after a ``TransientError`` or a ``ClientError`` nothing was
-committed. After any other failure of a commit, and after a connection was lost while an answer was
-due, the outcome is unknown.
+Drivers retry only writes that definitely failed, and the history checkers rely on the same distinction. The rule is
+that of Bolt: after a ``TransientError`` or a ``ClientError`` nothing was committed. After any other failure of a
+commit, and after a connection was lost while a response was pending, the outcome is unknown.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ __all__ = ["COMMIT_FAILED", "Told", "told_by"]
 
 Told = Literal["acknowledged", "refused", "unknown"]
 
-#: The code with which the server says that it does not know the outcome. Drivers do not retry it.
+#: The server's error code for an unknown commit outcome. Drivers do not retry it.
 COMMIT_FAILED = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
 CERTAIN = ("Neo.TransientError.", "Neo.ClientError.")
 
@@ -25,8 +24,8 @@ def told_by(error: Exception) -> tuple[Told, str]:
     """Return what an error says about the write that failed.
 
     Args:
-        error: An error of :mod:`samyama.testing.bolt` or of Neo4j's driver. Any other error is a bug of the
-            test, and is raised again.
+        error: An error of :mod:`samyama.testing.bolt` or of Neo4j's driver. Any other error is a bug in the
+            test, and is re-raised.
 
     Returns:
         The word ``refused`` or ``unknown``, and the code or name of the error.

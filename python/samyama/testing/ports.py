@@ -1,10 +1,9 @@
 """Reserves ports that stay free as long as a cluster lives, also while its nodes are stopped.
 
-A free port that the kernel chooses (bind to port 0) lies in the range for outgoing connections. If
-a node is killed and started again, some client may have taken its port. So the ports here are below
-that range. They are reserved in blocks, and a file lock keeps other test processes away from a
-block until this process closes it or dies. The Rust tests use the same lock files
-(``crates/raft/tests/support/ports.rs``).
+A free port that the kernel chooses (bind to port 0) lies in the ephemeral range. If a node is killed and restarted,
+some client may have taken its port. So the ports here are below that range. They are reserved in blocks, and a file
+lock keeps other test processes away from a block until this process closes it or dies. The Rust tests use the same
+lock files (``crates/raft/tests/support/ports.rs``).
 """
 
 from __future__ import annotations
@@ -21,7 +20,7 @@ from typing import IO
 __all__ = ["PortBlock"]
 
 FIRST, SIZE = 10_000, 32
-#: The start of the range for outgoing connections, if Linux does not tell it.
+#: The start of the ephemeral port range, if the kernel does not report it.
 EPHEMERAL = 32_768
 
 

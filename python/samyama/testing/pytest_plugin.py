@@ -63,7 +63,7 @@ def _samyama_shared_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]
 
 @pytest.fixture
 def samyama_cluster(_samyama_shared_cluster: Cluster) -> Cluster:
-    """Return a cluster of real processes in which all nodes run and which has no data."""
+    """Return an empty multi-process cluster with all nodes running."""
     _make_whole(_samyama_shared_cluster)
     _make_empty(_samyama_shared_cluster)
     return _samyama_shared_cluster

@@ -1,7 +1,7 @@
-"""Checks that a node is at rest: it does nothing and holds nothing for any client, and has never panicked or crashed.
+"""Checks that a node is quiescent: idle, holding no client resources, and with no panic or crash so far.
 
-Many faults leave the answers right and show only here, such as a thread that spins for ever or memory that is never
-returned. No check depends on the speed of the machine: a slow node only comes to rest later.
+Many bugs leave results correct and show only here, such as a spinning thread or a memory leak. No check depends on
+machine speed: a slow node just takes longer to become idle.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ GAUGES = (
     "samyama_pool_threads_busy",
     "samyama_planner_queue_length",
 )
-#: The threads are looked at this often before the gauges are read again.
+#: Thread state samples to take before reading the gauges again.
 LOOKS = 50
 POLL_INTERVAL_S = 0.003
 
@@ -34,15 +34,15 @@ POLL_INTERVAL_S = 0.003
 def wait_for_rest(
     node: Node, timeout_s: float = 60.0, *, may_have_panicked: bool = False
 ) -> list[str]:
-    """Wait until the node is at rest. Of a node that is paused or does not run, only :meth:`Node.panics` is checked.
+    """Wait until the node is idle. For a paused or stopped node, only :meth:`Node.panics` is checked.
 
     Args:
         node: The node, whose clients have disconnected.
-        timeout_s: The longest wait, in seconds.
+        timeout_s: The timeout, in seconds.
         may_have_panicked: True accepts panics and crashes.
 
     Returns:
-        An empty list, or one sentence for each thing that was still wrong after ``timeout_s``.
+        An empty list, or one message per problem that remained after ``timeout_s``.
 
     Examples:
         >>> wait_for_rest(cluster.node(1))
@@ -83,9 +83,9 @@ def _metrics_page(node: Node) -> str:
 
 
 def _busy_threads(node: Node) -> list[str]:
-    """Return nothing as soon as all threads sleep twice in a row.
+    """Return an empty list as soon as all threads are asleep in two consecutive samples.
 
-    A thread that spins is runnable at every look, however little processor time it gets. A single look could miss a
+    A thread that spins is runnable in every sample, however little CPU time it gets. A single sample could miss a
     task that moves from one thread to another.
     """
     before: set[str] | None = None

@@ -1,4 +1,4 @@
-"""Runs load in a process of its own, which is controlled by lines of JSON over its standard input and output.
+"""Runs a workload in a subprocess, controlled by JSON lines over stdin and stdout.
 
 Clients in the same interpreter as the link proxies, or as the code that measures a failover, would
 disturb them. So a test starts a worker, asks for its progress, and collects its records at the end.
@@ -37,7 +37,7 @@ __all__ = ["Work", "Worker", "WorkerFailed", "serve"]
 
 
 class WorkerFailed(RuntimeError):
-    """The worker's process ended without an answer."""
+    """The worker's process exited without replying."""
 
 
 class Work(Protocol):
@@ -48,7 +48,7 @@ class Work(Protocol):
         ...
 
     def progress(self) -> dict[str, Any]:
-        """Return how far the load is, as numbers by name."""
+        """Return the progress counters by name."""
         ...
 
     def stop(self) -> Any:
@@ -64,7 +64,7 @@ class Worker:
         specification: Data for the worker, which must be encodable as JSON.
 
     Raises:
-        WorkerFailed: The process ended without an answer.
+        WorkerFailed: The process exited without replying.
 
     Examples:
         >>> from pathlib import Path
@@ -117,7 +117,7 @@ class Worker:
         """Return the progress that the worker reports.
 
         Raises:
-            WorkerFailed: The process ended without an answer.
+            WorkerFailed: The process exited without replying.
         """
         answer = self._ask("progress")
         assert isinstance(answer, dict), "progress is a table"
@@ -130,21 +130,21 @@ class Worker:
             What the load has recorded, decoded from JSON.
 
         Raises:
-            WorkerFailed: The process ended without an answer.
+            WorkerFailed: The process exited without replying.
         """
         return self._ask("stop")
 
     def wait_for(self, what: str, *, more: int, timeout_s: float = 90.0) -> None:
-        """Wait until the number ``what`` of the progress has grown by ``more``.
+        """Wait until the progress counter ``what`` has increased by ``more``.
 
         Args:
             what: A key of :meth:`progress`.
             more: The increase to wait for.
-            timeout_s: The longest wait, in seconds.
+            timeout_s: The timeout, in seconds.
 
         Raises:
-            WorkerFailed: The process ended without an answer.
-            Timeout: The number did not grow so much in time.
+            WorkerFailed: The process exited without replying.
+            Timeout: The counter did not reach the target in time.
         """
         goal = self.progress()[what] + more
         wait_until(f"{more} more {what}", lambda: self.progress()[what] >= goal, timeout_s)
@@ -164,7 +164,7 @@ class Worker:
 
 
 def serve(make: Callable[[dict[str, Any]], Work]) -> None:
-    """Run a worker's process from start to end: the child's side.
+    """Run the main loop of a worker process.
 
     Args:
         make: A function that takes the specification and returns the load: an object with the methods
@@ -191,16 +191,16 @@ def serve(make: Callable[[dict[str, Any]], Work]) -> None:
         0.0005
     )  # Switch threads often, so that an answer gets its time stamp as soon as it arrives.
     threading.excepthook = _die
-    questions, answers = sys.stdin.buffer, sys.stdout.buffer
+    requests, replies = sys.stdin.buffer, sys.stdout.buffer
 
     def answer(value: Any) -> None:
-        answers.write(msgspec.json.encode(value) + b"\n")
-        answers.flush()
+        replies.write(msgspec.json.encode(value) + b"\n")
+        replies.flush()
 
-    work = make(msgspec.json.decode(questions.readline()))
+    work = make(msgspec.json.decode(requests.readline()))
     work.start()
     answer("started")
-    for line in questions:
+    for line in requests:
         if msgspec.json.decode(line) == "stop":
             answer(work.stop())
             return
@@ -209,6 +209,6 @@ def serve(make: Callable[[dict[str, Any]], Work]) -> None:
 
 
 def _die(failure: threading.ExceptHookArgs) -> None:
-    """End the whole process: a client thread that fails by a bug must not look like one that has nothing to do."""
+    """Exit the process, so that a crashed client thread is not mistaken for an idle one."""
     threading.__excepthook__(failure)
     os._exit(3)

@@ -1,4 +1,4 @@
-"""The commands that the leader of ``system`` gives by itself (``crates/session/src/controller.rs``)."""
+"""Commands that the ``system`` leader issues automatically (``crates/session/src/controller.rs``)."""
 
 from samyama._engine.admin.cluster import DEFAULT_DATABASE, Cluster
 from samyama._engine.admin.roles import PUBLIC

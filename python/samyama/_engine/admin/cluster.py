@@ -1,4 +1,4 @@
-"""The databases of the cluster as one command reads, changes and writes them."""
+"""The cluster's databases, as loaded, modified and saved by one command."""
 
 import time
 from uuid import uuid4
@@ -10,7 +10,7 @@ from samyama._engine.admin.placement import Demand, Placement, place
 from samyama._engine.procedures import Context
 
 SYSTEM = "system"
-#: The database of a client that names none. The engine knows this name too.
+#: Used when a client specifies no database. The engine knows this name too.
 DEFAULT_DATABASE = "neo4j"
 
 _SAVE = """
@@ -26,7 +26,7 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     """The properties of a node with the label ``Database``."""
 
     name: str
-    #: Its Raft group, which no other database ever gets. A composite database has none.
+    #: Its Raft group, which is never reused. A composite database has none.
     group: int | None = None
     uuid: str = msgspec.field(default_factory=lambda: str(uuid4()))
     #: The id of the seed with which it began, and whether its access has not been set since.
@@ -37,12 +37,12 @@ class DatabaseNode(msgspec.Struct, rename="camel"):
     #: ``DIFF`` or ``FULL`` if its change feed is on.
     tx_log_enrichment: str | None = None
     default_isolation: str | None = None
-    #: It is only shown, because one grammar serves both versions of Cypher. None means ``CYPHER 5``.
+    #: Informational only, because one grammar serves both versions of Cypher. None means ``CYPHER 5``.
     default_language: str | None = None
     created_millis: int = msgspec.field(default_factory=now_ms)
     #: When it was last started or stopped.
     changed_millis: int = msgspec.field(default_factory=now_ms)
-    #: Its TOPOLOGY. Without one, all members keep it, and vote if they do so in the cluster.
+    #: Its TOPOLOGY. Without one, all members host it, and vote if they do so in the cluster.
     primaries_count: int | None = None
     secondaries_count: int | None = None
     #: Its :class:`Placement`.
@@ -71,7 +71,7 @@ class Cluster:
         self.members = {member["id"]: member for member in context.call("engine.members")}
         self.voters = sorted(id for id, member in self.members.items() if member["voter"])
         self.databases = {
-            one.name: one for one in msgspec.convert(nodes(context, "Database"), list[DatabaseNode])
+            db.name: db for db in msgspec.convert(nodes(context, "Database"), list[DatabaseNode])
         }
         self._before = msgspec.to_builtins(self.databases)
         self.aliases = {alias["name"]: alias for alias in nodes(context, "Alias")}
@@ -89,39 +89,41 @@ class Cluster:
         return name in self.databases and self.databases[name].group is None
 
     def resolve(self, name: str) -> str:
-        """Returns the target of an alias, and any other name as it is."""
+        """Returns the target of an alias, and any other name unchanged."""
         return self.aliases[name]["database"] if name in self.aliases else name
 
     def aliases_for(self, name: str) -> list[str]:
-        return sorted(alias for alias, one in self.aliases.items() if one["database"] == name)
+        return sorted(alias for alias, entry in self.aliases.items() if entry["database"] == name)
 
     def constituents(self, name: str) -> list[str]:
         """Returns the aliases in a composite database, such as ``shop.europe`` for ``shop``."""
         return sorted(
-            one for one in self.aliases if self.is_composite(name) and one.startswith(f"{name}.")
+            alias
+            for alias in self.aliases
+            if self.is_composite(name) and alias.startswith(f"{name}.")
         )
 
     def save(self) -> None:
-        """Places all databases on the present members, and writes what has changed."""
+        """Places all databases on the current members, and writes what has changed."""
         self._place()
         after = msgspec.to_builtins(self.databases)
         for name in self._before.keys() - after.keys():
             self._context.run("MATCH (database:Database {name: $name}) DELETE database", name=name)
         learners = sorted(self.members.keys() - self.voters)
         cluster = {"lastGroup": self.last_group, "voters": self.voters, "learners": learners}
-        changed = [one for name, one in after.items() if one != self._before.get(name)]
+        changed = [db for name, db in after.items() if db != self._before.get(name)]
         self._context.run(_SAVE, cluster=cluster, changed=changed)
 
     def _place(self) -> None:
-        by_age = sorted((one.group, one) for one in self.databases.values() if one.group)
-        demands = [one.demand() for _, one in by_age]
+        by_age = sorted((db.group, db) for db in self.databases.values() if db.group)
+        demands = [db.demand() for _, db in by_age]
         votes = {id: member["voter"] for id, member in self.members.items()}
         placed = place(demands, votes, set(self.voters) - self._placed_voters)
-        for (_, one), new in zip(by_age, placed, strict=True):
-            one.primaries, one.secondaries, one.leader = new.primaries, new.secondaries, new.leader
-            if one.initial_members is None:
-                one.initial_members = new.primaries
-                one.initial_peer, one.initial_bolt, one.initial_http = (
+        for (_, db), new in zip(by_age, placed, strict=True):
+            db.primaries, db.secondaries, db.leader = new.primaries, new.secondaries, new.leader
+            if db.initial_members is None:
+                db.initial_members = new.primaries
+                db.initial_peer, db.initial_bolt, db.initial_http = (
                     [self.members[id][port] for id in new.primaries]
                     for port in ("peer", "bolt", "http")
                 )

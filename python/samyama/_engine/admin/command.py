@@ -1,4 +1,4 @@
-"""What the procedures of all commands share: their declaration, their errors, and how they read the engine."""
+"""Shared support for admin commands: declaration, errors, and access to engine state."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -62,7 +62,7 @@ def command(
 
 
 def _note_change(context: Context, name: str, arguments: dict[str, object]) -> None:
-    """Tells the audit log of a command. One that a tenant may repeat at will is not kept for ever."""
+    """Records a command in the audit log. Commands that a tenant can repeat freely are not retained forever."""
     masked = dict.fromkeys(arguments.keys() & {"password", "old_password"}, "******")
     fields = msgspec.json.encode({"command": name} | arguments | masked, enc_hook=str)
     context.call(
@@ -87,7 +87,7 @@ def _has_manager(context: Context) -> bool:
 
 @dataclass(frozen=True)
 class Operation:
-    """What a command does to one object. It makes errors with the words of Neo4j, for which programs search."""
+    """A command's action on one object. Errors use Neo4j's wording, because programs match on it."""
 
     verb: str
     kind: str
@@ -119,5 +119,5 @@ def nodes(context: Context, label: str) -> list[dict[str, Any]]:
 
 
 def current_user(context: Context) -> str | None:
-    """Returns None if nobody has to log on."""
+    """Returns None if no login is required."""
     return next((user["name"] for user in context.call("engine.currentUser")), None)

@@ -1,4 +1,4 @@
-"""What a Python procedure can ask of the statement that calls it."""
+"""The interface between a Python procedure and its calling statement."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class ProcedureError(Exception):
 
 
 class StatusError(Exception):
-    """Fails the calling statement with exactly this message. ``status`` is a code of Neo4j and a GQL status."""
+    """Fails the calling statement with exactly this message. ``status`` is a Neo4j error code and a GQL status."""
 
     def __init__(self, status: tuple[str, str], message: str) -> None:
         super().__init__(message)
@@ -40,25 +40,25 @@ class StatusError(Exception):
 
 
 class Outcome(NamedTuple):
-    """How a transaction of :meth:`ProcedureContext.commit` has ended."""
+    """The outcome of a :meth:`ProcedureContext.commit` transaction."""
 
-    #: The message of its error if it was rolled back, and None if it was committed.
+    #: The error message if it rolled back, or None if it committed.
     error: str | None
     #: The sum of the first column of its result, if that has only integers.
     first_column_sum: int | None = None
-    #: What it has changed, by the names of Bolt, such as ``nodes-created``.
+    #: Update counters under their Bolt names, such as ``nodes-created``.
     counters: tuple[tuple[str, int], ...] = ()
 
 
 class ProcedureContext:
-    """Runs Cypher in the transaction of the caller, with the privileges of the caller's user.
+    """Runs Cypher in the caller's transaction, with the caller's privileges.
 
-    A query that fails ends the procedure and fails the calling statement, because its changes may be half done.
-    Nodes and relationships are copies from the moment at which they were returned, and can be parameters of later
+    A query that fails ends the procedure and fails the calling statement, because its changes may be partially
+    applied. Nodes and relationships are snapshots taken when they were returned, and can be parameters of later
     queries.
 
-    A statement runs again after a conflict, and its procedures with it. So they should have no effects outside the
-    graph.
+    A statement is retried after a conflict, along with its procedures, so they should have no side effects outside
+    the graph.
 
     Examples:
         >>> @samyama.procedure("example.mark", mode="WRITE", commits=True)
@@ -83,7 +83,7 @@ class ProcedureContext:
             **parameters: Its parameters.
 
         Returns:
-            All its rows, by the names of their columns.
+            All rows, each keyed by column name.
         """
         return _as_dicts(self._send(Run(query, parameters)))
 
@@ -100,14 +100,14 @@ class ProcedureContext:
         return self._send(Columns(query, parameters))[0]
 
     def commit(self, query: str, /, **parameters: object) -> Outcome:
-        """Runs a query as a transaction of its own. The procedure must be declared with ``commits=True``.
+        """Runs a query in a separate transaction. The procedure must be declared with ``commits=True``.
 
         Args:
             query: The Cypher query.
             **parameters: Its parameters.
 
         Returns:
-            How the transaction has ended. Its ``error`` is None if it was committed.
+            The transaction's outcome. Its ``error`` is None if it was committed.
         """
         reply = self._send(Commit(query, parameters))
         return (
@@ -123,25 +123,25 @@ class ProcedureContext:
         weight: str | None = None,
         properties: Sequence[str] = (),
     ) -> GraphArrays:
-        """Reads a projection that the caller's user has made with ``gds.graph.project``.
+        """Reads a projection that the calling user created with ``gds.graph.project``.
 
         In an embedded database, the arrays of a whole projection with one type are the engine's own memory. A worker
-        process gets one copy of them. A member that does not lead fetches them from the leader, within the memory
-        limit of the statement. The user needs the privilege to execute ``gds.graph.arrays.stream``.
+        process gets one copy of them. A follower fetches them from the leader, within the memory limit of the
+        statement. The user needs the privilege to execute ``gds.graph.arrays.stream``.
 
         Args:
             name: The name of the projection.
             labels: Only the nodes with one of these labels are read.
             types: Only the relationships of these types are read.
-            weight: The projected property of the relationships that is their weight.
-            properties: The properties of the nodes that are read.
+            weight: The projected relationship property to use as the weight.
+            properties: The node properties to read.
 
         Returns:
             The arrays.
 
         Raises:
             TypeError: A string is given in place of a list of names.
-            ProcedureError: There is no such projection, or it lacks what is asked for.
+            ProcedureError: The projection, or a requested label, type or property, does not exist.
 
         Examples:
             See :class:`GraphArrays`, whose example calls ``context.projection(name)``.
@@ -172,7 +172,7 @@ def _as_dicts(table: Table) -> list[dict[str, Any]]:
 
 
 class Context(ProcedureContext):
-    """What a built-in procedure can ask besides."""
+    """The extended context of built-in procedures."""
 
     def __init__(
         self,
@@ -184,18 +184,17 @@ class Context(ProcedureContext):
     ) -> None:
         super().__init__(send)
         self.send = send
-        #: All calls for the statements of one client's session have the same id, on every database and member.
-        #: A rollback or a reset changes it.
+        #: Shared by all calls in one client session, across databases and members. A rollback or reset changes it.
         self.session_id = session_id
         self.database_uuid = database_uuid
         #: Ends the procedure with an exception if its statement has ended.
         self.check = check
-        #: Returns whether the engine has closed the call, or will close it because its statement is cancelled.
-        #: A client's next statement can begin between the two. Any thread may ask.
+        #: Returns whether the engine has closed the call, or will close it because its statement is cancelled. A
+        #: client's next statement can begin between the two. Thread-safe.
         self.has_ended = has_ended
 
     def call(self, procedure: str, /, *arguments: object) -> list[dict[str, Any]]:
-        """Returns the rows of another procedure that only reads. All arguments must be given.
+        """Returns the rows of another read-only procedure. All arguments must be given.
 
         The privileges of that procedure are not checked. A procedure that passes its rows on must declare them itself.
         """

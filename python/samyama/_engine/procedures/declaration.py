@@ -29,7 +29,7 @@ __all__ = [
 ]
 
 Map = Mapping[str, Any]
-#: The default of an argument that is a map.
+#: The default for a map argument.
 EMPTY: Map = MappingProxyType({})
 
 Function = Callable[..., Iterator["Row"] | None]
@@ -48,7 +48,7 @@ _TYPES: Mapping[object, str] = {
 
 
 class Row(msgspec.Struct):
-    """The base of the class whose objects a procedure yields. Its fields are the columns.
+    """Base class for the rows that a procedure yields. Its fields are the columns.
 
     Examples:
         >>> class Score(samyama.Row):
@@ -66,7 +66,7 @@ class PythonProcedure:
     declaration: Procedure
     function: Function
     row_type: type[Row]
-    #: The value that each argument gets in place of null. An argument that must not be null is missing.
+    #: The substitute for null, by argument. Non-nullable arguments are absent.
     for_null: Map
     #: ``samyama._engine.procedures.host.Hosted`` explains these.
     is_on_leader: bool = False
@@ -103,9 +103,9 @@ def procedure(
     """Declares a function as a procedure.
 
     The function takes a :class:`ProcedureContext` and then the arguments. It yields objects of one subclass of
-    :class:`Row`, or returns None if it has no columns. The first paragraph of its docstring is its description.
-    Names become camel case in Cypher. A null argument is None if its type allows that; otherwise it stands for the
-    default, or is refused if there is none.
+    :class:`Row`, or returns None if it has no columns. The first paragraph of its docstring is its description. Names
+    become camel case in Cypher. A null argument is None if its type allows that; otherwise it takes the default, or
+    is rejected if there is none.
 
     Args:
         name: The name after CALL.
@@ -118,7 +118,7 @@ def procedure(
             calls whose rows are not needed. Rows are never cached.
 
     Returns:
-        The decorator. Pass its result to :meth:`Database.register`, or put it into a module of a server.
+        The decorator. Pass its result to :meth:`Database.register`, or put it in a server's procedure module.
 
     Raises:
         TypeError: The context or a type hint is missing, or Cypher has no such type.
@@ -170,9 +170,9 @@ def procedure(
 def arguments_of(
     function: Callable[..., object], hints: Mapping[str, object], *, skipped: int
 ) -> tuple[tuple[Field, ...], Map]:
-    """Returns the arguments behind the first ``skipped``, and the value for null of each that has one."""
+    """Returns the arguments after the first ``skipped``, and their substitutes for null."""
     parameters = list(inspect.signature(function).parameters.values())
-    if len(parameters) < skipped or any(one.kind > one.POSITIONAL_OR_KEYWORD for one in parameters):
+    if len(parameters) < skipped or any(p.kind > p.POSITIONAL_OR_KEYWORD for p in parameters):
         first = "a context and then " if skipped else ""
         raise TypeError(
             f"{function.__name__} must take {first}positional arguments, without * or **"
@@ -208,9 +208,9 @@ def field_of(name: str, hint: object, default: str | None = None) -> Field:
 
 
 def _cypher_type(name: str, hint: object) -> str:
-    """Returns the type of Cypher for a type hint. Every such type contains null."""
+    """Returns the Cypher type for a type hint. All such types are nullable."""
     origin = get_origin(hint) or hint
-    inner = [one for one in get_args(hint) if one is not NoneType]
+    inner = [arg for arg in get_args(hint) if arg is not NoneType]
     if _is_union(hint) and len(inner) == 1:
         return _cypher_type(name, inner[0])
     if origin in (list, Sequence) and inner:

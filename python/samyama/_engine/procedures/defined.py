@@ -65,7 +65,7 @@ class Definitions(NamedTuple):
 def procedure_of(definition: Definition) -> Procedure:
     """Returns the procedure of a definition.
 
-    Raises: ValueError: its signature or mode is wrong.
+    Raises: ValueError: its signature or mode is invalid.
     """
     name, arguments, columns = parse_signature(definition.signature)
     if definition.mode not in MODES:
@@ -79,8 +79,8 @@ def table(signature: str, rows: Sequence[Sequence[Any]], description: str = "") 
     Each row holds values for the arguments and then for the columns. A call returns the rows whose
     first values are equal to its arguments.
 
-    Raises: ValueError: the signature is wrong, a row has the wrong number of values, or a value
-    cannot be written as a constant.
+    Raises: ValueError: the signature is invalid, a row has the wrong number of values, or a value cannot be written
+    as a constant.
 
     Example:
         >>> table("codes(name :: STRING) :: (code :: INTEGER)", [["one", 1], ["two", 2]]).mode
@@ -142,8 +142,7 @@ def read_file(path: Path, hosted: Sequence[Procedure] = ()) -> list[Definition]:
     Each ``[[procedure]]`` has a ``signature`` and a ``body``, and can have a ``description`` and a
     ``mode``. The bodies may call the procedures in ``hosted``.
 
-    Raises: ValueError: the file cannot be read or is wrong; the message names the file and the
-    reason.
+    Raises: ValueError: the file cannot be read or is invalid; the message names the file and the reason.
     """
     try:
         document = tomllib.loads(path.read_text("utf-8"))
@@ -167,7 +166,7 @@ def built_in() -> Registry:
 def encode(definitions: Iterable[Definition], hosted: Sequence[Procedure] = ()) -> bytes:
     """Checks definitions, and encodes them for the engine. ``hosted`` are the user's procedures in Python.
 
-    Raises: ValueError: a signature, a mode or a body is wrong, or a name is taken; the message says where.
+    Raises: ValueError: a signature, a mode or a body is invalid, or a name is taken; the message says where.
     """
     bodies = [(procedure_of(definition), definition.body) for definition in definitions]
     own, encoded, names = [*hosted, *(procedure for procedure, _ in bodies)], [], set[str]()

@@ -1,4 +1,4 @@
-"""Derives the declaration of a function of Cypher from a Python function."""
+"""Derives a Cypher function declaration from a Python function."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class PythonFunction:
 
     declaration: Procedure
     function: Callable[..., Any]
-    #: The value that each argument gets in place of null. If an argument is missing here, null makes the result null.
+    #: The substitute for null, by argument. For any other argument, null makes the result null.
     for_null: Map
     is_vectorized: bool
 
@@ -55,12 +55,12 @@ class PythonFunction:
 def function(
     name: str, *, vectorized: bool = False
 ) -> Callable[[Callable[..., Any]], PythonFunction]:
-    """Declares a Python function as a function of Cypher.
+    """Declares a Python function as a Cypher function.
 
     Its type hints are its signature, and the first paragraph of its docstring is its description. A null argument is
-    None if its type allows that, and otherwise stands for the default. Without either, the result is null.
+    None if its type allows that, and otherwise takes the default. Without either, the result is null.
 
-    The planner decides for which rows, in which order and how often it is called. So it should have no effects.
+    The planner decides for which rows, in which order and how often it is called. So it should have no side effects.
 
     Args:
         name: The name in Cypher. It needs a namespace, as in ``shop.price``.
@@ -68,7 +68,7 @@ def function(
             such a list. That suits a model which is faster for many inputs at once.
 
     Returns:
-        The decorator. Pass its result to :meth:`Database.register`, or put it into a module of a server.
+        The decorator. Pass its result to :meth:`Database.register`, or put it in a server's procedure module.
 
     Raises:
         TypeError: A type hint is missing, or Cypher has no such type.

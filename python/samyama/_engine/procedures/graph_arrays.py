@@ -1,4 +1,4 @@
-"""A projection of the graph algorithms, as arrays of NumPy."""
+"""A graph projection as NumPy arrays."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from samyama._base.optional import require
 
 __all__ = ["Buffer", "GraphArrays", "ProjectionBuffers"]
 
-#: The type of the items as NumPy names it, the shape, and the bytes.
+#: The NumPy dtype name, the shape, and the bytes.
 Buffer = tuple[str, tuple[int, ...], Any]
 #: The arrays of the graph, those of node properties, and whether the ids are those of stored nodes.
 ProjectionBuffers = tuple[dict[str, Buffer], dict[str, Buffer], bool]
 
-#: A transaction of :meth:`GraphArrays.write` has about this many numbers.
+#: The approximate number of values per :meth:`GraphArrays.write` transaction.
 WRITE_BATCH_VALUES = 8_192
 _WRITE = """
     UNWIND range(0, size($ids) - 1) AS i MATCH (n) WHERE id(n) = $ids[i]
@@ -25,16 +25,16 @@ _WRITE = """
 class GraphArrays:
     """A projection in compressed sparse rows (CSR), for n nodes and m relationships. All arrays are read-only.
 
-    A node is named by its position, from 0 to n - 1. An undirected relationship is there in both directions.
-    :meth:`ProcedureContext.projection` makes these objects.
+    A node is identified by its position, from 0 to n - 1. An undirected relationship appears in both directions.
+    :meth:`ProcedureContext.projection` creates these objects.
 
     Attributes:
         ids: The id of each node, ascending. The shape is (n,), and the type int64.
         offsets: Node i has the relationships from ``offsets[i]`` to before ``offsets[i + 1]``. (n + 1,), int64.
         targets: The position of the node to which each relationship leads. (m,), uint32.
-        weights: The weight of each relationship, or None if none was asked for. (m,), float64.
-        properties: The node properties that were asked for: (n,) of int64 or float64, or (n, dimension) of float32.
-            A missing integer is the smallest one, and a missing float is NaN.
+        weights: The weight of each relationship, or None if none was requested. (m,), float64.
+        properties: The node properties that were requested: (n,) of int64 or float64, or (n, dimension) of float32.
+            A missing integer is the minimum int64, and a missing float is NaN.
 
     Examples:
         >>> @samyama.procedure("example.inDegree", mode="WRITE")
@@ -86,11 +86,11 @@ class GraphArrays:
         return matrix
 
     def write(self, key: str, values: Any) -> int:
-        """Sets a property of each node in the database. Nodes that have been deleted are left out.
+        """Sets a property on each node in the database, skipping deleted nodes.
 
-        The procedure needs ``mode="WRITE"``. With ``commits=True`` each batch is a transaction of its own, so that
-        other writes go on. Nodes that were committed after the calling statement began are then left out too.
-        Otherwise all is a part of the caller's transaction.
+        Requires ``mode="WRITE"``. With ``commits=True`` each batch is a separate transaction, so other writes can
+        proceed, and nodes committed after the calling statement began are skipped too. Otherwise all batches run in
+        the caller's transaction.
 
         Args:
             key: The name of the property.

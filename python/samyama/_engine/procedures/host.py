@@ -58,11 +58,11 @@ class Hosted(Protocol):
 
     @property
     def is_on_leader(self) -> bool:
-        """Whether a member that does not lead relays each call to the leader. Nodes in the arguments are then ids."""
+        """Whether a follower relays each call to the leader. Nodes in the arguments are then ids."""
 
     @property
     def engine_arguments(self) -> tuple[str, ...]:
-        """The arguments that are too large for Python. It gets None, and the operations of algorithms read them."""
+        """Arguments too large to convert to Python. They arrive as None, and native operations read them directly."""
 
     @property
     def is_interruptible(self) -> bool:
@@ -94,14 +94,14 @@ def library() -> list[Entry]:
         if isinstance(found, PythonProcedure) and found.function.__module__ == name
     ]
     algorithms = importlib.import_module("samyama._engine.gds.procedures").procedures()
-    return [entry_of(one) for one in (*declared, *algorithms)]
+    return [entry_of(hosted) for hosted in (*declared, *algorithms)]
 
 
 @cache
 def queries() -> bytes:
     """Returns the built-in procedures that are defined in Cypher, for the engine. Their arguments are parameters.
 
-    They need no thread and no interpreter, so they suit what is called for each row.
+    They need no thread and no interpreter, so they suit per-row calls.
     """
     found = []
     for description, signature, mode, body in definitions_in(Path(__file__).parent / "library"):
@@ -193,7 +193,7 @@ class Call:
         return request
 
     def close(self) -> None:
-        """Ends the function at its next step in Python, without waiting for that."""
+        """Interrupts the function at its next Python instruction, without waiting."""
         if self._is_closed:
             return
         self._is_closed = True

@@ -1,4 +1,4 @@
-"""All procedures of one node that are not built in."""
+"""A node's user-defined procedures."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ __all__ = ["OwnProcedures"]
 class OwnProcedures:
     """Reads ``procedures.file``, and starts a worker for ``procedures.modules``.
 
-    Raises: ValueError: the file or a module is wrong; the message names the setting.
+    Raises: ValueError: the file or a module is invalid; the message names the setting.
     """
 
     def __init__(self, settings: Settings) -> None:
@@ -36,27 +36,27 @@ class OwnProcedures:
                 self._code_hash, self.close, hosted = pool.code_hash, pool.close, [*pool.procedures]
                 self._encode([*hosted])
             setting = "procedures.file"
-            declared = [one.declaration for one in hosted]
+            declared = [procedure.declaration for procedure in hosted]
             queries = defined.read_file(Path(section.file), declared) if section.file else []
             self.definitions = self._encode([*hosted, *queries])
         except ValueError as error:
             self.close()
             raise ValueError(f"{setting}: {error}") from None
-        own: list[Definition | Hosted] = [*hosted, *queries]
-        self._by_name = {_name_of(one): one for one in own}
+        procedures: list[Definition | Hosted] = [*hosted, *queries]
+        self._by_name = {_name_of(procedure): procedure for procedure in procedures}
 
     def replace(self, procedure: Definition | Hosted, apply: Callable[[Definitions], None]) -> None:
-        """Adds a procedure in place of any with its name. Nothing changes if it is wrong, or if ``apply`` raises."""
+        """Adds or replaces a procedure. Nothing changes if it is invalid, or if ``apply`` raises."""
         with self._lock:
             by_name = self._by_name | {_name_of(procedure): procedure}
             apply(self._encode(list(by_name.values())))
             self._by_name = by_name
 
     def _encode(self, procedures: list[Definition | Hosted]) -> Definitions:
-        hosted = [one for one in procedures if not isinstance(one, Definition)]
+        hosted = [procedure for procedure in procedures if not isinstance(procedure, Definition)]
         queries = defined.encode(
-            [one for one in procedures if isinstance(one, Definition)],
-            [one.declaration for one in hosted],
+            [procedure for procedure in procedures if isinstance(procedure, Definition)],
+            [procedure.declaration for procedure in hosted],
         )
         digest = hashlib.sha256(queries + self._code_hash.encode()).hexdigest()[:16]
         return Definitions(queries, list(map(entry_of, hosted)), digest if procedures else "")

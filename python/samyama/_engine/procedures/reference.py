@@ -28,14 +28,16 @@ def render() -> str:
         return one.name.split(".")[0]
 
     parts = [HEAD]
-    listed = (one for one in built_in().all() if not _OF_ALGORITHM.fullmatch(one.name))
+    listed = (
+        procedure for procedure in built_in().all() if not _OF_ALGORITHM.fullmatch(procedure.name)
+    )
     for name, procedures in groupby(sorted(listed, key=family), family):
         parts.append(
             f"\n## {name}\n\n| signature | mode | privileges besides `execute` | |\n| --- | --- | --- | --- |\n"
         )
-        for one in procedures:
-            signature = one.signature.replace("|", "\\|")
+        for procedure in procedures:
+            signature = procedure.signature.replace("|", "\\|")
             parts.append(
-                f"| `{signature}` | {one.mode} | {', '.join(one.privileges)} | {one.description} |\n"
+                f"| `{signature}` | {procedure.mode} | {', '.join(procedure.privileges)} | {procedure.description} |\n"
             )
     return "".join(parts)

@@ -1,4 +1,4 @@
-"""Calls the procedures and functions that a user has written in Python, in a worker or in an embedded database."""
+"""Calls user-defined Python procedures and functions, in a worker or an embedded database."""
 
 from __future__ import annotations
 
@@ -79,7 +79,7 @@ def checked_rows(
 
 
 def serve(context: Context, request: Request[Any]) -> Any:
-    """Answers a request of a :class:`ProcedureContext`, in the process of the engine."""
+    """Serves a :class:`ProcedureContext` request in the engine's process."""
     if isinstance(request, Run | Columns | Commit):
         return context.send(cast(Request[Any], request))
     if not isinstance(request, ReadProjection):
@@ -88,7 +88,7 @@ def serve(context: Context, request: Request[Any]) -> Any:
 
 
 class ThreadState(threading.local):
-    """What one embedded database knows about the current thread."""
+    """Per-thread state of an embedded database."""
 
     #: Whether the database has started this thread for a call of registered code. The thread ends with that call.
     is_in_call = False

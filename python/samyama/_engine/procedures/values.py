@@ -1,4 +1,4 @@
-"""Checks the values that the code of a user returns. The planner trusts the types that a procedure has declared."""
+"""Validates values returned by user code, because the planner trusts a procedure's declared types."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ CLASSES: Mapping[type, str] = {
 }
 _EXACT = {bool: "BOOLEAN", int: "INTEGER", float: "FLOAT", str: "STRING", bytes: "ANY", **CLASSES}
 _TEMPORALS = {"date": "DATE", "datetime": DATETIME, "local_datetime": DATETIME}
-#: One row, or the parameters of one query, may have this size. The node converts them before it can count their memory.
+#: The size limit for one row or one query's parameters, which the node converts before it can account for them.
 ROW_BYTES_MAX = 32 << 20
 _VALUE_BYTES = 32
 
@@ -40,13 +40,13 @@ class ValueChecker:
 
     def __init__(self, database_uuid: str) -> None:
         self._database_uuid = database_uuid
-        #: About the memory that the checked values take in the engine, where no part is shared.
+        #: The approximate size of the checked values in the engine, where nothing is shared.
         self.size_bytes = 0
 
     def checked(self, value: Any, wanted: str = "ANY") -> object:
-        """Returns a value of a type of Cypher, made of exactly the classes that the engine reads.
+        """Returns the value as a Cypher value, using only the exact classes that the engine reads.
 
-        The numbers and arrays of NumPy and PyTorch become those of Python, and an integer a float if that is wanted.
+        NumPy and PyTorch scalars and arrays become Python values. An integer becomes a float where one is expected.
 
         Raises: ProcedureError: the value has another type, is too large, or has an entity of another database.
         """
@@ -57,16 +57,18 @@ class ValueChecker:
             raise ProcedureError(
                 f"it has given more than {ROW_BYTES_MAX >> 20} MiB in one row or query"
             )
-        own = _TEMPORALS.get(value.kind, "ANY") if kind is Temporal else _EXACT.get(kind)
-        if own in ("NODE", "RELATIONSHIP", "PATH"):
-            self._check_entities([*value.nodes, *value.relationships] if own == "PATH" else [value])
-        if value is None or (own is not None and wanted in (own, "ANY")):
+        actual = _TEMPORALS.get(value.kind, "ANY") if kind is Temporal else _EXACT.get(kind)
+        if actual in ("NODE", "RELATIONSHIP", "PATH"):
+            self._check_entities(
+                [*value.nodes, *value.relationships] if actual == "PATH" else [value]
+            )
+        if value is None or (actual is not None and wanted in (actual, "ANY")):
             return value
-        if own == "INTEGER" and wanted == "FLOAT":
+        if actual == "INTEGER" and wanted == "FLOAT":
             return float(value)
-        # NumPy makes integers of times that Python cannot hold, also in the fields of a record.
+        # NumPy converts times that Python cannot represent to integers, even in record fields.
         may_have_times = getattr(getattr(value, "dtype", None), "kind", "") in ("m", "M", "V")
-        if own is None and not may_have_times:
+        if actual is None and not may_have_times:
             # A `longdouble` stays one, because Python has no float of that precision.
             if hasattr(value, "tolist") and type(plain := value.tolist()) is not kind:
                 return self.checked(plain, wanted)
@@ -77,14 +79,16 @@ class ValueChecker:
                 return {
                     self.checked(key, "STRING"): self.checked(item) for key, item in value.items()
                 }
-        what = "a value of Cypher" if wanted == "ANY" else wanted
-        raise ProcedureError(f"it has given a {kind.__name__} where {what} is needed")
+        expected = "a value of Cypher" if wanted == "ANY" else wanted
+        raise ProcedureError(f"it has given a {kind.__name__} where {expected} is needed")
 
     def _check_entities(self, entities: list[Node | Relationship]) -> None:
         """The engine gets only the id, which in another database would name something else."""
         self.size_bytes += _VALUE_BYTES * len(entities)
-        for one in entities:
-            if one.id < 0 or not one.element_id.endswith(f":{self._database_uuid}:{one.id}"):
+        for entity in entities:
+            if entity.id < 0 or not entity.element_id.endswith(
+                f":{self._database_uuid}:{entity.id}"
+            ):
                 raise ProcedureError(
-                    f"it has given {one.element_id}, which is not stored in this database"
+                    f"it has given {entity.element_id}, which is not stored in this database"
                 )

@@ -1,4 +1,4 @@
-"""A plain Bolt client for testing servers: without connection pool, routing or retries."""
+"""A minimal Bolt client for testing servers, with no connection pool, routing or retries."""
 
 from samyama.testing.bolt.connection import (
     BoltConnection,

@@ -1,9 +1,9 @@
 """A single Bolt connection, without pool, routing or retries, for tests that examine a server.
 
-A driver makes many decisions for its user: where to connect, what to retry, how long to wait. This
-client makes none. It sends one request after another and waits for each answer. Its two errors
-separate what a test must keep apart: the server refused (:class:`BoltFailure`), or the connection
-was lost and the outcome may be unknown (:class:`ConnectionLost`).
+A driver makes many decisions for its user: where to connect, what to retry, how long to wait. This client makes none.
+It sends one request after another and waits for each response. Its two errors distinguish the cases that matter to a
+test: the server rejected the request (:class:`BoltFailure`), or the connection was lost and the outcome may be
+unknown (:class:`ConnectionLost`).
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ CHUNK_BYTES_MAX = 0xFFFF
 
 
 class BoltFailure(Exception):
-    """The server answered FAILURE.
+    """The server replied with FAILURE.
 
     Args:
         metadata: The content of the message.
@@ -50,7 +50,7 @@ class ConnectionLost(Exception):
     """The connection was refused, reset, closed, or silent for too long.
 
     Args:
-        why: The cause, in words.
+        why: A description of the cause.
         asked: True if a request was sent and not answered, so that its outcome is unknown.
     """
 
@@ -104,15 +104,15 @@ class BoltConnection:
 
     Args:
         address: host:port.
-        timeout_s: The longest wait for data, in seconds. After that the connection counts as lost.
+        timeout_s: The read timeout, in seconds. After that the connection counts as lost.
         version: The only version that is offered to the server.
         log_on: False connects the socket and does nothing else.
         auth: What LOGON sends, such as ``{"scheme": "basic", "principal": .., "credentials": ..}``.
-        source: The IP address of this machine from which to connect. Empty: the system chooses.
+        source: The local IP address to connect from. If empty, the OS chooses.
 
     Raises:
         ConnectionLost: No server answers, or it does not support the version.
-        BoltFailure: The server refuses the credentials.
+        BoltFailure: The server rejects the credentials.
 
     Examples:
         >>> connection = BoltConnection(cluster.leader().bolt)
@@ -148,8 +148,7 @@ class BoltConnection:
     ) -> None:
         host, _, port = address.rpartition(":")
         self.address = address
-        #: The number of requests without an answer. If it is not 0 when the connection is lost,
-        #: their outcome is unknown.
+        #: Requests in flight. If the connection is lost, their outcome is unknown.
         self._unanswered = 0
         try:
             self._socket = socket.create_connection(
@@ -181,7 +180,7 @@ class BoltConnection:
         self._socket.close()
 
     def abort(self) -> None:
-        """Break the connection from another thread. The thread that waits for an answer gets ConnectionLost.
+        """Abort the connection from another thread. A thread waiting for a response gets ConnectionLost.
 
         Examples:
             >>> with BoltConnection(cluster.leader().bolt) as connection:
@@ -194,7 +193,7 @@ class BoltConnection:
             self._socket.shutdown(socket.SHUT_RDWR)
 
     def finish_sending(self) -> None:
-        """Close only the sending direction. The server sees the end of the input and can still answer."""
+        """Half-close the connection. The server sees EOF and can still respond."""
         with suppress(OSError):
             self._socket.shutdown(socket.SHUT_WR)
 
@@ -212,14 +211,14 @@ class BoltConnection:
         Args:
             query: The Cypher statement.
             parameters: Its parameters by name.
-            **extra: The options of the protocol, such as ``mode="r"``, ``tx_timeout=500`` (milliseconds) or
+            **extra: Protocol options, such as ``mode="r"``, ``tx_timeout=500`` (milliseconds) or
                 ``bookmarks=[...]``. Inside a transaction there must be none.
 
         Returns:
             The complete result.
 
         Raises:
-            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            BoltFailure: The server replied with FAILURE. The connection was reset, unless the server closed it.
             ConnectionLost: The connection broke or timed out.
         """
         self.send((RUN, query, parameters or {}, extra), (PULL, {"n": -1}))
@@ -232,10 +231,10 @@ class BoltConnection:
         """Send BEGIN.
 
         Args:
-            **extra: The options of the protocol, as in :meth:`run`.
+            **extra: Protocol options, as in :meth:`run`.
 
         Raises:
-            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            BoltFailure: The server replied with FAILURE. The connection was reset, unless the server closed it.
             ConnectionLost: The connection broke or timed out.
         """
         self.send((BEGIN, extra))
@@ -248,7 +247,7 @@ class BoltConnection:
             The bookmark, if the server sent one.
 
         Raises:
-            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            BoltFailure: The server replied with FAILURE. The connection was reset, unless the server closed it.
             ConnectionLost: The connection broke or timed out.
         """
         self.send((COMMIT,))
@@ -258,14 +257,14 @@ class BoltConnection:
         """Send ROLLBACK.
 
         Raises:
-            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            BoltFailure: The server replied with FAILURE. The connection was reset, unless the server closed it.
             ConnectionLost: The connection broke or timed out.
         """
         self.send((ROLLBACK,))
         self.summary()
 
     def reset(self) -> None:
-        """Send RESET, which ends whatever is under way.
+        """Send RESET, which aborts any work in progress.
 
         Raises:
             ConnectionLost: The connection broke or timed out.
@@ -288,7 +287,7 @@ class BoltConnection:
         self.send_raw(encode_messages(*messages))
 
     def send_raw(self, data: bytes) -> None:
-        """Send any bytes.
+        """Send arbitrary bytes.
 
         Args:
             data: The bytes, which are sent without framing.
@@ -311,7 +310,7 @@ class BoltConnection:
             The metadata of the SUCCESS.
 
         Raises:
-            BoltFailure: The server answered FAILURE. The connection was reset, unless the server ended it.
+            BoltFailure: The server replied with FAILURE. The connection was reset, unless the server closed it.
             ConnectionLost: The connection broke or timed out.
         """
         while True:
@@ -324,7 +323,7 @@ class BoltConnection:
                 return dict(message.fields[0])
             else:
                 metadata = dict(message.fields[0]) if message.fields else {"message": "ignored"}
-                # A server ends the connection of a client that it does not let in.
+                # The server closes the connection after a failed login.
                 with suppress(ConnectionLost):
                     self.reset()
                 raise BoltFailure(metadata)
@@ -375,7 +374,7 @@ class BoltConnection:
     def _lost(self, why: str) -> ConnectionLost:
         return ConnectionLost(f"{self.address}: {why}", asked=self._unanswered > 0)
 
-    # --------------------------------------------------------------------------------------------- beginning
+    # --------------------------------------------------------------------------------------------- handshake
 
     def _shake_hands(self, version: tuple[int, int]) -> None:
         major, minor = version
@@ -395,7 +394,7 @@ class BoltConnection:
 
 
 def encode_messages(*messages: tuple[Any, ...]) -> bytes:
-    """Return messages as they are sent.
+    """Return messages in wire format.
 
     Args:
         *messages: Each is a tuple of the tag and the fields.
@@ -404,7 +403,7 @@ def encode_messages(*messages: tuple[Any, ...]) -> bytes:
 
 
 def chunked(message: bytes) -> bytes:
-    """Return a message in the chunks of Bolt, with its end marker.
+    """Return a message split into Bolt chunks, with its end marker.
 
     Args:
         message: One encoded message, of any length.

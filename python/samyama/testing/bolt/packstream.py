@@ -129,7 +129,7 @@ def unpack(data: bytes | bytearray) -> Any:
         The value. Nodes, dates and the like are returned as :class:`Structure`.
 
     Raises:
-        Malformed: The data are cut off, have extra bytes at the end, or contain an unknown marker.
+        Malformed: The data is truncated, has trailing bytes, or contains an unknown marker.
 
     Examples:
         >>> unpack(bytes.fromhex("92 01 81 61"))

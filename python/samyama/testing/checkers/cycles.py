@@ -34,7 +34,7 @@ class Anomaly:
 
     Attributes:
         kind: A class of cycles, or the name of a simpler anomaly.
-        description: What happened, in words.
+        description: A human-readable explanation.
         transactions: The numbers of the transactions involved.
 
     Examples:
@@ -134,8 +134,8 @@ def _cycle(graph: Graph, knot: set[int], allowed: frozenset[str]) -> list[int] |
 
 def _round_trip(targets: Callable[[int], Iterator[int]], start: int) -> list[int]:
     """Return the shortest cycle through ``start``, which must lie on a cycle."""
-    ways = (_path(targets, first, start) for first in targets(start))
-    back = min((way for way in ways if way is not None), key=len)
+    paths = (_path(targets, first, start) for first in targets(start))
+    back = min((path for path in paths if path is not None), key=len)
     return [start, *back[:-1]]
 
 

@@ -1,21 +1,19 @@
 """Checks recorded operations on single keys for linearizability.
 
-The algorithm is the search of Wing and Gong with the memory that Lowe added (G. Lowe, "Testing for
-linearizability", 2017). It walks through the calls and returns in the order of time, and linearizes
-the first call that the object's model accepts. If it reaches the return of an operation that is not
-linearized yet, it takes back its last choice. It remembers each configuration (set of linearized
-operations, state), so that none is tried twice. The search is complete: if it finds no order, there
-is none. Each key is checked on its own, which is sufficient because linearizability is local
-(Herlihy and Wing, 1990).
+The algorithm is the search of Wing and Gong with Lowe's memoization (G. Lowe, "Testing for linearizability", 2017).
+It walks through the calls and returns in time order, and linearizes the first call that the object's model accepts.
+If it reaches the return of an operation that is not linearized yet, it backtracks. It remembers each configuration
+(set of linearized operations, state), so that none is tried twice. The search is complete: if it finds no order,
+there is none. Each key is checked on its own, which is sufficient because linearizability is local (Herlihy and Wing,
+1990).
 
 An operation of unknown outcome has ``returned = None``: it may take effect at any moment after its
 call, or never. The history must not contain reads that failed, or writes that certainly did
 nothing. If the value of such a write is read nevertheless, it fits nowhere, and the check reports a
 violation.
 
-The time of the search is exponential in the number of overlapping operations of unknown outcome.
-After ``STEPS_MAX`` steps it gives up, which counts as a failed run. So use few such operations per
-key, and change keys often.
+Search time is exponential in the number of overlapping operations of unknown outcome. After ``STEPS_MAX`` steps it
+gives up, which counts as a failed run. So use few such operations per key, and change keys often.
 """
 
 from __future__ import annotations
@@ -79,7 +77,7 @@ def check_linearizable(history: Iterable[Operation], model: Model) -> list[Viola
     """Check every key of a history against one model.
 
     Args:
-        history: The operations of all clients, without those that were certainly not done.
+        history: The operations of all clients, excluding those that definitely failed.
         model: The sequential behaviour of one key.
 
     Returns:
@@ -104,7 +102,7 @@ def check_register(history: Iterable[Operation], initial: Hashable = None) -> li
     """Check registers, which support *read*, *write* and *cas*. Every value written to a key must be unique.
 
     Args:
-        history: The operations of all clients, without those that were certainly not done.
+        history: The operations of all clients, excluding those that definitely failed.
         initial: The value of each key before the first operation.
 
     Returns:
@@ -128,7 +126,7 @@ def check_counter(history: Iterable[Operation], initial: int = 0) -> list[Violat
     """Check counters, which support *add* and *read*.
 
     Args:
-        history: The operations of all clients, without those that were certainly not done.
+        history: The operations of all clients, excluding those that definitely failed.
         initial: The value of each key before the first operation.
 
     Returns:
@@ -187,23 +185,23 @@ def _check_key(operations: Sequence[Operation], model: Model) -> Violation | Non
 
 
 class _Events:
-    """Calls and returns in the order of time, in a linked list from which operations can be removed and put back.
+    """Calls and returns in time order, in a linked list from which operations can be removed and put back.
 
     If a return and a call have the same time, the call comes first. The operations then count as
     overlapping, which never leads to a false violation.
     """
 
     def __init__(self, ops: Sequence[Operation]) -> None:
-        moments = []
+        events = []
         for number, op in enumerate(ops):
             returned = math.inf if op.returned is None else op.returned
             assert op.called <= returned, f"{op} returned before it was called"
-            moments += [(op.called, 0, number), (returned, 1, number)]
-        moments.sort()
-        self._what: list[tuple[int, bool]] = [(number, kind == 0) for _, kind, number in moments]
-        self._returned = {number: when for when, kind, number in moments if kind == 1}
+            events += [(op.called, 0, number), (returned, 1, number)]
+        events.sort()
+        self._what: list[tuple[int, bool]] = [(number, kind == 0) for _, kind, number in events]
+        self._returned = {number: when for when, kind, number in events if kind == 1}
         # One more place than there are events: it comes before the first event and after the last.
-        size = self._head = len(moments)
+        size = self._head = len(events)
         self._next: list[int] = [*range(1, size + 1), 0]
         self._previous: list[int] = [size, *range(size)]
         self._places: dict[int, list[int]] = defaultdict(list)

@@ -12,10 +12,10 @@ Some anomalies are visible in the lists themselves and need no cycles:
 phantom            a value was read that nobody appended
 G1a                a value of a transaction that did not commit was read
 G1b                a list was read that ends in the middle of a transaction: it appended more to it afterwards
-duplicate          a value stands twice in a list
-incompatible-order two lists of one key of which neither begins with the other: a write was lost or reordered
+duplicate          a value appears twice in a list
+incompatible-order two lists of one key of which neither is a prefix of the other: a write was lost or reordered
 lost-append        an acknowledged append is not in the final read
-torn               a transaction of unknown outcome is half there
+torn               a transaction of unknown outcome is partially applied
 internal           a transaction did not see its own appends, or a key changed under it
 ================== ============================================================================================
 
@@ -121,8 +121,7 @@ class _Judge:
             key: max((values for _, values in seen), key=len) for key, seen in self.reads.items()
         }
         observed = {(key, value) for key, order in self.orders.items() for value in order}
-        # Transactions that took effect: the committed ones, and those of unknown outcome whose
-        # values somebody read.
+        # Transactions that took effect: the committed ones, and those of unknown outcome whose values were read.
         self.alive = [
             txn
             for txn in transactions
@@ -189,7 +188,7 @@ class _Judge:
     def _missing_at_the_end(self) -> list[Anomaly]:
         if self.final is None:
             return []
-        there = {key: set(values) for key, values in self.final.items()}
+        final_values = {key: set(values) for key, values in self.final.items()}
         return [
             Anomaly(
                 "lost-append" if txn.outcome == "committed" else "torn",
@@ -199,7 +198,7 @@ class _Judge:
             for txn in self.alive
             for key, values in self.appends[txn.number].items()
             for value in values
-            if value not in there.get(key, ())
+            if value not in final_values.get(key, ())
         ]
 
     # -------------------------------------------------------------------------------------- dependencies
@@ -247,7 +246,7 @@ class _Judge:
         unread: dict[Any, list[int]],
     ) -> None:
         own = set(self.appends[txn.number].get(key, ()))
-        external = [each for each in value if each not in own]
+        external = [item for item in value if item not in own]
         if external and (key, external[-1]) in self.writer:
             graph.add(self.writer[key, external[-1]].number, txn.number, "wr")
         following = self.orders[key][len(external) : len(external) + 1]
@@ -271,9 +270,11 @@ def _internal(txn: Transaction) -> list[Anomaly]:
         else:
             fits = value[len(value) - len(own) :] == own if own else True
         if not fits:
-            due = known.get(key, ["...", *own])
+            expected = known.get(key, ["...", *own])
             return [
-                Anomaly("internal", f"key {key!r}: read {value} where {due} was due", (txn.number,))
+                Anomaly(
+                    "internal", f"key {key!r}: read {value} where {expected} was due", (txn.number,)
+                )
             ]
         known[key] = list(value)
     return []
@@ -290,15 +291,15 @@ def _add_real_time(graph: Graph, alive: list[Transaction]) -> None:
     # At index i: the earliest end among the transactions from i on. Those of unknown outcome never
     # end.
     earliest_end = [float("inf")] * (len(by_begin) + 1)
-    for place in range(len(by_begin) - 1, -1, -1):
-        txn = by_begin[place]
+    for index in range(len(by_begin) - 1, -1, -1):
+        txn = by_begin[index]
         end = txn.ended if txn.outcome == "committed" else float("inf")
-        earliest_end[place] = min(end, earliest_end[place + 1])
+        earliest_end[index] = min(end, earliest_end[index + 1])
     for txn in alive:
         if txn.outcome != "committed":
             continue
-        place = bisect_right(begins, txn.ended)
-        barrier = earliest_end[place]
-        while place < len(by_begin) and begins[place] <= barrier:
-            graph.add(txn.number, by_begin[place].number, "rt")
-            place += 1
+        index = bisect_right(begins, txn.ended)
+        barrier = earliest_end[index]
+        while index < len(by_begin) and begins[index] <= barrier:
+            graph.add(txn.number, by_begin[index].number, "rt")
+            index += 1

@@ -45,7 +45,7 @@ class _Impossible:
         return "IMPOSSIBLE"
 
 
-#: The result of ``step`` if the operation cannot have seen what it saw in this state.
+#: The result of ``step`` if the operation could not produce its result in this state.
 IMPOSSIBLE = _Impossible()
 
 
@@ -64,7 +64,7 @@ class Model(Protocol):
         ...
 
     def step(self, state: Any, operation: Operation) -> Any:
-        """Return the state after the operation, or ``IMPOSSIBLE`` if it cannot have seen what it saw in this state.
+        """Return the state after the operation, or ``IMPOSSIBLE`` if it could not produce its result in this state.
 
         Args:
             state: The value before the operation.

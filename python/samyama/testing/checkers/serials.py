@@ -1,8 +1,7 @@
 """Checks writes of unique numbers: each number is written by one client only, and at the end all numbers are counted.
 
-What the client was told decides how often its number may be there. *Acknowledged*: exactly once.
-*Refused* (certainly not done): never. *Unknown*: once or never. Anything else is an error of the
-database.
+The reported outcome determines how often a number may appear. *Acknowledged*: exactly once. *Refused* (definitely not
+applied): never. *Unknown*: at most once. Anything else is a database bug.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ __all__ = ["SerialsReport", "check_serials"]
 
 @dataclass(frozen=True, slots=True)
 class SerialsReport:
-    """The result of :func:`check_serials`. The first four lists are empty if the database made no error.
+    """The result of :func:`check_serials`. The first four lists are empty if the check passed.
 
     Attributes:
         lost: Numbers that were acknowledged, but are missing.
@@ -42,7 +41,7 @@ class SerialsReport:
 
     @property
     def kept(self) -> bool:
-        """True if the database made no error."""
+        """True if the check passed."""
         return not (self.lost or self.doubled or self.undead or self.phantom)
 
 
@@ -59,7 +58,7 @@ def check_serials(
         found: The numbers in the database at the end, including repetitions.
         acknowledged: The numbers whose writes were acknowledged.
         unknown: The numbers whose writes had an unknown outcome.
-        refused: The numbers whose writes were certainly not done.
+        refused: The numbers whose writes were definitely not applied.
 
     Returns:
         The numbers that are wrongly missing or present.
@@ -73,17 +72,17 @@ def check_serials(
         ([3], [2], 1, False)
     """
     counts = Counter(found)
-    told_yes, told_nothing, told_no = set(acknowledged), set(unknown), set(refused)
-    told = told_yes | told_nothing | told_no
-    assert len(told) == len(told_yes) + len(told_nothing) + len(told_no), (
+    acked, in_doubt, rejected = set(acknowledged), set(unknown), set(refused)
+    attempted = acked | in_doubt | rejected
+    assert len(attempted) == len(acked) + len(in_doubt) + len(rejected), (
         "a serial was used twice: the writers are broken, not the database"
     )
     return SerialsReport(
-        lost=sorted(told_yes - counts.keys()),
+        lost=sorted(acked - counts.keys()),
         doubled=sorted(serial for serial, count in counts.items() if count > 1),
-        undead=sorted(told_no & counts.keys()),
-        phantom=sorted(counts.keys() - told),
-        acknowledged=len(told_yes),
-        unknown=len(told_nothing),
-        unknown_done=len(told_nothing & counts.keys()),
+        undead=sorted(rejected & counts.keys()),
+        phantom=sorted(counts.keys() - attempted),
+        acknowledged=len(acked),
+        unknown=len(in_doubt),
+        unknown_done=len(in_doubt & counts.keys()),
     )

@@ -1,6 +1,6 @@
-"""Checks guarantees to a single reader: its reads never go back in time, and they are at least as new as its bookmark.
+"""Checks session guarantees: reads are monotonic, and at least as recent as the reader's bookmark.
 
-Both checks need a number that only grows, such as a counter that every writer increases.
+Both checks need a monotonically increasing number, such as a counter that every writer increments.
 """
 
 from __future__ import annotations
@@ -65,14 +65,14 @@ def check_never_back(sights: Iterable[Sight]) -> list[tuple[Sight, Sight]]:
         [(5, 4)]
     """
     latest: dict[Hashable, Sight] = {}
-    back = []
+    regressions = []
     for sight in sorted(sights, key=lambda sight: sight.called):
         before = latest.get(sight.observer)
         if before is not None and sight.value < before.value:
-            back.append((before, sight))
+            regressions.append((before, sight))
         else:
             latest[sight.observer] = sight
-    return back
+    return regressions
 
 
 def check_bookmarks(reads: Iterable[BookmarkRead]) -> list[BookmarkRead]:

@@ -1,4 +1,4 @@
-"""Faults for test clusters. Each is started and ended, and then proves that it really happened."""
+"""Fault injection for test clusters. Each fault is started, ended, and then verified to have taken effect."""
 
 from samyama.testing.faults.fault import Fault, Together
 from samyama.testing.faults.nemesis import DRAWERS, Done, Nemesis, Void

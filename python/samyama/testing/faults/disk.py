@@ -1,8 +1,8 @@
-"""Gives real nodes a disk that fails or a disk that is full.
+"""Injects I/O errors and full disks into real nodes.
 
-:class:`FailingDisk` uses a library that is loaded into the node (``LD_PRELOAD``) and lets calls
-fail; building it needs a C compiler. :class:`SmallDisk` mounts a small file system in memory, which
-needs root. :func:`has_compiler` and :func:`may_mount` tell whether they can be used here.
+:class:`FailingDisk` uses a library that is loaded into the node (``LD_PRELOAD``) and makes calls fail; building it
+needs a C compiler. :class:`SmallDisk` mounts a small file system in memory, which needs root. :func:`has_compiler`
+and :func:`may_mount` tell whether they can be used here.
 """
 
 from __future__ import annotations
@@ -35,19 +35,19 @@ def has_compiler() -> bool:
 @functools.cache
 def may_mount() -> bool:
     """Return True if :class:`SmallDisk` can be used. Tries a mount at the first call."""
-    with tempfile.TemporaryDirectory(prefix="samyama-disk-") as there:
+    with tempfile.TemporaryDirectory(prefix="samyama-disk-") as mount_point:
         mounted = subprocess.run(
-            ["mount", "-t", "tmpfs", "-o", "size=1m", "samyama", there],
+            ["mount", "-t", "tmpfs", "-o", "size=1m", "samyama", mount_point],
             capture_output=True,
             check=False,
         )
         if mounted.returncode == 0:
-            subprocess.run(["umount", there], check=True)
+            subprocess.run(["umount", mount_point], check=True)
         return mounted.returncode == 0
 
 
 class FailingDisk:
-    """Lets the disk calls of one node fail. It takes effect when the node is started the next time.
+    """Makes one node's disk calls fail. Takes effect at the node's next start.
 
     Example::
 
@@ -80,11 +80,11 @@ class FailingDisk:
         node.environment |= self._environment
 
     def fail(self, call: str, error: int = errno.EIO) -> None:
-        """Let every call of this kind fail from now on: ``fdatasync``, ``fsync`` or ``pwrite``."""
+        """Make every call of this kind fail from now on: ``fdatasync``, ``fsync`` or ``pwrite``."""
         self._order(f"{call} {error}")
 
     def delay(self, call: str, delay_ms: int) -> None:
-        """Let every call of this kind take ``delay_ms`` longer from now on. :meth:`mend` ends a delay at once."""
+        """Make every call of this kind take ``delay_ms`` longer from now on. :meth:`mend` ends a delay at once."""
         self._order(f"{call} {-delay_ms}")
 
     def _order(self, text: str) -> None:
@@ -102,7 +102,7 @@ class FailingDisk:
         return list(zip(words[::2], map(int, words[1::2]), strict=True))
 
     def remove(self) -> None:
-        """Let the node start without the library from its next start on."""
+        """Stop preloading the library, from the node's next start."""
         self.mend()
         for name in self._environment:
             self._node.environment.pop(name, None)

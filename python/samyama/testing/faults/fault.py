@@ -1,4 +1,4 @@
-"""The base class of faults, which disturb a running cluster, are undone, and prove that they happened."""
+"""The base class of faults: each is injected into a running cluster, undone, and verified."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ __all__ = ["Fault", "Together"]
 class Fault(ABC):
     """A fault, to be used once.
 
-    Call :meth:`begin`, wait, and call :meth:`end`; then :meth:`evidence` tells whether it had an
-    effect. All choices are made by ``random``, so the same seed does the same to the same cluster.
+    Call :meth:`begin`, wait, and call :meth:`end`; then :meth:`evidence` tells whether it had an effect. All choices
+    are made by ``random``, so the same seed reproduces the fault on the same cluster.
 
     Examples:
         >>> from random import Random
@@ -42,11 +42,11 @@ class Fault(ABC):
 
     @abstractmethod
     def end(self) -> None:
-        """Undo the fault. Processes are started again, but the caller has to wait until they are ready."""
+        """Undo the fault. Processes are restarted, but the caller has to wait until they are ready."""
 
     @abstractmethod
     def evidence(self) -> str:
-        """Return what proves that the fault had an effect, or an empty string. Call it after :meth:`end`."""
+        """Return evidence that the fault had an effect, or an empty string. Call it after :meth:`end`."""
 
 
 class Together(Fault):

@@ -23,7 +23,7 @@ from samyama.testing.faults.processes import Kill, Pause, Stop, a_follower, ever
 
 __all__ = ["DRAWERS", "Done", "Nemesis", "Void"]
 
-#: The classes of faults by name, each with functions that make its faults.
+#: Fault factories by category.
 DRAWERS: dict[str, Sequence[Callable[[], Fault]]] = {
     "kills": (
         lambda: Kill(the_leader),
@@ -84,7 +84,7 @@ class Done:
 
 
 class Nemesis:
-    """Disturbs one cluster with faults that a seed determines.
+    """Injects a seeded sequence of faults into a cluster.
 
     Runs with successive seeds go through all kinds of faults, so that none is left out by chance.
 
@@ -118,8 +118,8 @@ class Nemesis:
         Args:
             classes: Any of ``kills``, ``pauses``, ``partitions`` and ``links``.
             count: The number of faults.
-            pause_s: The shortest and the longest pause before a fault, in seconds.
-            duration_s: The shortest and the longest duration of a fault, in seconds.
+            pause_s: The minimum and maximum pause before a fault, in seconds.
+            duration_s: The minimum and maximum duration of a fault, in seconds.
 
         Raises:
             KeyError: A class is unknown.
@@ -192,7 +192,7 @@ class Nemesis:
         """Undo all faults, and wait until every node is ready and all graphs are equal.
 
         Args:
-            timeout_s: The longest wait for each step, in seconds.
+            timeout_s: The timeout for each step, in seconds.
 
         Raises:
             Timeout: The cluster did not recover.

@@ -1,4 +1,4 @@
-"""Faults of the network between nodes: silence in one or both directions, delay, loss, broken connections.
+"""Network faults between nodes: one-way and two-way partitions, latency, loss and connection resets.
 
 They need ``Cluster(..., links=True)``. As evidence they use the counters of the proxies, which show
 that data were held back, delayed, dropped, or that connections were reset.
@@ -25,7 +25,7 @@ EFFECT_WAIT_S_MAX = 10.0
 
 
 class _OfWires(Fault):
-    """Base class of faults that disturb some wires. ``counter`` names the count that must grow on one of them."""
+    """Base class of wire faults. ``counter`` names the counter that must increase on an affected wire."""
 
     counter: Literal["held", "delayed", "dropped", "reset"] = "held"
 
@@ -73,7 +73,7 @@ def _ids(cluster: Cluster) -> list[int]:
 
 
 class _OfOneNode(_OfWires):
-    """Base class of faults that disturb all wires of one node, which ``choice`` selects."""
+    """Base class of faults that affect all wires of one node, which ``choice`` selects."""
 
     def __init__(self, name: str, choice: Choice) -> None:
         self._choice = choice
@@ -208,7 +208,7 @@ class Slow(_OfOneNode):
 
     Args:
         delay_ms: The fixed delay in each direction, in milliseconds.
-        jitter_ms: The largest additional delay, in milliseconds.
+        jitter_ms: The maximum additional delay, in milliseconds.
         choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
 
     Examples:
@@ -234,10 +234,10 @@ class Slow(_OfOneNode):
 
 
 class Lossy(_OfWires):
-    """Loses each piece of data on any wire with some probability, which also breaks its connection.
+    """Drops each chunk on any wire with the given probability, which also breaks its connection.
 
     Args:
-        probability: The probability for each piece, from 0 to 1.
+        probability: The probability for each chunk, from 0 to 1.
 
     Examples:
         >>> from random import Random

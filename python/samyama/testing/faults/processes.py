@@ -1,4 +1,4 @@
-"""Faults of processes: they are killed, stopped in order, or paused."""
+"""Process faults: kill, graceful stop and pause."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def the_leader(cluster: Cluster, _: random.Random) -> list[Node]:
 
 
 def a_follower(cluster: Cluster, random: random.Random) -> list[Node]:
-    """Select a random running node that does not lead.
+    """Select a random running node other than the leader.
 
     Args:
         cluster: The running cluster.
@@ -80,7 +80,7 @@ class _OfProcesses(Fault):
 
 
 class Kill(_OfProcesses):
-    """Kills processes with ``kill -9``, and starts them again at the end.
+    """Kills processes with ``kill -9``, and restarts them at the end.
 
     Args:
         choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
@@ -116,7 +116,7 @@ class Kill(_OfProcesses):
 
 
 class Stop(_OfProcesses):
-    """Stops processes with SIGTERM, as for an upgrade, and starts them again at the end.
+    """Stops processes with SIGTERM, as for an upgrade, and restarts them at the end.
 
     Args:
         choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
@@ -145,7 +145,7 @@ class Stop(_OfProcesses):
 
 
 class Pause(_OfProcesses):
-    """Pauses processes with SIGSTOP, so that they hang with open sockets, and continues them with SIGCONT.
+    """Pauses processes with SIGSTOP, so that they hang with open sockets, and resumes them with SIGCONT.
 
     Args:
         choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.

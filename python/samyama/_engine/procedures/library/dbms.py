@@ -1,4 +1,4 @@
-"""The procedures with which Neo4j's tools ask about the server."""
+"""Server introspection procedures used by Neo4j's tools."""
 
 from collections.abc import Iterator
 from typing import Any

@@ -71,7 +71,7 @@ def _schema(
     """Yields the constraints and then the indexes. APOC names each by what it covers."""
     if wanted and unwanted:
         raise ProcedureError("`config` can either include or exclude names")
-    figures = {index["name"]: index for index in context.call("engine.indexes", False)}
+    statistics = {index["name"]: index for index in context.call("engine.indexes", False)}
     for entry in context.call("show.constraints", [], []) + context.call("show.indexes", [], []):
         names, keys = sorted(entry["labelsOrTypes"] or []), entry["properties"] or []
         if (
@@ -91,7 +91,7 @@ def _schema(
         )
         row.user_description = entry["createStatement"] or entry["name"]
         if "state" in entry:
-            counted = figures.get(entry["name"], {"entries": 0, "distinct": 0})
+            counted = statistics.get(entry["name"], {"entries": 0, "distinct": 0})
             row.population_progress, row.size = entry["populationPercent"], counted["entries"]
             row.values_selectivity = counted["distinct"] / row.size if row.size else 1.0
         yield row

@@ -39,9 +39,9 @@ _APOC_TYPES = {
 
 
 class _Sampling(Options):
-    #: About so many nodes of each label are read. -1 means all.
+    #: The approximate sample size per label. -1 means all nodes.
     sample: int = 1_000
-    #: APOC reads all relationships of these nodes, whatever this says. Libraries pass it.
+    #: APOC reads all relationships of these nodes, regardless of this option. Libraries pass it.
     max_rels: int = -1
 
 
@@ -76,7 +76,7 @@ class _Survey:
             self._add_connections(context, label, sample)
             for key, kind, labels in map(dict.values, context.run(_PROPERTIES, **sample)):
                 self.rows.append(row := self._property("node", label, key, kind))
-                row.other_labels = [one for one in labels if row.unique and one != label]
+                row.other_labels = [other for other in labels if row.unique and other != label]
             for owner, key, kind in map(
                 dict.values, context.run(_RELATIONSHIP_PROPERTIES, **sample)
             ):
@@ -85,9 +85,9 @@ class _Survey:
 
     def _add_connections(self, context: Context, label: str, sample: dict[str, Any]) -> None:
         ends = {row["type"]: row["labels"] for row in context.run(_ENDS, **sample)}
-        for kind, nodes, out, most, into in map(dict.values, context.run(_DEGREES, **sample)):
+        for kind, nodes, out, degree_max, into in map(dict.values, context.run(_DEGREES, **sample)):
             row = MetaData(
-                label, kind, nodes, array=most > 1, left=out // nodes, right=into // nodes
+                label, kind, nodes, array=degree_max > 1, left=out // nodes, right=into // nodes
             )
             row.other, self.degrees[label, kind] = ends.get(kind, []), (out, into)
             mirrored = msgspec.structs.replace(
@@ -168,7 +168,10 @@ def schema(context: Context, config: Map = EMPTY) -> Iterator[MetaSchema]:
         nodes[end]["relationships"].setdefault(kind, connection("in", kind, count, starts))
     yield MetaSchema(
         nodes
-        | {f"{name} (RELATIONSHIP)" if name in nodes else name: one for name, one in types.items()}
+        | {
+            f"{name} (RELATIONSHIP)" if name in nodes else name: entry
+            for name, entry in types.items()
+        }
     )
 
 
@@ -228,19 +231,19 @@ def sub_graph(context: Context, config: Map | None) -> Iterator[MetaGraph]:
     labels, types = options.labels or options.include_labels, options.rels or options.include_rels
     excluded = {*options.excludes, *options.exclude_labels}
     nodes = [
-        one
-        for one in whole["nodes"]
-        if one["name"] not in excluded and one["name"] in (labels or one.labels)
+        node
+        for node in whole["nodes"]
+        if node["name"] not in excluded and node["name"] in (labels or node.labels)
     ]
     names = {node.element_id: node["name"] for node in nodes}
     patterns = {
-        one: [names.get(one.start_node.element_id), one.type, names.get(one.end_node.element_id)]
-        for one in whole["relationships"]
-        if one.type not in {*excluded, *options.exclude_rels} and one.type in (types or [one.type])
+        rel: [names.get(rel.start_node.element_id), rel.type, names.get(rel.end_node.element_id)]
+        for rel in whole["relationships"]
+        if rel.type not in {*excluded, *options.exclude_rels} and rel.type in (types or [rel.type])
     }
-    patterns = {one: pattern for one, pattern in patterns.items() if None not in pattern}
+    patterns = {rel: pattern for rel, pattern in patterns.items() if None not in pattern}
     found = context.run(_EXISTING, patterns=list(patterns.values()))
-    yield MetaGraph(nodes, [one for one, row in zip(patterns, found, strict=True) if row["exists"]])
+    yield MetaGraph(nodes, [rel for rel, row in zip(patterns, found, strict=True) if row["exists"]])
 
 
 @procedure("apoc.meta.graph")

@@ -1,4 +1,4 @@
-"""Checks the configuration map of a procedure. A key is obeyed or refused, never ignored."""
+"""Checks the configuration map of a procedure. A key is obeyed or rejected, never ignored."""
 
 from typing import TypeVar
 
@@ -10,7 +10,7 @@ __all__ = ["Options", "read_options"]
 
 
 class Options(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
-    """The base of the class whose fields are the keys."""
+    """Base class for options. Its fields are the configuration keys."""
 
 
 T = TypeVar("T", bound=Options)

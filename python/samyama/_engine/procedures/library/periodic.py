@@ -1,4 +1,4 @@
-"""The procedures of APOC that do their work in many transactions."""
+"""APOC procedures that run many transactions."""
 
 import re
 import time
@@ -16,16 +16,16 @@ from samyama._cypher.lexer import PARAMETER, tokenize
 from samyama._engine.procedures import EMPTY, Context, Map, ProcedureError, Row, procedure
 from samyama._engine.procedures.library.options import Options, read_options
 
-#: The number of different error messages, and of failed batches, that are returned.
+#: The maximum number of distinct error messages, and of failed batches, returned.
 ERROR_MESSAGES_MAX = 1_000
-#: A longer message is cut, because nobody is charged for its memory.
+#: Longer messages are truncated, because their memory is not accounted for.
 ERROR_CHARACTERS_MAX = 1_000
 
 #: The second query is split into tokens in the server's interpreter.
 ACTION_CHARACTERS_MAX = 1 << 15
 TOKEN_BYTES_PER_CHARACTER = 128
 
-#: The counters of ``updateStatistics``, with the names that Bolt has for them.
+#: The counters of ``updateStatistics``, with their Bolt names.
 _STATISTICS = {
     "nodesCreated": "nodes-created",
     "nodesDeleted": "nodes-deleted",
@@ -51,7 +51,7 @@ class _Options(Options):
     #: False is the old way to ask for the mode SINGLE.
     iterate_list: bool = True
     params: dict[str, Any] | None = None
-    #: The time limit is that of one transaction, so only this bound ends the attempts.
+    #: The timeout applies per transaction, so only this limit bounds the retries.
     retries: Annotated[int, msgspec.Meta(ge=0, le=100)] = 0
     #: These allow batches to run at the same time. A database has one writer, so they never do.
     parallel: bool = False
@@ -128,32 +128,32 @@ def iterate(
     `batchMode`, `params`, `retries` (at most 100), `failedParams`.
     """
     began_s, options = time.monotonic(), read_options(config, _Options)
-    given = options.params or {}
-    if not (columns := context.columns(cypher_iterate, **given)):
+    user_params = options.params or {}
+    if not (columns := context.columns(cypher_iterate, **user_params)):
         raise ProcedureError("the first query must return columns")
     action, takes_one_row = _bound(context, cypher_action, columns, options)
-    # A wrong action fails the call, and not each batch.
-    context.columns(action, **given)
+    # An invalid action fails the call once, rather than every batch.
+    context.columns(action, **user_params)
     query = _ROW_BY_ROW if takes_one_row else action
-    parameters = {"_action": action, "_parameters": given} if takes_one_row else given
+    parameters = {"_action": action, "_parameters": user_params} if takes_one_row else user_params
 
     batches, operations = (Counter(total=0, committed=0, failed=0) for _ in range(2))
     errors, batch_errors = Counter[str](), Counter[str]()
     failed_rows, retries = dict[str, list[object]](), 0
-    rows, updates = context.stream(cypher_iterate, **given), Counter[str]()
+    rows, updates = context.stream(cypher_iterate, **user_params), Counter[str]()
     while batch := list(islice(rows, options.batch_size)):
         values = {**parameters, "_batch": batch, "_count": operations["total"]}
         for attempt in range(options.retries + 1):
             retries += attempt > 0
-            done = context.commit(query, **values)
-            if done.error is None:
+            outcome = context.commit(query, **values)
+            if outcome.error is None:
                 operations["committed"] += len(batch)
                 break
             # As in APOC, an operation fails once for each attempt, and its batch only once.
             operations["failed"] += len(batch)
-            _count_error(errors, done.error)
-        updates.update(dict(done.counters))
-        if (error := done.error) is not None:
+            _count_error(errors, outcome.error)
+        updates.update(dict(outcome.counters))
+        if (error := outcome.error) is not None:
             _count_error(batch_errors, error)
         if (
             error is not None
@@ -202,14 +202,14 @@ def commit(context: Context, statement: str, params: Map = EMPTY) -> Iterator[Co
     began_s, row = time.monotonic(), Committed()
     context.columns(statement, **params)
     while True:
-        done = context.commit(
+        outcome = context.commit(
             statement, **{**params, "_count": row.executions, "_total": row.updates}
         )
         row.batches += 1
-        if done.error is not None:
-            row.failed_batches, row.batch_errors = 1, {done.error[:ERROR_CHARACTERS_MAX]: 1}
+        if outcome.error is not None:
+            row.failed_batches, row.batch_errors = 1, {outcome.error[:ERROR_CHARACTERS_MAX]: 1}
             break
-        if (updates := done.first_column_sum) is None:
+        if (updates := outcome.first_column_sum) is None:
             raise ProcedureError("the query must return an integer, such as count(*)")
         if updates <= 0:
             break

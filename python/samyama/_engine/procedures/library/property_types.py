@@ -110,8 +110,10 @@ class NodeProperty(Row):
 @procedure("db.schema.nodeTypeProperties")
 def node_properties(context: Context) -> Iterator[NodeProperty]:
     """The properties of nodes by their combination of labels. Reads every node."""
-    for one in _usages(context.run(_NODES)):
-        yield NodeProperty(one.name, one.group[0], one.key, one.types, one.present == one.total)
+    for usage in _usages(context.run(_NODES)):
+        yield NodeProperty(
+            usage.name, usage.group[0], usage.key, usage.types, usage.present == usage.total
+        )
 
 
 class RelationshipProperty(Row):
@@ -124,8 +126,8 @@ class RelationshipProperty(Row):
 @procedure("db.schema.relTypeProperties")
 def relationship_properties(context: Context) -> Iterator[RelationshipProperty]:
     """The properties of relationships by type. Reads every relationship."""
-    for one in _usages(context.run(_RELATIONSHIPS)):
-        yield RelationshipProperty(one.name, one.key, one.types, one.present == one.total)
+    for usage in _usages(context.run(_RELATIONSHIPS)):
+        yield RelationshipProperty(usage.name, usage.key, usage.types, usage.present == usage.total)
 
 
 class _Filter(Options):
@@ -137,16 +139,16 @@ class _Filter(Options):
     labels: tuple[str, ...] = ()
     rels: tuple[str, ...] = ()
     excludes: tuple[str, ...] = ()
-    #: About so many nodes of each label are read. -1 means all.
+    #: The approximate sample size per label. -1 means all nodes.
     sample: int = 1_000
-    #: The properties of so many relationships of each kind are read. -1 means all.
+    #: The number of relationships of each kind whose properties are read. -1 means all.
     max_rels: int = 100
 
 
 def _sampled(context: Context, query: str, options: _Filter) -> Iterator[dict[str, Any]]:
     """Yields the rows of a query for each label. As in APOC, a node counts once for each of its labels."""
     counts, types = Counts.read(context), options.rels or options.include_rels
-    most = options.max_rels if options.max_rels >= 0 else sum(counts.types.values())
+    limit = options.max_rels if options.max_rels >= 0 else sum(counts.types.values())
     filters = {
         "included": types,
         "excluded": options.exclude_rels,
@@ -156,7 +158,7 @@ def _sampled(context: Context, query: str, options: _Filter) -> Iterator[dict[st
         is_included = label in (options.labels or options.include_labels or [label])
         if is_included and label not in (options.excludes or options.exclude_labels):
             yield from context.run(
-                query, **counts.sample_of(label, options.sample), **filters, most=most
+                query, **counts.sample_of(label, options.sample), **filters, most=limit
             )
 
 
@@ -166,9 +168,9 @@ def _observed_relationships(context: Context, options: _Filter) -> Iterator[Map]
         dict.values, _sampled(context, _SAMPLED_RELATIONSHIPS, options)
     ):
         yield {"group": group, "key": None, "type": "NULL", "count": count}
-        left = None if options.max_rels < 0 else max(0, options.max_rels - seen[str(group)])
+        remaining = None if options.max_rels < 0 else max(0, options.max_rels - seen[str(group)])
         seen[str(group)] += count
-        for key, kind in itertools.chain.from_iterable(observed[:left]):
+        for key, kind in itertools.chain.from_iterable(observed[:remaining]):
             yield {"group": group, "key": key, "type": kind, "count": 1}
 
 
@@ -183,10 +185,16 @@ def counted_node_properties(context: Context, config: Map = EMPTY) -> Iterator[C
     `includeRels`, `excludeLabels`, `excludeRels`, `sample` (1000; -1: all), `maxRels` (100).
     """
     required = _required(context, "NODE")
-    for one in _usages(_sampled(context, _SAMPLED_NODES, read_options(config, _Filter))):
-        is_required = one.is_required(required)
+    for usage in _usages(_sampled(context, _SAMPLED_NODES, read_options(config, _Filter))):
+        is_required = usage.is_required(required)
         yield CountedNodeProperty(
-            one.name, one.group[0], one.key, one.types, is_required, one.present, one.total
+            usage.name,
+            usage.group[0],
+            usage.key,
+            usage.types,
+            is_required,
+            usage.present,
+            usage.total,
         )
 
 
@@ -209,8 +217,15 @@ def counted_relationship_properties(
     `config` as for apoc.meta.nodeTypeProperties.
     """
     required = _required(context, "RELATIONSHIP")
-    for one in _usages(_observed_relationships(context, read_options(config, _Filter))):
-        (_, source, target), is_required = one.group, one.is_required(required)
+    for usage in _usages(_observed_relationships(context, read_options(config, _Filter))):
+        (_, source, target), is_required = usage.group, usage.is_required(required)
         yield CountedRelationshipProperty(
-            one.name, source, target, one.key, one.types, is_required, one.present, one.total
+            usage.name,
+            source,
+            target,
+            usage.key,
+            usage.types,
+            is_required,
+            usage.present,
+            usage.total,
         )

@@ -1,4 +1,4 @@
-"""The counts of a graph, and the samples of its nodes from which APOC's descriptions are made."""
+"""Graph counts and node sampling for the APOC metadata procedures."""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -14,7 +14,7 @@ SAMPLED_NODES = f"MATCH (n:$($label)) WHERE id(n) % {_PRIME} * 618034 % {_PRIME}
 
 @dataclass
 class Counts:
-    """What the store has counted, for the labels and types that are in use."""
+    """The store's counts for the labels and types in use."""
 
     labels: dict[str, int] = field(default_factory=dict)
     types: dict[str, int] = field(default_factory=dict)

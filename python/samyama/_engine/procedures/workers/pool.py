@@ -1,4 +1,4 @@
-"""Starts worker processes, and lends each to one session at a time.
+"""Starts worker processes, and leases each to one session at a time.
 
 All open calls of a session share its worker. So a statement never waits for a second one on the same node, nor do its
 inner transactions or the parts of a composite query. A worker that is killed fails no other client.
@@ -30,7 +30,7 @@ __all__ = ["InWorker", "WorkerPool"]
 
 #: How long a statement waits for a worker while all are in use.
 WAIT_S_MAX = 30.0
-#: Importing the modules may take this long, or as long as a call if that is more.
+#: The timeout for importing the modules. The call timeout applies instead if it is longer.
 START_S_MAX = 120.0
 #: How long the ``finally`` clauses of a procedure may run when its statement needs no more rows, unless
 #: ``procedures.timeout_ms`` is less.
@@ -80,7 +80,7 @@ class _Worker(WorkerProcess):
 
 @dataclass
 class _Lease:
-    """The place of one session in the pool."""
+    """A session's slot in the pool."""
 
     worker: _Worker | None
     calls: list[Context] = field(default_factory=list)
@@ -93,7 +93,7 @@ class _Lease:
 
 
 class WorkerPool:
-    """The workers of one node. The first one starts at once, and says what the modules declare.
+    """The workers of one node. The first one starts immediately and reports what the modules declare.
 
     Raises: ValueError: a module cannot be imported, or a declaration is wrong.
     """
@@ -116,7 +116,7 @@ class WorkerPool:
         ]
 
     def close(self) -> None:
-        """Ends the idle workers. The others end with their calls."""
+        """Kills the idle workers. Busy ones are killed when their calls end."""
         with self._changed:
             self._is_closed, idle, self._idle = True, self._idle, []
         for worker in idle:
@@ -124,7 +124,7 @@ class WorkerPool:
 
     @contextmanager
     def worker_of(self, context: Context) -> Iterator[_Worker]:
-        """Gives the worker of the session, for one call."""
+        """Yields the session's worker for one call."""
         lease = self._acquire(context)
         try:
             with lease.lock:
@@ -187,11 +187,11 @@ class WorkerPool:
 
 
 class _WorkerCall:
-    """The conversation with a worker about one call."""
+    """The message exchange with a worker for one call."""
 
     def __init__(self, pool: WorkerPool, worker: _Worker, context: Context) -> None:
         self._pool, self._worker, self._context = pool, worker, context
-        #: The time for which the worker may still compute. Waiting for queries and for the client does not count.
+        #: The remaining compute time, excluding waits for queries and for the client.
         self._left_s = pool.settings.timeout_ms / 1000
         #: Set while the worker computes.
         self._deadline: float | None = None
@@ -238,9 +238,9 @@ class _WorkerCall:
         self._worker.kill()
 
     def _returns(self) -> bool:
-        """Code that still computes is awaited only for the sake of the session's other calls, which a kill would fail.
+        """Waits for running code only if the session has other calls, which killing the worker would fail.
 
-        For example, a client discards one of two open results, whose next rows are being computed ahead.
+        For example, a client discards one of two open results, whose next rows are being prefetched.
         """
         cleanup_s = min(CLEANUP_S_MAX, self._pool.settings.timeout_ms / 1000)
         deadline, last_bytes = (self._deadline or time.monotonic()) + cleanup_s, b""

@@ -1,7 +1,7 @@
-"""The program of a worker. It imports the operator's modules, and runs each call on a thread of its own.
+"""The worker's entry point. It imports the operator's modules and runs each call on its own thread.
 
-Its argument is the number of a socket. Over that it gets its settings, says what the modules declare, and then gets
-one further socket for each call.
+Its argument is a socket descriptor, over which it receives its settings, reports what the modules declare, and then
+receives one socket per call.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from samyama._engine.workers.process import connect_to_node, data_bytes, limit_m
 
 __all__: list[str] = []
 
-#: A worker gets the processor after the node's own threads.
+#: Workers run at a lower priority than the node's threads.
 NICENESS = 10
 #: Reference cycles are collected after a call if the worker has grown by this share of its memory limit.
 GARBAGE_SHARE_MAX = 1 / 64
@@ -45,7 +45,7 @@ class _CallEnded(BaseException):
 
 
 class _Leftovers:
-    """Removes what a call has left behind by accident, and what would fail the statement of a later session."""
+    """Cleans up state leaked by a call, which could fail a later session's statement."""
 
     def __init__(self, memory_bytes_max: int) -> None:
         self._growth_bytes_max = memory_bytes_max * GARBAGE_SHARE_MAX
@@ -72,7 +72,7 @@ def main() -> None:
         traceback.print_exc()
         Channel(control).send(described(error))
         return
-    declared = [msgspec.msgpack.encode(one.declaration) for one in by_name.values()]
+    declared = [msgspec.msgpack.encode(code.declaration) for code in by_name.values()]
     # A collection then need not visit the objects of the imports.
     gc.freeze()
     leftovers = _Leftovers(memory_bytes_max)
@@ -92,13 +92,13 @@ def _load(modules: Sequence[str]) -> tuple[dict[str, UserCode], str]:
     digests = []
     for number, written in enumerate(modules):
         module = _import(written, number)
-        found = [one for one in vars(module).values() if isinstance(one, UserCode)]
+        found = [code for code in vars(module).values() if isinstance(code, UserCode)]
         if not found:
             raise ProcedureError(f"{written} has no samyama.procedure and no samyama.function")
-        for one in found:
-            check_declaration(one)
-            if by_name.setdefault(one.declaration.name, one) is not one:
-                raise ProcedureError(f"`{one.declaration.name}` is declared twice")
+        for code in found:
+            check_declaration(code)
+            if by_name.setdefault(code.declaration.name, code) is not code:
+                raise ProcedureError(f"`{code.declaration.name}` is declared twice")
         folders = getattr(module, "__path__", ())
         sources = [path for folder in folders for path in Path(folder).rglob("*.py")]
         for source in sources or [Path(str(module.__file__))]:
@@ -110,7 +110,7 @@ def _import(written: str, number: int) -> ModuleType:
     """Imports a module by its name, or from a path that ends in ``.py``."""
     if not written.endswith(".py"):
         return importlib.import_module(written)
-    # The name must not hide a module that is installed.
+    # The name must not shadow an installed module.
     name = f"{Path(written).stem}#{number}"
     module = sys.modules[name] = ModuleType(name)
     module.__file__ = written
