@@ -16,11 +16,11 @@ __all__ = ["encode_table"]
 def encode_table(source: object) -> bytes:
     """Return an object with ``__arrow_c_stream__`` as a stream that has only types which the engine reads.
 
-    Raises: TypeError: it is no table, or Cypher has no type for one of its columns.
+    Raises: TypeError: it is not a table, or Cypher has no type for one of its columns.
     """
     name = type(source).__name__
     if not isinstance(source, Sized):
-        # A transaction that runs again would find the stream empty, and write nothing.
+        # A retried transaction would find the stream empty, and write nothing.
         raise TypeError(
             f"a {name} can be read only once; pass pyarrow.table() of it as the parameter"
         )
@@ -54,9 +54,9 @@ def _plain_type(arrow: Any, own: Any, column: str, *, keeps_dictionaries: bool) 
     if types.is_list(own) or types.is_large_list(own) or types.is_fixed_size_list(own):
         return arrow.large_list(inner(own.value_type))
     if types.is_struct(own):
-        return arrow.struct([(one.name, inner(one.type)) for one in own])
+        return arrow.struct([(field.name, inner(field.type)) for field in own])
     if types.is_timestamp(own) and own.unit == "s":
-        # This cast refuses the years that Cypher does not have.
+        # This cast rejects years outside Cypher's range.
         return arrow.timestamp("ms", own.tz)
     kinds = {
         arrow.int64(): [types.is_integer],
@@ -108,12 +108,12 @@ def _as_table(arrow: Any, source: Any) -> Any:
         and polars.Object in source.dtypes
     ):
         raise ValueError("Arrow gets only the addresses of a column with the type Object")
-    # The C interface of Arrow ends a name at its first NUL.
+    # Arrow's C interface truncates names at the first NUL.
     return source if isinstance(source, arrow.Table) else arrow.table(source)
 
 
 def _with_index(frame: Any) -> Any:
-    """The levels of the index that have names become columns. pyarrow would decide that by their values."""
+    """Turn named index levels into columns. pyarrow would decide this from their values."""
     levels = [name for name in frame.index.names if name is not None]
     for name in levels:
         if name in frame.columns and list(frame[name]) != list(frame.index.get_level_values(name)):
@@ -125,7 +125,7 @@ def _with_index(frame: Any) -> Any:
 def _note_kind(value: Any, place: tuple[object, ...], kinds: dict[tuple[object, ...], str]) -> None:
     """pyarrow converts each object to the type of the first one at its place, so all must be of one kind."""
     if hasattr(value, "dtype") and value.dtype.kind != "O":
-        # The items of an array of NumPy all have the type of the first.
+        # All elements of a NumPy array have the same type.
         value = (value[:1] if value.ndim else value).tolist()
     if value is None:
         return

@@ -1,4 +1,4 @@
-"""Makes private files, syncs and checks a directory, and reads the node id from its file ``IDENTITY``."""
+"""Private and durable file creation, directory checks, and reading the node id from ``IDENTITY``."""
 
 from __future__ import annotations
 
@@ -42,14 +42,14 @@ def create_private(path: Path, *, may_exist: bool = False) -> BinaryIO:
 
 
 def make_private_directory(path: Path) -> None:
-    """Make a directory and its parents for their owner alone. Those that exist stay as they are."""
+    """Create a directory and its parents with owner-only permissions. Existing ones are unchanged."""
     if not path.parent.exists():
         make_private_directory(path.parent)
     path.mkdir(0o700, exist_ok=True)
 
 
 def sync_directory(directory: Path) -> None:
-    """Make the names in a directory durable."""
+    """Make a directory's entries durable."""
     descriptor = os.open(directory, os.O_RDONLY)
     try:
         os.fsync(descriptor)
@@ -101,15 +101,15 @@ def staged_directory(target: Path) -> Iterator[Path]:
 
 
 def check_not_foreign(directory: Path) -> None:
-    """Refuse to begin a database where somebody else has files in the folders that the engine cleans up.
+    """Refuse to create a database if the directories that the engine cleans up contain unrelated files.
 
     Raises: OSError: there is such a file.
     """
-    # The engine itself judges a directory that it has used before.
-    if any(any(directory.glob(own)) for own in ("IDENTITY", "REPLICAS", "log/*.wal")):
+    # The engine itself validates a directory that it has used before.
+    if any(any(directory.glob(pattern)) for pattern in ("IDENTITY", "REPLICAS", "log/*.wal")):
         return
     for folder in ("log", "snapshots", "groups"):
-        if names := {one.name for one in directory.glob(f"{folder}/*")} - {"lost+found"}:
+        if names := {path.name for path in directory.glob(f"{folder}/*")} - {"lost+found"}:
             raise OSError(
                 f"{directory} is no database, and has {folder}/{min(names)}: give a new or an empty directory"
             )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 __all__ = ["printable", "quoted_name"]
 
-#: The control characters except tab and line feed, and those that change the direction of the text behind them.
+#: Control characters other than tab and line feed, and bidirectional text controls.
 _CONTROLS = (
     *range(0x09),
     *range(0x0B, 0x20),

@@ -28,10 +28,10 @@ class Closable(Protocol):
     def close(self) -> None: ...
 
 
-#: The calls of procedures whose threads have not ended.
+#: Procedure calls whose threads are still running.
 RUNNING_CALLS: set[Closable] = set()
-#: What keeps a program's functions for the engine. The garbage collector cannot see that reference, so without closing
-#: these, the variables of the program's module would never be finalised, and its open files never be flushed.
+#: Objects that hold a program's functions for the engine. The garbage collector cannot see that reference, so without
+#: closing these, the variables of the program's module would never be finalised, and its open files never be flushed.
 REGISTERED_CODE: WeakSet[Closable] = WeakSet()
 
 #: The iterators that are computing an item, each with the function that interrupts it.
@@ -65,7 +65,7 @@ def until_exit(items: Iterator[T], interrupt: Callable[[], None]) -> Iterator[T]
 def _wait_until_empty(running: Sized) -> None:
     deadline = time.monotonic() + WAIT_TIMEOUT_S
     while True:
-        # This also lets a thread go on that is between two items, and waits for the GIL.
+        # Sleeping also unblocks a thread that is waiting for the GIL between two items.
         time.sleep(POLL_INTERVAL_S)
         if not running or time.monotonic() > deadline:
             return

@@ -1,4 +1,4 @@
-"""The commands for databases and aliases. They only change ``system``; the members follow it."""
+"""Database and alias commands. They only modify ``system``; members then converge on it."""
 
 import re
 from typing import Any, Literal
@@ -19,7 +19,7 @@ from samyama._engine.procedures import Context
 NOT_FOUND = ("Neo.ClientError.Database.DatabaseNotFound", "22N51")
 DATABASE_EXISTS = ("Neo.ClientError.Database.ExistingDatabaseFound", "42N11")
 ALIAS_EXISTS = ("Neo.ClientError.Database.ExistingAliasFound", "42N11")
-#: What the keys of the PROPERTIES of an alias begin with in its node.
+#: The key prefix under which an alias node stores its PROPERTIES.
 ALIAS_PROPERTY = "property."
 
 _DROP_ALIASES = "MATCH (alias:Alias) WHERE alias.name IN $names DELETE alias RETURN 1"
@@ -30,7 +30,7 @@ _COPY_DENIALS = """
 
 
 def _check_new_name(operation: Operation) -> None:
-    """Refuses names that Neo4j refuses."""
+    """Rejects the names that Neo4j rejects."""
     if not 3 <= len(operation.name) <= 63:
         raise operation.failed("A name must have from 3 to 63 characters.")
     if not re.fullmatch("[a-z][a-z0-9.-]*", operation.name):
@@ -57,18 +57,18 @@ def _check_topology(
 ) -> None:
     voters, members = len(cluster.voters), len(cluster.members)
     if cluster.is_composite(operation.name):
-        why = "It is a composite database, which has no data."
+        reason = "It is a composite database, which has no data."
     elif primaries < 1:
-        why = "It needs at least one primary."
+        reason = "It needs at least one primary."
     elif secondaries < 0:
-        why = "The number of secondaries must not be negative."
+        reason = "The number of secondaries must not be negative."
     elif primaries > voters:
-        why = f"It would need {primaries} members that vote, and there are {voters}."
+        reason = f"It would need {primaries} members that vote, and there are {voters}."
     elif primaries + secondaries > members:
-        why = f"It would need {primaries + secondaries} members, and there are {members}."
+        reason = f"It would need {primaries + secondaries} members, and there are {members}."
     else:
         return
-    raise operation.failed(why, (ARGUMENT_ERROR, "51N53"))
+    raise operation.failed(reason, (ARGUMENT_ERROR, "51N53"))
 
 
 def _unused_id(
@@ -78,7 +78,7 @@ def _unused_id(
         id = str(UUID(text))
     except ValueError:
         raise operation.failed(f"The option `{key}` is a UUID.") from None
-    if any(getattr(one, key) == id for one in cluster.databases.values()):
+    if any(getattr(db, key) == id for db in cluster.databases.values()):
         raise operation.failed(f"Another database has this {key}.")
     return id
 
@@ -112,7 +112,7 @@ def _copy(
 def _drop(context: Context, cluster: Cluster, name: str, aliases: list[str]) -> None:
     """Drops a database with its privileges, its constituents and these aliases.
 
-    The words of a command do not tell whether it hits a composite database or an alias, so that is checked here.
+    The syntax does not reveal whether a composite database or alias is affected, so those privileges are checked here.
     """
     if cluster.is_composite(name):
         context.call("engine.demand", "drop_composite_database")
@@ -183,7 +183,7 @@ def define_database(
     if uuid is not None:
         database.uuid = _unused_id(operation, cluster, "uuid", uuid)
     if seed is not None:
-        # No write may be acknowledged while there is only one copy.
+        # No write may be acknowledged while there is only one replica.
         database.read_only = database.seeding = True
     elif is_read_only is not None:
         database.read_only, database.seeding = is_read_only, None

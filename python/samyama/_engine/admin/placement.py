@@ -1,4 +1,4 @@
-"""The placement policy: which members keep each database, and which one should lead it.
+"""The placement policy: which members host each database, and which one should lead it.
 
 It is a pure function. ``crates/raft/src/replicas`` moves the replicas, and is safe whatever the policy returns.
 """
@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 @dataclass
 class Placement:
-    """The members that vote in a database, those that only keep a copy, and the one that should lead."""
+    """A database's voting members, non-voting members, and preferred leader."""
 
     primaries: list[int] = field(default_factory=list)
     secondaries: list[int] = field(default_factory=list)
@@ -19,7 +19,7 @@ class Placement:
 
 @dataclass(frozen=True)
 class Demand:
-    """How many copies a database wants, and where it is. None stands for as many as there can be."""
+    """A database's requested replica counts and current placement. None means as many as possible."""
 
     primaries: int | None
     secondaries: int | None
@@ -29,65 +29,67 @@ class Demand:
 def place(
     demands: Sequence[Demand], members: Mapping[int, bool], new_voters: Set[int] = frozenset()
 ) -> list[Placement]:
-    """Returns a placement for each database, which are given oldest first. ``members`` says whether each one votes.
+    """Returns a placement for each database, given oldest first. ``members`` maps each id to whether it votes.
 
-    A copy stays where it is unless its member cannot keep it, or one of ``new_voters`` has less than its share. A new
-    copy goes to the member with the fewest.
+    A replica stays where it is unless its member cannot host it, or one of ``new_voters`` has less than its share. A
+    new replica goes to the member with the fewest.
 
     Examples:
         >>> place([Demand(2, 0, Placement([1, 3]))], {1: True, 2: True, 3: False})
         [Placement(primaries=[1, 2], secondaries=[], leader=None)]
     """
     voters = [member for member, votes in members.items() if votes]
-    copies = Counter(
-        id for one in demands for id in one.present.primaries + one.present.secondaries
+    replica_counts = Counter(
+        id for demand in demands for id in demand.present.primaries + demand.present.secondaries
     )
 
     def best(
         candidates: Iterable[int], count: int | None, first: list[int], then: list[int]
     ) -> list[int]:
         ranked = sorted(
-            candidates, key=lambda id: (id not in first, id not in then, copies[id], id)
+            candidates, key=lambda id: (id not in first, id not in then, replica_counts[id], id)
         )
         return sorted(ranked[:count])
 
     placed = []
     for demand in demands:
         old = demand.present
-        copies.subtract(old.primaries + old.secondaries)
+        replica_counts.subtract(old.primaries + old.secondaries)
         primaries = best(voters, demand.primaries, old.primaries, old.secondaries)
         secondaries = best(
             members.keys() - primaries, demand.secondaries, old.secondaries, old.primaries
         )
-        copies.update(primaries + secondaries)
+        replica_counts.update(primaries + secondaries)
         placed.append(Placement(primaries, secondaries, None if new_voters else old.leader))
     for voter in sorted(new_voters):
-        _give_share(voter, placed, copies)
+        _give_share(voter, placed, replica_counts)
     _choose_leaders(placed)
     return placed
 
 
 def _give_share(voter: int, placed: list[Placement], copies: Counter[int]) -> None:
-    """Moves primaries from the fullest members to a new voter, until it has at most one copy less than they have."""
+    """Moves primaries from the most loaded members to a new voter, until it is within one replica of them."""
     while movable := [
-        (one, member)
-        for one in placed
-        if voter not in one.primaries + one.secondaries
-        for member in one.primaries
+        (candidate, member)
+        for candidate in placed
+        if voter not in candidate.primaries + candidate.secondaries
+        for member in candidate.primaries
         if copies[member] > copies[voter] + 1
     ]:
-        placement, fullest = max(movable, key=lambda pair: copies[pair[1]])
-        placement.primaries = sorted({*placement.primaries, voter} - {fullest})
-        copies.update({voter: 1, fullest: -1})
+        placement, most_loaded = max(movable, key=lambda pair: copies[pair[1]])
+        placement.primaries = sorted({*placement.primaries, voter} - {most_loaded})
+        copies.update({voter: 1, most_loaded: -1})
 
 
 def _choose_leaders(placed: list[Placement]) -> None:
-    """Spreads the leaders. The oldest database gets none, so that a cluster with one never moves its leader unasked."""
-    for age, one in enumerate(placed):
-        if age == 0 or one.leader not in one.primaries:
-            one.leader = None
-    led = Counter(one.leader for one in placed)
-    for one in placed[1:]:
-        if one.leader is None:
-            one.leader = min(one.primaries, key=lambda id: (led[id], -id))
-            led[one.leader] += 1
+    """Balances the leaders. The oldest database gets none, so a single-database cluster never moves its leader on its
+    own.
+    """
+    for age, placement in enumerate(placed):
+        if age == 0 or placement.leader not in placement.primaries:
+            placement.leader = None
+    leader_counts = Counter(placement.leader for placement in placed)
+    for placement in placed[1:]:
+        if placement.leader is None:
+            placement.leader = min(placement.primaries, key=lambda id: (leader_counts[id], -id))
+            leader_counts[placement.leader] += 1

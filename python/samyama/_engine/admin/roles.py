@@ -55,7 +55,7 @@ def _exists(context: Context, role: str) -> bool:
 
 
 def _check_name(name: str) -> None:
-    """Refuses names that Neo4j refuses, so that commands can be used in both."""
+    """Rejects the names that Neo4j rejects, so that commands are portable."""
     if not name:
         raise StatusError(INVALID, "The provided role name is empty.")
     if not re.fullmatch("[A-Za-z][A-Za-z0-9_]*", name):
@@ -125,7 +125,7 @@ def assign_roles(context: Context, *, roles: list[str], users: list[str], revoke
 
 
 def _may_take_management(fields: Map) -> bool:
-    """Neither a GRANT nor a privilege on nodes or relationships can take the management of users away."""
+    """Neither a GRANT nor a privilege on nodes or relationships can remove the right to manage users."""
     segments = {row["segment"] for row in fields["rows"]}
     return fields["change"] != "grant" and not segments <= {"NODE", "RELATIONSHIP"}
 
@@ -158,7 +158,7 @@ def change_privileges(
 
 
 def _check_database(name: str, row: dict[str, str], change: str, cluster: Cluster) -> None:
-    """Refuses a privilege that would have no effect on its database."""
+    """Rejects a privilege that would have no effect on its database."""
     failed = f"Failed to {change} the privilege on '{name}'"
     if name not in (*cluster.databases, SYSTEM):
         raise StatusError(NOT_FOUND, f"{failed}: Database does not exist.")

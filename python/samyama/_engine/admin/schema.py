@@ -1,4 +1,4 @@
-"""The OPTIONS of CREATE INDEX, and the rows of SHOW INDEXES and SHOW CONSTRAINTS, as Neo4j 5 has them."""
+"""The OPTIONS of CREATE INDEX, and the rows of SHOW INDEXES and SHOW CONSTRAINTS, as in Neo4j 5."""
 
 import reprlib
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ from samyama._engine.procedures.context import StatusError
 from samyama._engine.procedures.defined import constant
 
 VECTOR_DIMENSIONS_MAX = 4_096
-#: These settings only tune Neo4j's own indexes, and change no answer here.
+#: These settings only tune Neo4j's own indexes, and do not affect results here.
 _WITHOUT_EFFECT = (
     "spatial.",
     "vector.default_search_expansion_factor",

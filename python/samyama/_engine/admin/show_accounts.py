@@ -11,7 +11,9 @@ from samyama._engine.admin.roles import PUBLIC
 from samyama._engine.procedures import Context, Map, Row, procedure
 
 #: EXECUTE has the same action for procedures and for functions.
-_BY_ACTION = {(one.action, "FUNCTION" in one.takes): one for one in PRIVILEGES}
+_BY_ACTION = {
+    (privilege.action, "FUNCTION" in privilege.takes): privilege for privilege in PRIVILEGES
+}
 _ALL_PARTS = {"property": "all_properties", "label": "all_labels"}
 #: The memory of a row of SHOW PRIVILEGES while the rows are sorted, without its names.
 _ROW_BYTES = 256
@@ -21,7 +23,7 @@ def _users(context: Context, kinds: list[str]) -> list[Map]:
     """Returns all users by name, or only the caller. PUBLIC is the last of their roles."""
     found = context.call("engine.currentUser") if "CURRENT" in kinds else nodes(context, "User")
     found.sort(key=lambda user: user["name"])
-    return [one | {"roles": [*sorted({*one["roles"]} - {PUBLIC}), PUBLIC]} for one in found]
+    return [user | {"roles": [*sorted({*user["roles"]} - {PUBLIC}), PUBLIC]} for user in found]
 
 
 class UserRow(Row):
@@ -56,10 +58,10 @@ def roles(context: Context, names: list[str], kinds: list[str]) -> Iterator[Role
     for user in _users(context, []):
         for role in user["roles"]:
             members.setdefault(role, []).append(user["name"])
-    for role, own in sorted(members.items()):
-        if own and "USER" in kinds:
-            yield from (RoleRow(role, member) for member in own)
-        elif own or "POPULATED" not in kinds:
+    for role, role_members in sorted(members.items()):
+        if role_members and "USER" in kinds:
+            yield from (RoleRow(role, member) for member in role_members)
+        elif role_members or "POPULATED" not in kinds:
             yield RoleRow(role, None)
 
 
@@ -103,12 +105,14 @@ class HeldPrivilege(Row):
 @procedure("show.privileges", is_internal=True)
 def privileges(context: Context, names: list[str], kinds: list[str]) -> Iterator[HeldPrivilege]:
     found = []
-    for one, role, user in _held(context, names, kinds):
-        kind, part, segment = str(one["resource"]), one["part"], one["segment"]
+    for privilege, role, user in _held(context, names, kinds):
+        kind, part, segment = str(privilege["resource"]), privilege["part"], privilege["segment"]
         resource = _ALL_PARTS.get(kind, kind) if part == "*" else f"{kind}({part})"
-        segment += "" if segment == "database" else f"({one['pattern']})"
-        access = "DENIED" if one["denied"] else "GRANTED"
-        found.append((role, user, segment, one["action"], resource, one["graph"], access))
+        segment += "" if segment == "database" else f"({privilege['pattern']})"
+        access = "DENIED" if privilege["denied"] else "GRANTED"
+        found.append(
+            (role, user, segment, privilege["action"], resource, privilege["graph"], access)
+        )
     for role, user, segment, action, resource, graph, access in sorted(found):
         yield HeldPrivilege(access, action, resource, graph, segment, role, False, user)
 
@@ -122,8 +126,8 @@ class PrivilegeCommand(Row):
 def commands(context: Context, names: list[str], kinds: list[str]) -> Iterator[PrivilegeCommand]:
     form = "REVOKE {} FROM {}" if "REVOKE" in kinds else "{} TO {}"
     found = {
-        form.format(privilege_command(one), "$role" if user else quoted_name(role))
-        for one, role, user in _held(context, names, kinds)
+        form.format(privilege_command(privilege), "$role" if user else quoted_name(role))
+        for privilege, role, user in _held(context, names, kinds)
     }
     yield from map(PrivilegeCommand, sorted(found))
 

@@ -48,7 +48,7 @@ def _time(ms: int) -> str | None:
 
 
 def _status(replica: Map, *, is_stopped: bool, has_leader: bool) -> tuple[str, str]:
-    """Returns the status of the copy on one node, and a message that explains it."""
+    """Returns the status of the replica on one node, and a message that explains it."""
     match state := replica.get("state", "in memory"):
         case "unknown":
             return state, "the node does not answer"
@@ -74,45 +74,47 @@ def databases(context: Context, names: list[str], kinds: list[str]) -> Iterator[
 
     homes = (user["home"] for user in context.call("engine.currentUser"))
     home, default = map(cluster.resolve, (next(homes, None) or DEFAULT_DATABASE, DEFAULT_DATABASE))
-    asked = [home] if "HOME" in kinds else [default] if "DEFAULT" in kinds else names
+    selected = [home] if "HOME" in kinds else [default] if "DEFAULT" in kinds else names
     known = cluster.databases | {SYSTEM: DatabaseNode(SYSTEM, created_millis=0, changed_millis=0)}
     accessible = _accessible(context)
-    for name in sorted(accessible & known.keys() & {str(one).lower() for one in asked or known}):
-        one, has_leader = known[name], any(replica["leader"] for replica in replicas[name])
+    for name in sorted(
+        accessible & known.keys() & {str(requested).lower() for requested in selected or known}
+    ):
+        db, has_leader = known[name], any(replica["leader"] for replica in replicas[name])
         constituents = [
             alias for alias in cluster.constituents(name) if cluster.resolve(alias) in accessible
         ]
         for replica in replicas[name] or [{}]:
-            status, message = _status(replica, is_stopped=one.stopped, has_leader=has_leader)
+            status, message = _status(replica, is_stopped=db.stopped, has_leader=has_leader)
             yield DatabaseRow(
                 name=name,
-                type=SYSTEM if name == SYSTEM else "standard" if one.group else "composite",
+                type=SYSTEM if name == SYSTEM else "standard" if db.group else "composite",
                 aliases=cluster.aliases_for(name),
-                access="read-only" if one.read_only else "read-write",
+                access="read-only" if db.read_only else "read-write",
                 address=replica.get("bolt"),
                 role=("primary" if replica["voter"] else "secondary") if replica else None,
                 writer=replica.get("leader", False),
-                requested_status="offline" if one.stopped else "online",
+                requested_status="offline" if db.stopped else "online",
                 current_status=status,
                 status_message=message,
                 default=name == default,
                 home=name == home,
                 constituents=constituents,
-                database_id=replica.get("uuid", one.uuid),
+                database_id=replica.get("uuid", db.uuid),
                 server_id=str(replica["id"]) if replica else None,
-                requested_primaries_count=one.primaries_count,
-                requested_secondaries_count=one.secondaries_count,
-                creation_time=_time(one.created_millis),
-                last_start_time=None if one.stopped else _time(one.changed_millis),
-                last_stop_time=_time(one.changed_millis) if one.stopped else None,
+                requested_primaries_count=db.primaries_count,
+                requested_secondaries_count=db.secondaries_count,
+                creation_time=_time(db.created_millis),
+                last_start_time=None if db.stopped else _time(db.changed_millis),
+                last_stop_time=_time(db.changed_millis) if db.stopped else None,
                 last_committed_txn=replica.get("lastTransaction"),
                 replication_lag=replica.get("lag"),
-                default_language=one.default_language or "CYPHER 5",
+                default_language=db.default_language or "CYPHER 5",
                 options={
                     name: value
                     for name, value in (
-                        ("txLogEnrichment", one.tx_log_enrichment),
-                        ("defaultIsolation", one.default_isolation),
+                        ("txLogEnrichment", db.tx_log_enrichment),
+                        ("defaultIsolation", db.default_isolation),
                     )
                     if value
                 },
@@ -134,13 +136,13 @@ class AliasRow(Row):
 def aliases(context: Context, names: list[str], kinds: list[str]) -> Iterator[AliasRow]:
     cluster = Cluster(context)
     for name in sorted(
-        cluster.aliases.keys() & {str(one).lower() for one in names or cluster.aliases}
+        cluster.aliases.keys() & {str(requested).lower() for requested in names or cluster.aliases}
     ):
         alias, prefix = cluster.aliases[name], name.partition(".")[0]
         keys = [key for key in alias if key.startswith(ALIAS_PROPERTY)]
-        own = {key.removeprefix(ALIAS_PROPERTY): alias[key] for key in keys}
+        properties = {key.removeprefix(ALIAS_PROPERTY): alias[key] for key in keys}
         composite = prefix if cluster.is_composite(prefix) else None
-        yield AliasRow(name, composite, alias["database"], properties=own)
+        yield AliasRow(name, composite, alias["database"], properties=properties)
 
 
 class ServerRow(Row):
@@ -156,9 +158,11 @@ class ServerRow(Row):
 @procedure("show.servers", is_internal=True)
 def servers(context: Context, names: list[str], kinds: list[str]) -> Iterator[ServerRow]:
     replicas, accessible = context.call("engine.replicas"), _accessible(context)
-    for member in (one for one in replicas if one["database"] == SYSTEM):
+    for member in (replica for replica in replicas if replica["database"] == SYSTEM):
         id = member["id"]
-        hosting = sorted(accessible & {one["database"] for one in replicas if one["id"] == id})
+        hosting = sorted(
+            accessible & {replica["database"] for replica in replicas if replica["id"] == id}
+        )
         health = "Unavailable" if member["state"] == "unknown" else "Available"
         role = "leader" if member["leader"] else "follower" if member["voter"] else "learner"
         yield ServerRow(str(id), member["bolt"], "Enabled", health, hosting, member["http"], role)
@@ -178,6 +182,6 @@ class SettingRow(Row):
 
 @procedure("show.settings", is_internal=True)
 def settings(context: Context, names: list[str], kinds: list[str]) -> Iterator[SettingRow]:
-    for one in sorted(context.call("samyama.settings"), key=lambda one: one["name"]):
-        if not names or one["name"] in names:
-            yield SettingRow(one["name"], one["value"], startup_value=one["value"])
+    for setting in sorted(context.call("samyama.settings"), key=lambda one: one["name"]):
+        if not names or setting["name"] in names:
+            yield SettingRow(setting["name"], setting["value"], startup_value=setting["value"])

@@ -1,4 +1,4 @@
-"""CREATE, ALTER, RENAME and DROP USER. The procedures get the hashes of passwords, and never the passwords."""
+"""CREATE, ALTER, RENAME and DROP USER. The procedures receive password hashes, never plaintext."""
 
 import re
 from typing import Any
@@ -39,7 +39,7 @@ def _update(context: Context, name: str, changes: dict[str, Any]) -> None:
 
 
 def _ending_sessions(user: dict[str, Any]) -> dict[str, int]:
-    """Returns the change that ends a user's sessions, also on a member that only sees the user active again."""
+    """Returns the update that ends a user's sessions, even on a member that sees the user only after reactivation."""
     return {"sessionEpoch": user.get("sessionEpoch", 0) + 1}
 
 
@@ -51,7 +51,7 @@ def _delete(context: Context, name: str, verb: str) -> None:
 
 
 def _is_hash(text: str) -> bool:
-    """Returns whether the engine will check passwords against this hash. It refuses costly ones."""
+    """Returns whether the engine will check passwords against this hash. It rejects expensive ones."""
     found = re.fullmatch(
         r"\$argon2id\$v=19\$m=(\d{1,9}),t=(\d{1,9}),p=\d+(\$[%-~]*){2}", text, re.ASCII
     )
@@ -59,7 +59,7 @@ def _is_hash(text: str) -> bool:
 
 
 def is_plain_name(name: str) -> bool:
-    """Returns whether clients can log on with a name, and GRANT can name it."""
+    """Returns whether clients can log in with a name, and GRANT can name it."""
     return name not in ("", "*") and not re.search("[^!-~]|[,:]", name)
 
 
@@ -115,7 +115,9 @@ def define_user(
         "suspended": is_suspended,
         "home": home_database and home_database.lower(),
     }
-    _update(context, name, changes | {key: one for key, one in given.items() if one is not None})
+    _update(
+        context, name, changes | {key: value for key, value in given.items() if value is not None}
+    )
     # Neo4j counts a replacement as a deletion and a creation.
     return 1 + is_replaced
 

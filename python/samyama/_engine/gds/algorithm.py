@@ -1,4 +1,4 @@
-"""The base of the algorithms. A subclass has the keys of its configuration as fields."""
+"""The base class of algorithms. A subclass declares its configuration keys as fields."""
 
 from __future__ import annotations
 
@@ -32,15 +32,15 @@ class Outcome(NamedTuple):
 class Algorithm(Keys, kw_only=True):
     """The docstring of a subclass is the description of its procedures."""
 
-    #: What follows ``gds.``.
+    #: The name after ``gds.``.
     NAME: ClassVar[str]
     RESULT: ClassVar[type[Result]] = NodeResult
     #: The keys of the modes ``mutate`` and ``write``, if they are not those of the result.
     MODE_KEYS: ClassVar[Mapping[str, type[Keys]] | None] = None
-    #: The columns of the mode ``stream``, and those that the other modes have beside the times.
+    #: The columns of ``stream`` mode, and those that the other modes return besides timings.
     STREAM: ClassVar[str]
     STATISTICS: ClassVar[str] = ""
-    #: The memory for each node, for each relationship, and for each node on each thread. It includes the result.
+    #: Bytes per node, per relationship, and per node per thread, including the result.
     BYTES: ClassVar[tuple[int, int, int]]
 
     def memory_bytes(self, size: Size) -> int:
@@ -51,11 +51,11 @@ class Algorithm(Keys, kw_only=True):
         )
 
     def run(self, graph: Subgraph) -> Outcome:
-        """Computes the result. Each algorithm has its own."""
+        """Computes the result. Subclasses override this."""
         raise TypeError(f"{type(self).__name__} cannot run on {graph}")
 
     def compute(self, graph: Subgraph, operation: Operation[T]) -> T:
-        """Runs an operation with the memory of this algorithm."""
+        """Runs an operation with this algorithm's memory reservation."""
         size = Size(graph.node_count, graph.relationship_count, graph.engine.threads)
         return graph.engine.compute(operation, self.memory_bytes(size))
 

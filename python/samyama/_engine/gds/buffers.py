@@ -1,4 +1,4 @@
-"""Lends the arrays of a projection to a procedure of a user (``samyama._engine.procedures.graph_arrays``)."""
+"""Exposes a projection's arrays to user procedures (``samyama._engine.procedures.graph_arrays``)."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def lend(context: Context, request: ReadProjection) -> ProjectionBuffers:
     given = asdict(request)
     if not context.send(IsOnLeader()):
         return _joined(context.run(_STREAM, **given))
-    # This checks the privilege to execute it, so that all members give the same answer.
+    # Checks the execute privilege, so that all members behave the same.
     context.columns(_STREAM, **given)
     return _arrays(Caller(context), request)
 

@@ -16,7 +16,7 @@ from samyama._engine.procedures import Context, ProcedureError
 
 __all__ = ["Caller", "Entry", "Job"]
 
-#: Each user can have this many projections of a database.
+#: The limit per user and database.
 PROJECTIONS_MAX = 256
 NAME_CHARACTERS_MAX = 1_000
 
@@ -26,7 +26,7 @@ class Entry:
     name: str
     projection: Projection
     user: str
-    #: The privileges to read that the user had when the projection was made.
+    #: The user's read privileges when the projection was created.
     scope: ReadScope
 
 
@@ -42,13 +42,13 @@ class Job:
 
 @dataclass
 class _Catalog:
-    #: By the id of the user and the name of the projection.
+    #: Keyed by user id and projection name.
     entries: dict[tuple[str, str], Entry] = field(default_factory=dict)
     jobs: dict[object, Job] = field(default_factory=dict)
 
 
 class Caller:
-    """The catalog as the user of one call may use it."""
+    """The calling user's view of the catalog."""
 
     def __init__(self, context: Context) -> None:
         self.engine = Engine(context)
@@ -60,7 +60,7 @@ class Caller:
         return self._catalog.entries.get((self._user_id, name))
 
     def get(self, name: str) -> Projection:
-        """Returns a projection of the user, unless it may have what the user may not see any more."""
+        """Returns one of the user's projections, unless it may contain data that they can no longer read."""
         entry = self.find(name)
         if entry is None:
             raise self.missing(name)
@@ -74,7 +74,7 @@ class Caller:
         return self._scope.covers(entry.scope)
 
     def missing(self, name: str) -> ProcedureError:
-        # Clients look for the first sentence, which is that of GDS.
+        # Clients match on the first sentence, which is the same as in GDS.
         return ProcedureError(
             f"Graph with name `{name[:100]}` does not exist on database `{self.database}`. A projection belongs to one"
             " user, and is lost when the database gets another leader or restarts. Project it again"
@@ -96,9 +96,9 @@ class Caller:
             )
 
     def add(self, name: str, projection: Projection) -> None:
-        """Keeps a projection, also if the statement fails or runs again afterwards.
+        """Stores a projection. It survives even if the statement later fails or is retried.
 
-        The ids of the nodes that such a run has created go to other nodes, so the projection must not have them.
+        The ids of nodes created by a failed attempt are reused, so the projection must not contain them.
         """
         self.check_new(name)
         if projection.are_stored and self.engine.context.send(HasNewNodes(projection.ids)):
@@ -132,7 +132,7 @@ class Caller:
 
     @contextmanager
     def job(self, task: str, keys: JobKeys) -> Iterator[None]:
-        """Applies the limits on threads, and shows the call in ``gds.listProgress``."""
+        """Applies the thread limits, and shows the call in ``gds.listProgress``."""
         limits = (keys.concurrency, keys.read_concurrency, self.engine.threads)
         self.engine.threads = min(limit for limit in limits if limit)
         keys.job_id, own = keys.job_id or str(uuid.uuid4()), object()

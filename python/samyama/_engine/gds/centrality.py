@@ -123,7 +123,7 @@ class Betweenness(Weighted, kw_only=True):
     sampling_seed: int | None = None
 
     def run(self, graph: Subgraph) -> Outcome:
-        if len({one.is_undirected for one in graph.types.values()}) > 1:
+        if len({rels.is_undirected for rels in graph.types.values()}) > 1:
             raise ProcedureError("the relationship types must all be UNDIRECTED, or none")
         seed = seed_or_random(self.sampling_seed)
         operation = ops.Betweenness(
@@ -168,7 +168,7 @@ class Hits(Algorithm, kw_only=True):
     hits_iterations: Positive = 20
     auth_property: Name = "auth"
     hub_property: Name = "hub"
-    #: GDS's ways to divide the work among threads. The result is the same with each.
+    #: GDS's work partitioning strategy. It does not affect the result.
     partitioning: str = "AUTO"
 
     def run(self, graph: Subgraph) -> Outcome:

@@ -1,4 +1,4 @@
-"""Algorithms that find groups of nodes."""
+"""Community detection algorithms."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def _grouped(
 
 
 class _Seeded(Weighted, kw_only=True):
-    #: The property with the community in which each node begins.
+    #: The property that holds each node's initial community.
     seed_property: Name | None = None
     consecutive_ids: bool = False
 
@@ -72,7 +72,7 @@ class Wcc(_Seeded, kw_only=True):
 
     NAME, STREAM, STATISTICS, BYTES = "wcc", _COMPONENT, _COMPONENTS, (72, 0, 0)
 
-    #: Only a greater weight connects. 0 stands for no threshold, as in GDS.
+    #: Only weights above this connect nodes. 0 means no threshold, as in GDS.
     threshold: float = 0.0
     min_component_size: Positive | None = None
 

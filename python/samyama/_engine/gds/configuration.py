@@ -1,4 +1,4 @@
-"""Reads the configuration map of a procedure. As in GDS, the case of a key does not matter."""
+"""Reads the configuration map of a procedure. As in GDS, keys are case-insensitive."""
 
 from __future__ import annotations
 
@@ -43,14 +43,15 @@ class Keys(msgspec.Struct, rename="camel", kw_only=True):
 class JobKeys(Keys, kw_only=True):
     """The keys that every procedure has."""
 
-    #: Each of these is a limit on the threads. Without one, all free cores are used.
+    #: Each of these limits the thread count. By default, all free cores are used.
     concurrency: Positive | None = None
     read_concurrency: Positive | None = None
     write_concurrency: Positive | None = None
     #: The name in ``gds.listProgress``.
     job_id: Name | None = None
     log_progress: bool = True
-    #: Nobody can skip the check of memory, or use the projections of others. Clients send these keys with such values.
+    #: Skipping the memory check and using others' projections are unsupported. Clients send these keys with their
+    #: defaults.
     sudo: bool = False
     username: Literal[""] = ""
     write_to_result_store: bool = False
@@ -64,7 +65,7 @@ K = TypeVar("K", bound=Keys)
 
 
 def read_all(given: Map | None, *kinds: type[Keys]) -> list[Any]:
-    """Returns an object of each class. Null stands for the default, and a key that no class has is refused."""
+    """Returns an instance of each class. Null selects the default, and unknown keys are rejected."""
     known = {
         field.encode_name.lower(): (kind, field.encode_name)
         for kind in kinds

@@ -32,7 +32,7 @@ def _node_values(
         names = [
             label
             for label in projection.labels
-            if all(label in one.labels for one in properties.values())
+            if all(label in prop.labels for prop in properties.values())
         ]
     if not names and projection.labels:
         raise ProcedureError(
@@ -51,7 +51,7 @@ def _stream_nodes(
     engine, projection, label_lists = caller.engine, caller.get(name), None
     if read(given, _StreamKeys).list_node_labels:
         memory_bytes = 96 * projection.ids.count + 8 * sum(
-            one.memory_bytes for one in projection.labels.values()
+            positions.memory_bytes for positions in projection.labels.values()
         )
         named = tuple(projection.labels.items())
         label_lists = engine.compute(
@@ -95,10 +95,10 @@ def get_node_property(caller: Caller, name: str, node: object, key: str, label: 
     engine, projection = caller.engine, caller.get(name)
     found = chosen([key], projection.node_properties, "node properties").get(key)
     (position,) = Subgraph(engine, projection, "*", ()).find([node], "nodeId")
-    for own, positions in chosen([label or "*"], projection.labels, "`nodeLabel`").items():
+    for label_name, positions in chosen([label or "*"], projection.labels, "`nodeLabel`").items():
         if (
             found
-            and own in found.labels
+            and label_name in found.labels
             and engine.compute(ops.FindPositions(ids=positions, wanted=(position,)), 0) != (None,)
         ):
             engine.emit(found.values, first=position, end=position + 1)
@@ -120,8 +120,8 @@ def write_node_properties(
         caller.get(name),
         dict[str, str](),
     )
-    for one in properties if isinstance(properties, list) else [properties]:
-        for key, new in one.items() if isinstance(one, Mapping) else [(one, one)]:
+    for item in properties if isinstance(properties, list) else [properties]:
+        for key, new in item.items() if isinstance(item, Mapping) else [(item, item)]:
             if _name(key) in renamed or _name(new) in renamed.values():
                 raise ProcedureError(
                     f"`{key}` is written twice, or two properties get the key `{new}`"
@@ -169,7 +169,7 @@ def drop_node_properties(
     for key in dropped:
         projection.node_properties.pop(key, None)
     projection.modified_at = datetime.now(UTC)
-    count = sum(one.values.count for one in dropped.values())
+    count = sum(prop.values.count for prop in dropped.values())
     yield {"graphName": name, "nodeProperties": sorted(dropped), "propertiesRemoved": count}
 
 
@@ -190,18 +190,20 @@ def _stream_relationships(
     read(given, JobKeys)
     projection, names = caller.get(name), names_in(types or "*", "`relationshipTypes`")
     selected = chosen(names, projection.relationships, "`relationshipTypes`")
-    fitting = {
-        type_name: one for type_name, one in selected.items() if one.properties.keys() >= set(keys)
+    matching = {
+        type_name: rels
+        for type_name, rels in selected.items()
+        if rels.properties.keys() >= set(keys)
     }
-    if keys and (not fitting or ("*" not in names and len(fitting) < len(selected))):
+    if keys and (not matching or ("*" not in names and len(matching) < len(selected))):
         raise ProcedureError(
             f"Expecting the relationship projections to contain property key(s) {keys[:10]}."
         )
-    for type_name, one in fitting.items():
-        ends = _ids(caller.engine, projection, one)
-        for tail in [(*([key] if has_key else []), one.properties[key].values) for key in keys] or [
-            ()
-        ]:
+    for type_name, rels in matching.items():
+        ends = _ids(caller.engine, projection, rels)
+        for tail in [
+            (*([key] if has_key else []), rels.properties[key].values) for key in keys
+        ] or [()]:
             caller.engine.emit(*ends, type_name, *tail)
 
 
@@ -248,7 +250,8 @@ def _write_type(
     require_stored(projection)
     relationships = _type_named(projection, type_name)
     properties = {
-        key: one.values for key, one in chosen(keys, relationships.properties, "properties").items()
+        key: prop.values
+        for key, prop in chosen(keys, relationships.properties, "properties").items()
     }
     with caller.job("WriteRelationships", job):
         sources, targets = _ids(caller.engine, projection, relationships)
@@ -323,7 +326,7 @@ class _UndirectedKeys(Keys, kw_only=True):
         given = self.aggregation
         by_key = given if isinstance(given, dict) else dict.fromkeys(source.properties, given)
         chosen(by_key, source.properties, "properties")
-        found = [by_key.get(key) or one.aggregation for key, one in source.properties.items()]
+        found = [by_key.get(key) or prop.aggregation for key, prop in source.properties.items()]
         words = [
             choice(word, AGGREGATIONS, "aggregation") for word in found or [str(given or "NONE")]
         ]
@@ -355,7 +358,7 @@ def to_undirected(caller: Caller, name: str, given: Map) -> Iterator[Map]:
             Subgraph(caller.engine, projection, "*", ()),
             keys.mutate_relationship_type,
             _positions(caller.engine, source),
-            {key: one.values for key, one in source.properties.items()},
+            {key: prop.values for key, prop in source.properties.items()},
             keys.aggregations(source),
             is_undirected=True,
         )

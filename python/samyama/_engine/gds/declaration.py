@@ -13,8 +13,7 @@ from samyama._engine.procedures import Context, Map, ProcedureError
 
 __all__ = ["ESTIMATE", "GdsProcedure", "Stopwatch", "declare", "estimate_row", "gds", "size_text"]
 
-#: It takes a :class:`Caller` and the arguments. It returns rows by the names of their columns, or lets the engine
-#: emit them.
+#: Takes a :class:`Caller` and the arguments. Returns rows keyed by column name, or has the engine emit them.
 Body = Callable[..., Iterable[Map] | None]
 
 ESTIMATE = (
@@ -64,7 +63,7 @@ def declare(
 def gds(
     signature: str, *, writes: bool = False, engine_arguments: tuple[str, ...] = ()
 ) -> Callable[[Body], GdsProcedure]:
-    """Does the same as a decorator. The docstring is the description."""
+    """The decorator form of :func:`declare`. The docstring becomes the description."""
 
     def decorate(body: Body) -> GdsProcedure:
         description = " ".join(inspect.cleandoc(body.__doc__ or "").split())
@@ -86,7 +85,7 @@ class Stopwatch:
 
 
 def size_text(size_bytes: int) -> str:
-    """Writes a size as GDS does.
+    """Formats a size as GDS does.
 
     >>> size_text(624), size_text(4_840_240)
     ('624 Bytes', '4726 KiB')

@@ -1,4 +1,4 @@
-"""Algorithms that give each node a vector."""
+"""Node embedding algorithms."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class FastRp(Weighted, kw_only=True):
     iteration_weights: list[_Factor] = msgspec.field(default_factory=lambda: [0.0, 1.0, 1.0])
     node_self_influence: _Factor = 0.0
     normalization_strength: Annotated[float, msgspec.Meta(ge=-3.0, le=3.0)] = 0.0
-    #: The part of the coordinates that begins with ``feature_properties``, and not at random.
+    #: The fraction of dimensions initialized from ``feature_properties`` rather than randomly.
     property_ratio: Fraction = 0.0
     feature_properties: list[Name] = msgspec.field(default_factory=list)
     random_seed: int | None = None

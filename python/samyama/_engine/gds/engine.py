@@ -45,7 +45,7 @@ class Engine:
         )
 
     def gather(self, values: Array, positions: Array | None) -> Array:
-        """Returns the values at some positions. None stands for all."""
+        """Returns the values at some positions. None means all."""
         if positions is None:
             return values
         memory_bytes = values.memory_bytes * positions.count // max(values.count, 1)
@@ -56,18 +56,18 @@ class Engine:
         return self.context.send(IsYielded(column))
 
     def emit(self, *columns: object, first: int = 0, end: int | None = None) -> None:
-        """Makes the procedure return a row for each index of the arrays. Any other column has one value."""
+        """Emits one row per array index. Columns that are not arrays are constant."""
         self.context.send(EmitTable(columns, first, end))
 
     def emit_paths(self, forest: Forest, *, is_traversal: bool, are_stored: bool) -> None:
         self.context.send(EmitPaths(forest, is_traversal, are_stored))
 
     def commit(self, query: str, ids: tuple[Array, ...], *values: Array) -> int:
-        """Runs a query for batches of rows, each as a transaction of its own, and returns the sum of its results.
+        """Runs a query for batches of rows, each in its own transaction, and returns the sum of its results.
 
-        The query gets ``$rows``, each with node ids and then values, and returns one count. A row is left out unless
+        The query gets ``$rows``, each with node ids and then values, and returns one count. A row is skipped unless
         the calling statement sees all its nodes. A projection can have the id of a node that was never committed, and
-        a later leader gives that id to another node. The id of a committed node is never given again.
+        a later leader gives that id to another node. The id of a committed node is never reused.
         """
         first = written = 0
         while first < ids[0].count:

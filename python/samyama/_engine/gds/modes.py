@@ -1,4 +1,4 @@
-"""Makes the procedures of an algorithm: ``stream``, ``stats``, ``mutate``, ``write``, and their estimates."""
+"""Generates the procedures of an algorithm: ``stream``, ``stats``, ``mutate``, ``write``, and their estimates."""
 
 from __future__ import annotations
 

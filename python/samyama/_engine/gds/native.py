@@ -41,7 +41,7 @@ def choice(given: str, choices: tuple[str, ...], what: str) -> str:
 
 
 class NativeKeys(Keys, kw_only=True):
-    #: Further properties for all labels, and for all types.
+    #: Additional properties for all labels, and for all types.
     node_properties: Any = None
     relationship_properties: Any = None
     #: Whether a relationship to a node that is not projected is an error.
@@ -110,10 +110,10 @@ def _entries(given: object, kind: type[Keys], what: str) -> dict[str, Any]:
 
 def _properties(own: object, common: object, kind: type[Keys]) -> dict[str, Any]:
     both = [
-        one
+        item
         for part in (own, common)
         if part is not None
-        for one in (part if isinstance(part, list) else [part])
+        for item in (part if isinstance(part, list) else [part])
     ]
     return _entries(both, kind, "`properties`")
 
@@ -128,7 +128,7 @@ def _aggregations(name: str, keys: _TypeKeys) -> tuple[str, ...] | None:
         if mapping.property == "*" and mapping.aggregation != "COUNT":
             raise ProcedureError("the property `*` can only have the aggregation COUNT")
     found = tuple(mapping.aggregation for mapping in keys.properties.values())
-    keeps = {one in ("DEFAULT", "NONE") for one in found or [keys.aggregation]}
+    keeps = {aggregation in ("DEFAULT", "NONE") for aggregation in found or [keys.aggregation]}
     if len(keeps) > 1:
         raise ProcedureError(f"either all properties of `{name}` need an aggregation, or none")
     if not found and keys.aggregation in ("SUM", "MIN", "MAX", "COUNT"):
@@ -139,7 +139,7 @@ def _aggregations(name: str, keys: _TypeKeys) -> tuple[str, ...] | None:
 
 
 class NativeProjection:
-    """What is to be projected. The constructor checks it, and counts the nodes and relationships."""
+    """A projection specification. The constructor validates it and counts the nodes and relationships."""
 
     def __init__(
         self, engine: Engine, nodes: object, relationships: object, keys: NativeKeys
@@ -158,26 +158,28 @@ class NativeProjection:
             label.properties = self._counted(
                 _properties(label.properties, keys.node_properties, _NodePropertyKeys)
             )
-        for one in self._types.values():
-            one.orientation = choice(one.orientation, ORIENTATIONS, "orientation")
-            one.properties = self._counted(
-                _properties(one.properties, keys.relationship_properties, _RelationshipPropertyKeys)
+        for spec in self._types.values():
+            spec.orientation = choice(spec.orientation, ORIENTATIONS, "orientation")
+            spec.properties = self._counted(
+                _properties(
+                    spec.properties, keys.relationship_properties, _RelationshipPropertyKeys
+                )
             )
-        self._aggregations = {name: _aggregations(name, one) for name, one in self._types.items()}
+        self._aggregations = {name: _aggregations(name, spec) for name, spec in self._types.items()}
         self._check_names()
-        self._label_counts = [self._count("(n{})", one.label) for one in self._labels.values()]
+        self._label_counts = [self._count("(n{})", spec.label) for spec in self._labels.values()]
         self._type_counts = {
-            name: self._count("()-[r{}]->()", one.type)
-            * (2 if one.orientation == "UNDIRECTED" else 1)
-            for name, one in self._types.items()
+            name: self._count("()-[r{}]->()", spec.type)
+            * (2 if spec.orientation == "UNDIRECTED" else 1)
+            for name, spec in self._types.items()
         }
         #: Upper bounds.
         self.node_count = min(sum(self._label_counts), self._count("(n{})", "*"))
         self.relationship_count = sum(self._type_counts.values())
 
     def _counted(self, properties: dict[str, Any]) -> dict[str, Any]:
-        """Common properties are repeated for each label and type, in memory that nobody is charged for."""
-        defaults = (one.default_value for one in properties.values())
+        """Common properties are repeated for each label and type, in unaccounted memory."""
+        defaults = (mapping.default_value for mapping in properties.values())
         self._values += sum(
             1 + (len(default) // 8 if isinstance(default, list) else 0) for default in defaults
         )
@@ -205,20 +207,20 @@ class NativeProjection:
         """A misspelled name would silently make an empty projection."""
         entries: list[_LabelKeys | _TypeKeys] = [*self._labels.values(), *self._types.values()]
         for procedure, what, wanted in (
-            ("db.labels", "labels", {one.label for one in self._labels.values()}),
+            ("db.labels", "labels", {spec.label for spec in self._labels.values()}),
             (
                 "db.relationshipTypes",
                 "relationship types",
-                {one.type for one in self._types.values()},
+                {spec.type for spec in self._types.values()},
             ),
             (
                 "db.propertyKeys",
                 "properties",
                 {
-                    own.property
-                    for one in entries
-                    for own in one.properties.values()
-                    if own.default_value is None
+                    mapping.property
+                    for spec in entries
+                    for mapping in spec.properties.values()
+                    if mapping.default_value is None
                 },
             ),
         ):
@@ -238,8 +240,8 @@ class NativeProjection:
 
     @property
     def memory_bytes(self) -> int:
-        """It does not include the items of lists."""
-        properties = len({name for one in self._labels.values() for name in one.properties})
+        """Excludes list elements."""
+        properties = len({name for spec in self._labels.values() for name in spec.properties})
         return (
             self._nodes_bytes()
             + 48 * properties * self.node_count
@@ -248,16 +250,16 @@ class NativeProjection:
 
     def described(self) -> dict[str, Any]:
         return {
-            "nodeProjection": {name: as_map(one) for name, one in self._labels.items()},
-            "relationshipProjection": {name: as_map(one) for name, one in self._types.items()},
+            "nodeProjection": {name: as_map(spec) for name, spec in self._labels.items()},
+            "relationshipProjection": {name: as_map(spec) for name, spec in self._types.items()},
             "validateRelationships": self._keys.validate_relationships,
         }
 
     def load(self) -> Projection:
-        names = tuple(one.label for one in self._labels.values())
+        names = tuple(spec.label for spec in self._labels.values())
         ids, positions = self._engine.compute(ops.ReadNodes(labels=names), self._nodes_bytes())
         labels = dict(zip(self._labels, positions, strict=True))
-        keys = dict.fromkeys(name for one in self._labels.values() for name in one.properties)
+        keys = dict.fromkeys(name for spec in self._labels.values() for name in spec.properties)
         return Projection(
             ids,
             labels,
@@ -268,12 +270,13 @@ class NativeProjection:
 
     def _load_property(self, name: str, ids: Array, labels: Mapping[str, Array]) -> NodeProperty:
         owners = {
-            label: one.properties[name]
-            for label, one in self._labels.items()
-            if name in one.properties
+            label: spec.properties[name]
+            for label, spec in self._labels.items()
+            if name in spec.properties
         }
         sources = tuple(
-            (labels[label], one.property, one.default_value) for label, one in owners.items()
+            (labels[label], mapping.property, mapping.default_value)
+            for label, mapping in owners.items()
         )
         values = self._engine.compute(
             ops.ReadNodeProperty(ids=ids, name=name, sources=sources), 48 * ids.count
@@ -306,10 +309,10 @@ class NativeProjection:
         properties = {
             key: RelationshipProperty(
                 values,
-                one.default_value,
-                one.aggregation.replace("DEFAULT", "NONE"),
+                spec.default_value,
+                spec.aggregation.replace("DEFAULT", "NONE"),
                 is_persistent=True,
             )
-            for (key, one), values in zip(keys.properties.items(), arrays, strict=True)
+            for (key, spec), values in zip(keys.properties.items(), arrays, strict=True)
         }
         return Relationships(adjacency, keys.orientation == "UNDIRECTED", properties)

@@ -58,7 +58,7 @@ class DeltaStepping(SingleSource, kw_only=True):
 
     NAME = "allShortestPaths.delta"
 
-    #: It tunes the speed of GDS. The result is the same with each value.
+    #: A performance setting in GDS. It does not affect the result.
     delta: Annotated[float, msgspec.Meta(gt=0.0)] = 2.0
 
 
@@ -123,7 +123,7 @@ class Bfs(Algorithm, kw_only=True):
 
     source_node: NodeId
     target_nodes: NodeId | list[NodeId] = msgspec.field(default_factory=list)
-    #: -1 stands for no limit.
+    #: -1 means no limit.
     max_depth: Annotated[int, msgspec.Meta(ge=-1)] = -1
 
     def run(self, graph: Subgraph) -> Outcome:

@@ -1,4 +1,4 @@
-"""Collects all procedures ``gds.*``, and has those that describe the library and its jobs."""
+"""Collects all ``gds.*`` procedures, and defines those that describe the library and its jobs."""
 
 from __future__ import annotations
 
@@ -41,9 +41,9 @@ _BAR_CHARACTERS = 10
 @cache
 def procedures() -> list[GdsProcedure]:
     modules = (vars(project), vars(contents), vars(buffers), globals())
-    declared = [one for module in modules for one in module.values()]
-    generated = (one for kind in ALGORITHMS for one in procedures_of(kind))
-    return [*(one for one in declared if isinstance(one, GdsProcedure)), *generated]
+    declared = [value for module in modules for value in module.values()]
+    generated = (proc for kind in ALGORITHMS for proc in procedures_of(kind))
+    return [*(value for value in declared if isinstance(value, GdsProcedure)), *generated]
 
 
 class _AllPairsKeys(Keys, kw_only=True):
@@ -79,12 +79,12 @@ def all_pairs(caller: Caller, name: object, given: Map) -> None:
 )
 def list_all(_: Caller, part: str | None) -> list[Map]:
     """The procedures and functions `gds.*` whose names contain a text."""
-    declarations = (one.declaration for one in procedures())
-    found = [(one.name, one.description, one.signature, "procedure") for one in declarations]
+    declarations = (proc.declaration for proc in procedures())
+    found = [(proc.name, proc.description, proc.signature, "procedure") for proc in declarations]
     found += [
-        (one.name, one.about, one.signature, "function")
-        for one in FUNCTIONS
-        if one.name.startswith("gds.")
+        (function.name, function.about, function.signature, "function")
+        for function in FUNCTIONS
+        if function.name.startswith("gds.")
     ]
     columns = ("name", "description", "signature", "type")
     return [dict(zip(columns, row, strict=True)) for row in sorted(found) if (part or "") in row[0]]

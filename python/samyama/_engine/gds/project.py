@@ -1,4 +1,4 @@
-"""The procedures that make, list and drop projections."""
+"""The procedures that create, list and drop projections."""
 
 from __future__ import annotations
 
@@ -166,7 +166,7 @@ def _is_schema_yielded(caller: Caller) -> bool:
 
 
 def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, Any]:
-    """Whoever may not read a projection only learns its name and its memory."""
+    """A user who may not read a projection sees only its name and memory usage."""
     projection, is_readable = entry.projection, caller.may_read(entry)
     count, relationship_count = projection.ids.count, projection.relationship_count
     if has_schema:
@@ -174,16 +174,16 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
         caller.engine.context.allocate(_SCHEMA_ENTRY_BYTES * entries)
     nodes = {
         label: {
-            key: _type_text(one.values.type_name, one.default, is_persistent=one.is_persistent)
-            for key, one in projection.node_properties.copy().items()
-            if label in one.labels
+            key: _type_text(prop.values.type_name, prop.default, is_persistent=prop.is_persistent)
+            for key, prop in projection.node_properties.copy().items()
+            if label in prop.labels
         }
         for label in projection.labels
         if has_schema
     }
     types: dict[str, Map] = {
         name: {
-            "direction": "UNDIRECTED" if one.is_undirected else "DIRECTED",
+            "direction": "UNDIRECTED" if rels.is_undirected else "DIRECTED",
             "properties": {
                 key: _type_text(
                     "Float",
@@ -191,10 +191,10 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
                     f"Aggregation.{own.aggregation}",
                     is_persistent=own.is_persistent,
                 )
-                for key, own in one.properties.items()
+                for key, own in rels.properties.items()
             },
         }
-        for name, one in projection.relationships.copy().items()
+        for name, rels in projection.relationships.copy().items()
         if has_schema
     }
     schema = {"graphProperties": {}, "nodes": nodes, "relationships": types}
@@ -203,7 +203,7 @@ def _described(caller: Caller, entry: Entry, *, has_schema: bool) -> dict[str, A
         "relationshipCount": relationship_count,
         "density": relationship_count / (count * (count - 1)) if count > 1 else 0.0,
         "schema": schema
-        | {"relationships": {name: one["properties"] for name, one in types.items()}},
+        | {"relationships": {name: rels["properties"] for name, rels in types.items()}},
         "schemaWithOrientation": schema,
     }
     return {

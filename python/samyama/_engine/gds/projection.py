@@ -1,4 +1,4 @@
-"""A copy of a part of a graph in compact arrays, and the part of it on which one algorithm runs."""
+"""Projections, which copy part of a graph into compact arrays, and the subgraphs on which algorithms run."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class RelationshipProperty:
 
 @dataclass(frozen=True)
 class Relationships:
-    """Those of one type. An undirected relationship is there in both directions."""
+    """The relationships of one type. An undirected relationship is stored in both directions."""
 
     adjacency: Array
     is_undirected: bool
@@ -59,7 +59,7 @@ class Relationships:
 
 @dataclass
 class Projection:
-    """Calls that run at the same time share it. So they only change its dictionaries by single operations."""
+    """Shared by concurrent calls, so its dictionaries are modified only by atomic operations."""
 
     #: The ids of the nodes in ascending order. The index of a node is its position.
     ids: Array
@@ -68,7 +68,7 @@ class Projection:
     node_properties: dict[str, NodeProperty]
     relationships: dict[str, Relationships]
     configuration: Mapping[str, Any]
-    #: Whether the ids are those of nodes in the database, and not any numbers.
+    #: Whether the ids are those of nodes in the database, rather than arbitrary integers.
     are_stored: bool = True
     created_at: datetime = field(default_factory=lambda: datetime.now(UTC))
     modified_at: datetime = field(default_factory=lambda: datetime.now(UTC))
@@ -81,14 +81,14 @@ class Projection:
 
     @property
     def relationship_count(self) -> int:
-        return sum(one.adjacency.count for one in list(self.relationships.values()))
+        return sum(rels.adjacency.count for rels in list(self.relationships.values()))
 
     @property
     def memory_bytes(self) -> int:
         arrays = [self.ids, *self.labels.values()]
-        arrays += [one.values for one in list(self.node_properties.values())]
-        for one in list(self.relationships.values()):
-            arrays += [one.adjacency, *(own.values for own in one.properties.values())]
+        arrays += [prop.values for prop in list(self.node_properties.values())]
+        for rels in list(self.relationships.values()):
+            arrays += [rels.adjacency, *(prop.values for prop in rels.properties.values())]
         return sum(array.memory_bytes for array in arrays)
 
     def add(self, table: dict[str, T], name: str, entry: T) -> None:
@@ -129,7 +129,7 @@ def chosen(names: Iterable[str], table: Mapping[str, T], what: str) -> dict[str,
 class Subgraph:
     """The nodes with some labels of a projection, and the relationships of some types between them.
 
-    Its nodes have positions of their own, from 0.
+    Its nodes are renumbered from 0.
     """
 
     def __init__(
@@ -148,22 +148,22 @@ class Subgraph:
 
     @property
     def relationship_count(self) -> int:
-        """It includes those to other nodes of the projection."""
-        return sum(one.adjacency.count for one in self.types.values())
+        """Includes relationships to projected nodes outside the subgraph."""
+        return sum(rels.adjacency.count for rels in self.types.values())
 
     def topology(self, weight_key: str | None = None) -> tuple[Array, Array | None]:
         """Returns the operand ``graph``. It is a copy unless it has all nodes and one type."""
         if lacking := [
             name
-            for name, one in self.types.items()
-            if weight_key and weight_key not in one.properties
+            for name, rels in self.types.items()
+            if weight_key and weight_key not in rels.properties
         ]:
             raise ProcedureError(
                 f"Relationship weight property `{weight_key}` not found in relationship types {lacking[:10]}"
             )
         graphs = tuple(
-            (one.adjacency, one.properties[weight_key].values if weight_key else None)
-            for one in self.types.values()
+            (rels.adjacency, rels.properties[weight_key].values if weight_key else None)
+            for rels in self.types.values()
         )
         if len(graphs) == 1 and self.positions is None:
             return graphs[0]
@@ -175,7 +175,7 @@ class Subgraph:
         return adjacency, weights
 
     def require_undirected(self) -> None:
-        if directed := [name for name, one in self.types.items() if not one.is_undirected]:
+        if directed := [name for name, rels in self.types.items() if not rels.is_undirected]:
             raise ProcedureError(
                 f"This algorithm requires relationship projections to be UNDIRECTED, and {directed[:10]} are not."
                 " Project them with `orientation: 'UNDIRECTED'`, or use gds.graph.relationships.toUndirected"
@@ -200,7 +200,7 @@ class Subgraph:
         wanted = tuple(ids)
         positions = self.engine.compute(ops.FindPositions(ids=self.ids, wanted=wanted), 0)
         if missing := [
-            one for one, position in zip(wanted, positions, strict=True) if position is None
+            node_id for node_id, position in zip(wanted, positions, strict=True) if position is None
         ]:
             raise ProcedureError(
                 f"{what} nodes do not exist in the in-memory graph: {missing[:10]}"

@@ -1,4 +1,4 @@
-"""What an algorithm has computed, and how that is streamed, added to its projection, or written to the database."""
+"""Algorithm results, and how they are streamed, added to the projection, or written to the database."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ __all__ = [
 
 
 def write_node_property(engine: Engine, ids: Array, key: str, values: Array) -> int:
-    """Sets a property, and returns on how many nodes. It skips null, NaN, and nodes that were deleted."""
+    """Sets a property, and returns the number of nodes written. It skips null, NaN, and nodes that were deleted."""
     query = f"""
         UNWIND $rows AS row WITH row WHERE row[1] = row[1]
         MATCH (n) WHERE id(n) = row[0] SET n.{quoted_name(key)} = row[1] RETURN count(*)"""
@@ -101,9 +101,9 @@ class NodeResult:
     graph: Subgraph
     #: The values that are stored, by the prefix of their property. Most algorithms have only the empty one.
     properties: Mapping[str, Array]
-    #: Returns the columns of the mode ``stream`` behind the id.
+    #: Returns the ``stream`` columns that follow the id.
     streamed: Callable[[], Sequence[Array | None]] | None = None
-    #: The positions of the nodes that are streamed and written. None stands for all.
+    #: The positions of the nodes that are streamed and written. None means all.
     kept: Array | None = None
 
     def stream(self) -> None:
@@ -112,7 +112,7 @@ class NodeResult:
             *(self.streamed() if self.streamed else self.properties.values()),
         )
         self.graph.engine.emit(
-            *(one and self.graph.engine.gather(one, self.kept) for one in columns)
+            *(column and self.graph.engine.gather(column, self.kept) for column in columns)
         )
 
     def mutate(self, keys: Any) -> int:

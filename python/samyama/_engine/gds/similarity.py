@@ -60,10 +60,10 @@ class NodeSimilarity(Weighted, kw_only=True):
     upper_degree_cutoff: Positive = 2**31 - 1
     top_k: Positive = 10
     top_n: Count = 0
-    #: The least similar pairs cannot be asked for. Clients send these keys with their defaults.
+    #: Requesting the least similar pairs is unsupported. Clients send these keys with their defaults.
     bottom_k: Literal[10] = 10
     bottom_n: Literal[0] = 0
-    #: It lets GDS skip the pairs in different components. Here those are only looked at with the cutoff 0.
+    #: Lets GDS skip pairs in different components. Here they are compared only if the cutoff is 0.
     use_components: bool = False
 
     def memory_bytes(self, size: Size) -> int:
@@ -114,12 +114,12 @@ class Knn(Algorithm, kw_only=True):
 
     def _properties(self, graph: Subgraph) -> tuple[tuple[str, Array, str], ...]:
         found: dict[str, Any] = {}
-        for one in (
+        for item in (
             self.node_properties
             if isinstance(self.node_properties, list)
             else [self.node_properties]
         ):
-            for key, metric in ({one: "DEFAULT"} if isinstance(one, str) else one).items():
+            for key, metric in ({item: "DEFAULT"} if isinstance(item, str) else item).items():
                 values = graph.node_property(key)
                 metrics = _METRICS[values.type_name]
                 found[key] = (

@@ -1,7 +1,7 @@
 """Sends Python values over a socket between a node and its worker.
 
-A message is the number of its parts, their sizes, a pickle, and the large buffers to which that refers. Both ends are
-the same program, and nothing is stored, so the format has no version.
+A message consists of a part count, the part sizes, a pickle, and its out-of-band buffers. Both ends run the same
+program and nothing is persisted, so the format is unversioned.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from typing import Any
 
 __all__ = ["POLL_INTERVAL_S", "RETURNED", "Channel"]
 
-#: The last bytes from a worker on the socket of a call. A socket that ends without them is that of a dying process.
+#: A worker's final bytes on a call's socket. EOF without them means that the process is dying.
 RETURNED = b"the code has returned"
 #: How long a read or write waits before it calls ``check`` again.
 POLL_INTERVAL_S = 0.02
 _SIZE = struct.Struct("<Q")
-#: The modules of the classes that a message may have. Any other would be imported into the node.
+#: The modules whose classes a message may contain. Unpickling any other would import it into the node.
 _MODULES = ("datetime", "uuid", "samyama.types", "samyama._engine.procedures.requests", "zoneinfo")
 
 
@@ -36,8 +36,8 @@ class _Unpickler(pickle.Unpickler):
 class Channel:
     """One end of a socket.
 
-    ``check`` is called while the channel waits, and ends the wait by raising an exception. Without it, a wait has no
-    end. Both methods raise ConnectionError if the other end is closed.
+    ``check`` is called while the channel waits, and ends the wait by raising an exception. Without it, the channel
+    blocks indefinitely. Both methods raise ConnectionError if the other end is closed.
     """
 
     def __init__(self, end: socket.socket, check: Callable[[], None] | None = None) -> None:

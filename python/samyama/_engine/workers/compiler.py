@@ -31,13 +31,13 @@ from samyama._engine.workers.process import (
 __all__ = ["CompilerPool"]
 
 IDLE_TIMEOUT_S = 60.0
-#: A worker that keeps more than this after a compilation is replaced, because nobody is charged for it.
+#: A worker that retains more than this after a compilation is replaced, because that memory is not accounted for.
 RETAINED_BYTES_MAX = 8 << 20
 #: The limit also covers the copies that both processes make to transfer a plan.
 PLAN_COPIES = 6
 #: The same as for the planner's threads.
 STACK_BYTES = 64 << 20
-#: The engine cuts a message before this length anyway.
+#: The engine truncates a message before this length anyway.
 MESSAGE_CHARACTERS_MAX = 32 << 10
 #: The exit code of a worker that has reached its memory limit. It may be unable to send a message then.
 OUT_OF_MEMORY = 12
@@ -158,7 +158,7 @@ def _serve(channel: Channel) -> None:
 
 
 if __name__ == "__main__":
-    # Collections during a compilation would visit its large syntax tree again and again.
+    # Collections during a compilation would visit its large syntax tree repeatedly.
     gc.disable()
     gc.freeze()
     threading.stack_size(STACK_BYTES)

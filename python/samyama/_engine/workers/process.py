@@ -18,7 +18,7 @@ __all__ = ["WorkerProcess", "connect_to_node", "data_bytes", "limit_memory", "wo
 
 def worker_environment() -> dict[str, str]:
     """Returns the variables for all workers of a pool, so that a host program's later changes do not reach them."""
-    # The variables of the node may have passwords.
+    # The node's variables may contain passwords.
     variables = {key: value for key, value in os.environ.items() if not key.startswith("SAMYAMA_")}
     if path := variables.get("PYTHONPATH"):
         variables["PYTHONPATH"] = os.pathsep.join(map(os.path.abspath, path.split(os.pathsep)))
@@ -29,17 +29,17 @@ class WorkerProcess:
     """Runs a module as a program, which gets the other end of ``control`` from :func:`connect_to_node`."""
 
     def __init__(self, module: str, environment: dict[str, str]) -> None:
-        self.control, theirs = socket.socketpair()
-        output, their_output = os.pipe()
+        self.control, child_socket = socket.socketpair()
+        output, child_output = os.pipe()
         self._relay = threading.Thread(target=_relay_output, args=(output,), daemon=True)
         self._relay.start()
-        with theirs, open(their_output, "wb") as stdout:
+        with child_socket, open(child_output, "wb") as stdout:
             self._process = subprocess.Popen(
-                [sys.executable, "-P", "-u", "-m", module, str(theirs.fileno())],
+                [sys.executable, "-P", "-u", "-m", module, str(child_socket.fileno())],
                 stdin=subprocess.PIPE,
                 stdout=stdout,
                 stderr=stdout,
-                pass_fds=[theirs.fileno()],
+                pass_fds=[child_socket.fileno()],
                 env=environment,
                 start_new_session=True,
             )
@@ -51,7 +51,7 @@ class WorkerProcess:
         return not self._is_killed and self._process.poll() is None
 
     def exit_status(self) -> str:
-        """Returns how a process that has closed its socket has ended."""
+        """Returns the exit status of a process that has closed its socket."""
         with suppress(subprocess.TimeoutExpired):
             self._process.wait(1.0)
         self.kill()
@@ -59,7 +59,7 @@ class WorkerProcess:
         return f"exit code {code}" if code >= 0 else f"signal {-code} ({signal.strsignal(-code)})"
 
     def kill(self) -> None:
-        """Ends the process, and those that it has started."""
+        """Kills the process and its descendants."""
         if not self._is_killed:
             self._is_killed = True
             with suppress(ProcessLookupError, PermissionError):
@@ -84,12 +84,12 @@ def connect_to_node() -> socket.socket:
     """Returns the worker's socket, and makes sure that the worker never outlives its node."""
     pipe = os.dup(0)
     os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
-    # The node holds the other end of this pipe, and never writes to it. When the node ends, Linux sends SIGIO,
-    # which also ends a worker that is inside a loop of a native library.
+    # The node holds the other end of this pipe, and never writes to it. When the node exits, Linux sends SIGIO, which
+    # kills even a worker that is looping in native code.
     fcntl.fcntl(pipe, fcntl.F_SETOWN, os.getpid())
     fcntl.fcntl(pipe, fcntl.F_SETFL, fcntl.fcntl(pipe, fcntl.F_GETFL) | os.O_ASYNC)
     with suppress(OSError):
-        # If the machine runs out of memory, the kernel ends a worker before it ends the node.
+        # Make the OOM killer choose a worker before the node.
         Path("/proc/self/oom_score_adj").write_text("1000")
     control = socket.socket(fileno=int(sys.argv[1]))
     control.set_inheritable(False)

@@ -4,13 +4,12 @@ The package serves two purposes. Operators use it through ``samyama log`` and ``
 It is also a second implementation of the formats in ``docs/format`` that shares no code with the
 engine, so tests can compare the two.
 
-It only reads, and never repairs anything. A running node may use the directory at the same time;
-then the result is some moment of its state, and a record that is just being written looks torn.
+It is read-only. If a node is running on the directory, the result reflects some point in time, and a record that is
+being written appears torn.
 
 Its modules, from bytes to the whole directory:
 
-- ``cursor``, ``checksum`` and ``damage``: reading bytes, CRC32C, and the exception for everything
-  wrong.
+- ``cursor``, ``checksum`` and ``damage``: reading bytes, CRC32C, and the exception for corrupt data.
 - ``values``, ``schema`` and ``effects``: property values, indexes and constraints, and changes to a graph.
 - ``records`` and ``log``: the records of the Raft log, and all its segments together.
 - ``entry``, ``parts`` and ``keys``: what log entries contain, and which forward and idempotency keys

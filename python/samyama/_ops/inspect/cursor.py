@@ -1,4 +1,4 @@
-"""Reads bytes from front to back. Every length is checked against the bytes left, and errors name the place."""
+"""A sequential, bounds-checked byte reader whose errors report the offset."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The exception for damaged files."""
+"""The exception for corrupt files."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ __all__ = ["Damage"]
 
 
 class Damage(Exception):
-    """A file does not have the content that its format requires.
+    """A file does not conform to its format.
 
     Attributes: file, offset (bytes from the start of the file), what (a description).
     """

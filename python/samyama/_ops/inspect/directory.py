@@ -32,8 +32,7 @@ class Replay:
     graph: Graph
     #: The last entry that was applied; None if there is none.
     index: int | None
-    #: Entries that took no effect, because the fence refused them or the parts before them are
-    #: missing.
+    #: Entries that had no effect, because the fence rejected them or the parts before them are missing.
     fenced: list[int] = field(default_factory=list)
     #: The keys of transactions that are still remembered.
     keys: KeyTable = field(default_factory=KeyTable)
@@ -83,7 +82,7 @@ class Replay:
 
 @dataclass(slots=True)
 class Verdict:
-    """The result of :func:`verify`: everything wrong is in ``damages``, and what could be read in the other fields."""
+    """The result of :func:`verify`. ``damages`` lists the problems; the other fields hold whatever was readable."""
 
     directory: Path
     damages: list[Damage] = field(default_factory=list)
@@ -98,18 +97,18 @@ class Verdict:
 
 def snapshots_of(directory: Path, group: int) -> Path:
     """Return the directory with the snapshots of a Raft group."""
-    own = directory if group == SYSTEM else directory / "groups" / str(group)
-    return own / "snapshots"
+    root = directory if group == SYSTEM else directory / "groups" / str(group)
+    return root / "snapshots"
 
 
 def groups_in(system: Graph) -> dict[str, int]:
     """Return the Raft group of each database that has one, from the graph of ``system`` (``docs/format/system.md``)."""
     listed = system.labelled("Database").values()
-    return {"system": SYSTEM} | {one["name"]: one["group"] for one in listed if "group" in one}
+    return {"system": SYSTEM} | {db["name"]: db["group"] for db in listed if "group" in db}
 
 
 def group_of(directory: Path, database: str | None = None, log: Log | None = None) -> int:
-    """Return the Raft group that keeps a database.
+    """Return the Raft group that stores a database.
 
     Args:
         database: A name or an alias. None means ``neo4j``.
@@ -123,7 +122,7 @@ def group_of(directory: Path, database: str | None = None, log: Log | None = Non
     if name == "system":
         return SYSTEM
     system = replay(directory, group=SYSTEM, log=log).graph
-    aliases = {one["name"]: one["database"] for one in system.labelled("Alias").values()}
+    aliases = {alias["name"]: alias["database"] for alias in system.labelled("Alias").values()}
     groups = groups_in(system)
     if (group := groups.get(aliases.get(name, name))) is None:
         raise ValueError(f"there is no database {name}; there are {', '.join(sorted(groups))}")
@@ -184,7 +183,7 @@ def _had_log(directory: Path) -> bool:
 def _verify_entry(entry: Entry, parts: Collector, file: Path, offset: int) -> None:
     """Check one entry. Raises: Damage.
 
-    Does not ask whether the fence lets the entry take effect: its parts must fit in any case.
+    Fencing is not checked: the entry's parts must be consistent regardless.
     """
     parts.see(entry.id.leader)
     if entry.kind is EntryKind.proposal and entry.payload:
@@ -247,7 +246,7 @@ def replay(
     Args:
         at: A log index, not before the snapshot's. None means the end of the log, whether committed
             or not.
-        group: The Raft group that keeps the database; see :func:`group_of`. None means that of ``neo4j``.
+        group: The Raft group that stores the database; see :func:`group_of`. None means that of ``neo4j``.
         log: The log of the directory, if it was read already.
 
     Raises:

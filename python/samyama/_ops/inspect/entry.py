@@ -80,7 +80,7 @@ class Proposal(msgspec.Struct, frozen=True):
 class Member(msgspec.Struct, frozen=True):
     """A member of the cluster.
 
-    ``incarnation`` is that of its data directory, or 0 for a first member until the members change.
+    ``incarnation`` is that of its data directory, or 0 for an initial member until the first membership change.
     """
 
     id: int
@@ -91,7 +91,7 @@ class Member(msgspec.Struct, frozen=True):
 
 
 class Membership(msgspec.Struct, frozen=True):
-    """The members of a cluster. ``voters`` has one set of ids, or two while one set replaces the other."""
+    """The members of a cluster. ``voters`` has one set of ids, or two during joint consensus."""
 
     voters: tuple[tuple[int, ...], ...]
     members: tuple[Member, ...]

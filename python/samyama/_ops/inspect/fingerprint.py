@@ -85,7 +85,7 @@ def _bits(number: float) -> int:
 
 
 def words_of_value(value: Value) -> list[int]:
-    """Return a number that stands for the kind of value, then the content of the value."""
+    """Return the value's type tag, followed by its content."""
     match value:
         case str():
             return [4, *words_of_text(value)]

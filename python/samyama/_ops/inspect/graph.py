@@ -1,4 +1,4 @@
-"""A graph in plain Python that effects change. It offers just enough to compute fingerprints and look things up."""
+"""A minimal in-memory graph: just enough to apply effects, compute fingerprints and look up entities."""
 
 from __future__ import annotations
 
@@ -72,8 +72,8 @@ class Graph:
             case SetNodeProperty(id=id, key=key, value=value):
                 self._set(Fact.node_property, id, self._node(id).properties, key, value)
             case SetRelationshipProperty(id=id, key=key, value=value):
-                there = self._relationship(id).properties
-                self._set(Fact.relationship_property, id, there, key, value)
+                existing = self._relationship(id).properties
+                self._set(Fact.relationship_property, id, existing, key, value)
             case DeleteNode(id=id):
                 self._delete_node(id)
             case DeleteRelationship(id=id):
@@ -113,8 +113,8 @@ class Graph:
                     self._add(-self.indexes.pop(index.name).fact)
 
     def finish_transaction(self, number: int) -> None:
-        due = self.transaction_number + 1
-        self._demand(number == due, f"transaction {number} stands where {due} is due")
+        expected = self.transaction_number + 1
+        self._demand(number == expected, f"transaction {number} stands where {expected} is due")
         self.transaction_number = number
 
     def labelled(self, label: str) -> dict[int, dict[str, Any]]:
@@ -123,7 +123,7 @@ class Graph:
         return {
             id: {keys[key]: value for key, value in node.properties.items()}
             for id, node in self.nodes.items()
-            if any(labels[one] == label for one in node.labels)
+            if any(labels[label_id] == label for label_id in node.labels)
         }
 
     def _demand(self, holds: bool, otherwise: str) -> None:
@@ -173,9 +173,9 @@ class Graph:
         del self.nodes[id]
 
     def _delete_relationship(self, id: int) -> None:
-        there = self._relationship(id)
-        ends = (there.start, there.end, there.type)
-        self._add(-relationship_facts(id, ends, tuple(there.properties.items())))
+        existing = self._relationship(id)
+        ends = (existing.start, existing.end, existing.type)
+        self._add(-relationship_facts(id, ends, tuple(existing.properties.items())))
         del self.relationships[id]
 
     def _set(

@@ -26,7 +26,7 @@ class Identity(msgspec.Struct, frozen=True):
     cluster: bytes
     node: int
     incarnation: int
-    #: True if the node was one of the first members of its cluster.
+    #: True if the node was one of the initial members of its cluster.
     initial_member: bool
 
     @property

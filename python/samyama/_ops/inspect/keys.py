@@ -2,9 +2,8 @@
 
 ``docs/format/entry.md`` describes keys in entries, and ``docs/format/snapshot_state.md`` the table.
 
-Which keys are forgotten is part of the replicated state, so all nodes must follow the same rules.
-They are implemented here a second time, to check that replaying the log gives the table that the
-engine wrote into its snapshot.
+Key eviction is part of the replicated state, so all nodes must follow the same rules. They are implemented here a
+second time, to check that replaying the log gives the table that the engine wrote into its snapshot.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ __all__ = [
 ]
 
 ANSWERS_BYTES_MAX = 96 * 1024
-#: What each key counts towards the limits, besides its text and answers.
+#: The per-key overhead counted towards the limits, in addition to the key and its results.
 KEY_BYTES = 128
 CLIENT_KEYS_MAX = 262_144
 CLIENT_KEY_AGE_MS_MIN = 60_000
@@ -51,7 +50,7 @@ class ForwardKey(msgspec.Struct, frozen=True):
 
 
 class Keyed(msgspec.Struct, frozen=True):
-    """The keys of a transaction, and the answers that its client was given (``docs/format/stored_results.md``)."""
+    """The keys of a transaction, and the results returned to its client (``docs/format/stored_results.md``)."""
 
     forward: ForwardKey | None
     client: str | None
@@ -76,7 +75,7 @@ class KeptForClient(msgspec.Struct, frozen=True):
 
 
 def read_keyed(cursor: Cursor) -> Keyed:
-    """Read a transaction's keys, which take all that is left of ``cursor``. Raises: Damage."""
+    """Read a transaction's keys, which fill the rest of ``cursor``. Raises: Damage."""
     forward = ForwardKey(*(cursor.u64() for _ in range(4))) if cursor.flag() else None
     client = cursor.text32() if cursor.flag() else None
     if forward is None and client is None:
@@ -123,7 +122,7 @@ class KeyTable:
         return sum(len(forwarding.kept) for forwarding in self.forwarding.values())
 
     def note(self, keyed: Keyed, index: int, number: int) -> None:
-        """Remember the keys of a transaction that was applied, and forget older keys beyond the limits."""
+        """Record the keys of an applied transaction, and evict older keys beyond the limits."""
         kept = Kept(index, number, keyed.is_abandoned, keyed.answers)
         if keyed.client is not None:
             self._note_client(
@@ -142,8 +141,8 @@ class KeyTable:
             oldest = next(iter(self.clients))
             if kept.stamp_ms - self.clients[oldest].stamp_ms < CLIENT_KEY_AGE_MS_MIN:
                 break
-            gone = self.clients.pop(oldest)
-            self.client_bytes -= _client_bytes(oldest, gone)
+            evicted = self.clients.pop(oldest)
+            self.client_bytes -= _client_bytes(oldest, evicted)
 
     def _add_client(self, key: str, kept: KeptForClient) -> None:
         self.clients[key] = kept
@@ -163,8 +162,7 @@ class KeyTable:
         while len(forwarding.kept) > FORWARD_KEYS_MAX or forwarding.bytes > bytes_max:
             forwarding.forget_below(min(forwarding.kept) + 1)
         if len(self.forwarding) > FORWARDING_NODES_MAX:
-            # Forget the node whose last transaction is the oldest; among equals the one with the
-            # lowest id.
+            # Evict the node whose last transaction is oldest, breaking ties by lowest id.
             del self.forwarding[
                 min(self.forwarding, key=lambda node: (self.forwarding[node].number, node))
             ]
@@ -175,7 +173,7 @@ def _client_bytes(key: str, kept: KeptForClient) -> int:
 
 
 def read_key_table(cursor: Cursor) -> KeyTable:
-    """Read the table, which takes all that is left of ``cursor``. Raises: Damage."""
+    """Read the table, which fills the rest of ``cursor``. Raises: Damage."""
     table = KeyTable()
     for _ in range(cursor.u32()):
         node = cursor.u64()

@@ -1,4 +1,4 @@
-"""Reads a whole log directory: all segments in order, their damage, and the state that the records lead to.
+"""Reads a log directory: all segments in order, any corruption, and the resulting state.
 
 ``docs/format/wal.md`` describes the format and the rules that are checked here.
 """
@@ -54,13 +54,13 @@ class GroupLog:
     state: Checkpoint
     #: The entries that are not purged.
     entries: list[Entry] = field(default_factory=list)
-    #: The entries below this index are in segments that are not there. They must be purged by the end of the log.
+    #: The entries below this index are in missing segments. They must be purged by the end of the log.
     missing_until: int = 0
     #: The number of the segment with which the known entries begin.
     begins_in: int = 0
 
     def is_complete(self) -> bool:
-        """Return whether no entry is needed that is in a segment that is not there."""
+        """Return whether no required entry is in a missing segment."""
         return self.missing_until <= _after(self.state.purged)
 
 
@@ -138,11 +138,11 @@ def read_header(file: Path, number: int, data: bytes, owner: bytes | None) -> Se
     version = int.from_bytes(cursor.take(2), "little")
     if version != 1:
         raise Damage(file, 8, f"format version {version}; this program reads 1")
-    if (said := cursor.u64()) != number:
+    if (stored_number := cursor.u64()) != number:
         raise Damage(
             file,
             10,
-            f"it was renamed: its first sequence number is {said}, the name says {number}",
+            f"it was renamed: its first sequence number is {stored_number}, the name says {number}",
         )
     found = cursor.take(24)
     if owner not in (None, found):
@@ -157,7 +157,7 @@ class _LogReader:
         self.log = Log(directory)
         self.owner, self.progress = owner, progress
         self.sequence = 0
-        #: By the number of each segment that does not follow another one: the damage if something before it is needed.
+        #: For each segment that follows a gap, by number: the error to raise if data in the gap is needed.
         self.gaps: dict[int, Damage] = {}
         self.before_gap: dict[int, GroupLog] = {}
 
@@ -224,10 +224,10 @@ class _LogReader:
             groups.pop(record.group, None)
             return
         if isinstance(record.value, State):
-            told = record.value.checkpoint
+            recorded = record.value.checkpoint
             if group is None and segment.number in self.gaps:
-                group = _bridge(self.before_gap.pop(record.group, None), told, segment.number)
-            elif group is None or group.state != told:
+                group = _bridge(self.before_gap.pop(record.group, None), recorded, segment.number)
+            elif group is None or group.state != recorded:
                 what = (
                     f"the state of Raft group {record.group} disagrees with the segments before it"
                 )
@@ -241,21 +241,21 @@ class _LogReader:
             raise Damage(segment.file, record.offset, str(problem)) from None
 
     def _judge_tail(self, segment: Segment, data: bytes) -> Tear | None:
-        """Judge what follows the last good record: return None for zeros, or a torn tail. Raises: Damage."""
-        at, due = segment.end, self.sequence
+        """Classify what follows the last good record: return None for zeros, or a torn tail. Raises: Damage."""
+        at, expected = segment.end, self.sequence
         rest = data[at:].rstrip(b"\0")
         if not rest:
             return None
         tear = Tear(str(segment.file), at, len(rest))
         seed = _seed(segment)
-        for behind in range(8, len(rest) - HEAD_BYTES + 1, 8):
-            later = read_head(data, at + behind, seed)
-            if later is not None and later.batch_first > due:
+        for distance in range(8, len(rest) - HEAD_BYTES + 1, 8):
+            later = read_head(data, at + distance, seed)
+            if later is not None and later.batch_first > expected:
                 raise Damage(
                     segment.file,
                     at,
-                    f"record {due} cannot be read, but record {later.sequence} of a later flush stands "
-                    f"{behind} bytes behind it",
+                    f"record {expected} cannot be read, but record {later.sequence} of a later flush stands "
+                    f"{distance} bytes behind it",
                 )
         head = read_head(data, at, seed)
         if head is None:
@@ -271,22 +271,22 @@ class _LogReader:
         raise Damage(
             segment.file,
             at,
-            f"record {due} has the wrong checksum, and no block of it is missing: its bytes have changed",
+            f"record {expected} has the wrong checksum, and no block of it is missing: its bytes have changed",
         )
 
     def _refuse_head(self, segment: Segment, head: Head) -> None:
-        at, due = segment.end, self.sequence
-        if head.sequence != due:
-            raise Damage(segment.file, at, f"record {head.sequence} stands where {due} is due")
+        at, expected = segment.end, self.sequence
+        if head.sequence != expected:
+            raise Damage(segment.file, at, f"record {head.sequence} stands where {expected} is due")
         if head.version != 1:
             raise Damage(
                 segment.file,
                 at,
-                f"record {due} has format version {head.version}: a later program wrote it",
+                f"record {expected} has format version {head.version}: a later program wrote it",
             )
 
     def _describe_gap(self, following: Segment) -> Damage:
-        """Return the damage for the case that something is needed that stood before a segment."""
+        """Return the error to raise if data is needed from the gap before a segment."""
         if not self.log.segments:
             what = f"the log begins with record {following.number}, and the segments before it are missing"
             return Damage(following.file, 0, what)
@@ -324,9 +324,9 @@ def _truncate(group: GroupLog, keep: LogId | None) -> None:
 
 
 def _bridge(before: GroupLog | None, state: Checkpoint, segment: int) -> GroupLog:
-    """Return the log of a group that has ``state`` after segments that are not there.
+    """Return the log of a group that has ``state`` after missing segments.
 
-    If its last entry was read before them, all earlier ones are right too. Otherwise none of them is needed any more.
+    If its last entry was read before them, all earlier ones are valid too. Otherwise none of them is needed any more.
     """
     if before is not None and _after(before.state.purged) <= _after(state.purged):
         _truncate(before, state.last)
@@ -342,9 +342,9 @@ def _append(group: GroupLog, record: Record) -> None:
     state, value = group.state, record.value
     match record.kind, value:
         case Kind.entry, Entry():
-            due = None if state.last is None else state.last.index + 1
-            if due not in (None, value.id.index):
-                raise ValueError(f"entry {value.id.index} stands where {due} is due")
+            expected = None if state.last is None else state.last.index + 1
+            if expected not in (None, value.id.index):
+                raise ValueError(f"entry {value.id.index} stands where {expected} is due")
             term = value.id.leader.term
             if term and (state.vote is None or state.vote.leader < value.id.leader):
                 raise ValueError(f"an entry of term {term} stands before a vote of that term")
@@ -382,11 +382,11 @@ def _check_mark(group: GroupLog, mark: LogId) -> None:
     if last is None or last.index < mark.index:
         end = "nothing" if last is None else str(last.index)
         raise ValueError(f"entry {mark.index} is marked as committed, and the log ends with {end}")
-    place = mark.index - entries[0].id.index if entries else -1
-    if 0 <= place < len(entries) and entries[place].id != mark:
+    position = mark.index - entries[0].id.index if entries else -1
+    if 0 <= position < len(entries) and entries[position].id != mark:
         raise ValueError(
             f"entry {mark.index} is marked as committed with term {mark.leader.term}, and the one "
-            f"there is of term {entries[place].id.leader.term}"
+            f"there is of term {entries[position].id.leader.term}"
         )
 
 

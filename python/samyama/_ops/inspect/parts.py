@@ -21,7 +21,7 @@ class Parts(msgspec.Struct, frozen=True):
 
 
 class Standing(Enum):
-    """Why a part makes no transactions visible: more parts must follow, or it is not the part that had to come."""
+    """Why a part makes no transactions visible: more parts must follow, or it is out of sequence."""
 
     waits = "waits"
     misplaced = "misplaced"

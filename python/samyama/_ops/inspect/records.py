@@ -90,7 +90,7 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 class Head(msgspec.Struct, frozen=True):
-    """The first 32 bytes of a record, after its checksum was found right."""
+    """The first 32 bytes of a record, with a verified checksum."""
 
     body_crc: int
     length: int
@@ -147,7 +147,7 @@ class State(msgspec.Struct, frozen=True):
     """The state of a group at the beginning of a segment."""
 
     checkpoint: Checkpoint
-    #: Whether all entries of the group that are still needed follow once more.
+    #: Whether the group's remaining entries are rewritten after this record.
     is_repeated: bool
 
 
@@ -159,13 +159,13 @@ class Record(msgspec.Struct, frozen=True):
     extent: int
     sequence: int
     batch_first: int
-    #: The Raft group that it is about. The seal is about all groups.
+    #: The record's Raft group. A seal applies to all groups.
     group: int
     kind: Kind
     value: Value
 
 
-#: What a record is about, depending on its kind.
+#: A record's payload, which depends on its kind.
 Value = Entry | Vote | LogId | State | None
 
 

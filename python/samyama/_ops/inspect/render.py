@@ -1,4 +1,4 @@
-"""Formats what was read, as lines for people and as documents for JSON."""
+"""Formats inspection results as text and as JSON."""
 
 from __future__ import annotations
 
@@ -89,7 +89,7 @@ class _PayloadReader:
         proposal = read_proposal(entry.payload, self._file, offset)
         taken = parts.take(proposal, self._file, offset)
         if record.group == SYSTEM and not isinstance(taken, Standing):
-            taken = tuple(replace(one, effects=tuple(map(_redact, one.effects))) for one in taken)
+            taken = tuple(replace(txn, effects=tuple(map(_redact, txn.effects))) for txn in taken)
         return proposal, taken
 
 
@@ -101,7 +101,7 @@ def _redact(effect: Effect) -> Effect:
 
     match effect:
         case CreateNode(properties=properties):
-            return replace(effect, properties=tuple((key, hide(one)) for key, one in properties))
+            return replace(effect, properties=tuple((key, hide(item)) for key, item in properties))
         case SetNodeProperty(value=value):
             return replace(effect, value=hide(value))
     return effect
@@ -112,7 +112,7 @@ class Selection(msgspec.Struct, frozen=True):
 
     first: int | None = None
     last: int | None = None
-    #: The Raft group that the records are about. None: all groups.
+    #: The Raft group to show, or None for all.
     group: int | None = None
 
     def has(self, record: Record) -> bool:
@@ -328,8 +328,8 @@ def snapshot_lines(snapshot: Snapshot, content: Content | None) -> Iterator[str]
     yield f"  members       {members} (entry {head.membership_id or 'none'})"
     yield f"  transactions  {header.transaction_number}, of {len(state.ranges)} epochs of a writer"
     if state.parts is not None:
-        due, there = state.parts.header, len(state.parts.bodies)
-        yield f"  parts         {there} of {due.parts} of transaction {due.first}"
+        entry_header, received = state.parts.header, len(state.parts.bodies)
+        yield f"  parts         {received} of {entry_header.parts} of transaction {entry_header.first}"
     yield f"  keys          {len(state.keys.clients)} of clients, {state.keys.forward_keys} of forwards"
     yield f"  graph         {header.nodes} nodes, {header.relationships} relationships"
     yield f"  next ids      node {header.next_node}, relationship {header.next_relationship}"

@@ -58,7 +58,7 @@ Progress = Callable[[int, int], None]
 
 
 class SnapshotHead(msgspec.Struct, frozen=True):
-    """The cluster and the place in the log that a snapshot belongs to."""
+    """The cluster and the log position that a snapshot belongs to."""
 
     cluster: bytes
     #: The last entry whose effects are in the snapshot.
@@ -169,7 +169,7 @@ class GraphFile:
         self._stream.close()
 
     def _read_prefix(self) -> None:
-        """Read what stands before the graph. The files of a backup have nothing there."""
+        """Read the data that precedes the graph. Backup files have none."""
 
     def _take(self, count: int, what: str) -> tuple[int, bytes]:
         offset = self._stream.tell()
@@ -238,7 +238,7 @@ class GraphFile:
                 progress(self._stream.tell(), self.bytes)
 
     def scan(self, progress: Progress | None = None) -> Content:
-        """Count everything and compute the fingerprint again, without keeping the graph in memory.
+        """Count everything and recompute the fingerprint, without keeping the graph in memory.
 
         Raises: Damage: the file is damaged, or counts or fingerprint differ from those in the header.
         """
@@ -280,18 +280,18 @@ class GraphFile:
         return graph
 
     def _compare(self, nodes: int, relationships: int, fingerprint: int) -> None:
-        header, here = self.header, self._stream.tell()
+        header, offset = self.header, self._stream.tell()
         if (nodes, relationships) != (header.nodes, header.relationships):
             raise Damage(
                 self.file,
-                here,
+                offset,
                 f"{nodes} nodes and {relationships} relationships, and the header says "
                 f"{header.nodes} and {header.relationships}",
             )
         if fingerprint != header.fingerprint:
             raise Damage(
                 self.file,
-                here,
+                offset,
                 f"the content has fingerprint {fingerprint:032x}, and the header says "
                 f"{header.fingerprint:032x}",
             )

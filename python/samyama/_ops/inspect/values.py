@@ -170,7 +170,7 @@ def _read_date_time(cursor: Cursor) -> DateTime:
 
 
 def show_value(value: Value) -> str:
-    """Return a value for people to read, as a Cypher literal if there is one."""
+    """Format a value for display, as a Cypher literal if possible."""
     match value:
         case None:
             return "null"
@@ -192,7 +192,9 @@ def show_value(value: Value) -> str:
         case UUID():
             return f"uuid('{value}')"
         case Vector(coordinate_type=number, content=content) if number < 6:
-            numbers = [one for (one,) in struct.iter_unpack(">" + "bhiqfd"[number], content)]
+            numbers = [
+                coordinate for (coordinate,) in struct.iter_unpack(">" + "bhiqfd"[number], content)
+            ]
             return f"vector({numbers})"
     name = type(value).__name__
     return f"{name}({', '.join(f'{field}={getattr(value, field)!r}' for field in value.__struct_fields__)})"

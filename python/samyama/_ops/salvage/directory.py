@@ -52,23 +52,24 @@ class SalvagedDatabase(msgspec.Struct, frozen=True, kw_only=True):
     #: None if both its name and its data are lost.
     name: str | None
     group: int
-    #: Whether ``system`` did not list it, so that it has got a new name.
+    #: Whether it was given a new name because ``system`` did not list it.
     is_renamed: bool = False
     is_stopped: bool = False
-    #: The last entry that it keeps. None if the new directory has nothing of it.
+    #: The last entry kept, or None if nothing was recovered.
     kept_index: int | None
     #: The number of later entries that it is known to have had.
     lost_entries: int
     #: Whether it may have had even more, in a part of the log that cannot be read.
     may_lose_more: bool
-    #: The number of kept entries that are not known to be committed. Their clients may have been told of no success.
+    #: The number of kept entries that are not known to be committed. Their clients may not have received an
+    #: acknowledgement.
     unconfirmed_entries: int = 0
 
 
 class Salvage(msgspec.Struct, frozen=True, kw_only=True):
     """The result of :func:`salvage`."""
 
-    #: What was found to be wrong. Of the log this is only the first damaged place.
+    #: The corruption found. For the log, only the first occurrence is reported.
     damages: list[str]
     databases: list[SalvagedDatabase]
     #: The id with which the new directory has to be started.
@@ -79,7 +80,7 @@ class Salvage(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(slots=True)
 class _Kept:
-    """The newest snapshot of a group that is whole, and the entries that follow it."""
+    """A group's newest intact snapshot, and the entries that follow it."""
 
     records: GroupRecords
     snapshot: Path | None
@@ -106,13 +107,13 @@ class _Kept:
 def salvage(
     source: Path, target: Path, *, standalone: bool = False, progress: Progress | None = None
 ) -> Salvage:
-    """Copy what can be saved of the data directory ``source`` into the new directory ``target``.
+    """Recover as much as possible from the data directory ``source`` into the new directory ``target``.
 
-    Each database keeps its newest snapshot that is whole, and its entries up to the first one that cannot be read.
-    That does not depend on what is left of ``system``. ``target`` appears only when it is complete.
+    Each database keeps its newest intact snapshot, and its entries up to the first one that cannot be read. That does
+    not depend on what is left of ``system``. ``target`` appears only when it is complete.
 
     Args:
-        standalone: Allows to salvage a member of a cluster, damaged or not. The result is a new cluster of one node.
+        standalone: Allow salvaging a member of a cluster, damaged or not. The result is a new cluster of one node.
         progress: Called with the name of what is being read, how much of it was read, and the total.
 
     Raises:
@@ -127,7 +128,7 @@ def salvage(
         damage = read_log(source / "log", owner=identity.owner).damage
         damages = [] if damage is None else [str(damage)]
         scanned = scan_log(source / "log", identity.owner, damage is not None, partial(note, "log"))
-        groups = {SYSTEM, *scanned, *(int(one.name) for one in source.glob("groups/[0-9]*"))}
+        groups = {SYSTEM, *scanned, *(int(path.name) for path in source.glob("groups/[0-9]*"))}
         kept = {}
         for group in sorted(groups):
             records = scanned.get(group, GroupRecords(is_last_certain=damage is None))
@@ -147,7 +148,7 @@ def salvage(
             )
         if not damages and not is_member:
             raise Refused(f"{source}: nothing is damaged that a node needs; start the node on it")
-        if all(one.last is None for one in kept.values()):
+        if all(recovered.last is None for recovered in kept.values()):
             raise Refused(f"{source}: nothing is left of any database; restore a backup")
         databases, last_group = _repair(kept, source, identity.node, is_member)
         if is_member:
@@ -209,7 +210,9 @@ def _keep(
 def _repair(
     kept: dict[int, _Kept], source: Path, node: int, is_member: bool
 ) -> tuple[list[SalvagedDatabase], int]:
-    """Append the entries with which the node opens all that is kept. Return the report, and the highest group ever."""
+    """Append the entries that let the node open the recovered data. Return the report and the highest group id ever
+    used.
+    """
     sole_voter = write.sole_voter(_own_member(kept, node))
     system = kept[SYSTEM]
     graph = _graph(system, source)
@@ -219,12 +222,14 @@ def _repair(
         graph = _graph(system, source)
     databases = list(_report(kept, graph))
     kept[SYSTEM] = system
-    for group, one in kept.items():
-        if one.last is not None and (is_member or (is_system_lost and group == SYSTEM)):
-            one.entries.append(Entry(one.next_id(node), EntryKind.membership, sole_voter))
+    for group, recovered in kept.items():
+        if recovered.last is not None and (is_member or (is_system_lost and group == SYSTEM)):
+            recovered.entries.append(
+                Entry(recovered.next_id(node), EntryKind.membership, sole_voter)
+            )
     (cluster,) = graph.labelled("Cluster").values()
     last_group = max(cluster["lastGroup"], *kept)
-    names = {one.group: one.name for one in databases if one.name and one.is_renamed}
+    names = {db.group: db.name for db in databases if db.name and db.is_renamed}
     id, effects = system.next_id(node), listing_effects(graph, names, last_group, node)
     payload = write.proposal(id, graph.transaction_number + 1, effects, description(graph, effects))
     system.entries.append(Entry(id, EntryKind.proposal, payload))
@@ -241,28 +246,28 @@ def _graph(kept: _Kept, source: Path) -> Graph:
 def _report(kept: dict[int, _Kept], system: Graph) -> Iterator[SalvagedDatabase]:
     names = {group: name for name, group in groups_in(system).items()}
     listed = {
-        one["name"]: one
-        for one in (system.labelled("Database") | system.labelled("Alias")).values()
+        properties["name"]: properties
+        for properties in (system.labelled("Database") | system.labelled("Alias")).values()
     }
     for group in sorted({*kept, *names}):
-        one = kept.get(group, _Kept(GroupRecords(), None, None, [], -1))
-        name, last = names.get(group), None if one.last is None else one.last.index
-        if name is None and one.index_max < 0:
+        recovered = kept.get(group, _Kept(GroupRecords(), None, None, [], -1))
+        name, last = names.get(group), None if recovered.last is None else recovered.last.index
+        if name is None and recovered.index_max < 0:
             continue  # It was dropped.
         if is_renamed := name is None and last is not None:
             name = f"salvaged{group}"
             while name in listed:
                 name += "x"
-        committed = -1 if one.records.committed is None else one.records.committed.index
+        committed = -1 if recovered.records.committed is None else recovered.records.committed.index
         yield SalvagedDatabase(
             name=name,
             group=group,
             is_renamed=is_renamed,
             is_stopped=listed.get(name, {}).get("stopped", False),
             kept_index=last,
-            lost_entries=max(0, one.index_max - (-1 if last is None else last)),
-            may_lose_more=not one.records.is_last_certain,
-            unconfirmed_entries=sum(entry.id.index > committed for entry in one.entries),
+            lost_entries=max(0, recovered.index_max - (-1 if last is None else last)),
+            may_lose_more=not recovered.records.is_last_certain,
+            unconfirmed_entries=sum(entry.id.index > committed for entry in recovered.entries),
         )
 
 
@@ -270,14 +275,16 @@ def _members(kept: dict[int, _Kept]) -> list[Member]:
     """Return the members in all memberships that are kept."""
     known = []
     # `system` has the newest addresses, so it comes last.
-    for _, one in sorted(kept.items(), reverse=True):
-        known += [] if one.head is None else [one.head.membership]
-        known += [read_membership(e.payload) for e in one.entries if e.kind is EntryKind.membership]
+    for _, recovered in sorted(kept.items(), reverse=True):
+        known += [] if recovered.head is None else [recovered.head.membership]
+        known += [
+            read_membership(e.payload) for e in recovered.entries if e.kind is EntryKind.membership
+        ]
     return [member for membership in known for member in membership.members]
 
 
 def _own_member(kept: dict[int, _Kept], node: int) -> Member:
-    """Return the node as the only member of a new cluster, with the addresses that it had last."""
+    """Return the node as the only member of a new cluster, with its last known addresses."""
     own = [member for member in _members(kept) if member.id == node]
     return msgspec.structs.replace(own[-1], incarnation=0) if own else Member(node, 0, "", "", "")
 
@@ -297,8 +304,8 @@ def _build(target: Path, identity: Identity, groups: dict[int, _Kept], last_grou
         write.write_log(directory / "log", identity.owner, chain.from_iterable(records))
         write.write_replicas(directory, last_group, saved.keys() - {SYSTEM})
         write.write_identity(directory, identity)
-        for one in (*directory.rglob("*"), directory):
-            if one.is_dir():
-                sync_directory(one)
+        for path in (*directory.rglob("*"), directory):
+            if path.is_dir():
+                sync_directory(path)
         directory.rename(target)
     sync_directory(target.parent)

@@ -1,4 +1,4 @@
-"""Reads every record of a damaged log that has the right checksums, also behind the damage."""
+"""Reads every record with valid checksums from a corrupt log, including those after the corruption."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class GroupRecords:
 
     #: Each entry by the id of the one before it, or by None if the log began with it. Purged entries are included.
     following: dict[LogId | None, Entry] = field(default_factory=dict)
-    #: The last entry as far as the records so far tell.
+    #: The last entry according to the records read so far.
     last: LogId | None = None
     #: False if records are missing that may have changed ``last``.
     is_last_certain: bool = True
@@ -41,12 +41,12 @@ class GroupRecords:
     term: int = 0
 
     def entries_after(self, base: LogId | None) -> list[Entry]:
-        """Return the entries that certainly follow ``base`` without a gap. None stands for the start of the log."""
-        due, entries = (0 if base is None else base.index + 1), []
+        """Return the entries that certainly follow ``base`` without a gap. None means the start of the log."""
+        expected, entries = (0 if base is None else base.index + 1), []
         entry = self.following.get(base) or self.following.get(None)
-        while entry is not None and entry.id.index == due:
+        while entry is not None and entry.id.index == expected:
             entries.append(entry)
-            entry, due = self.following.get(entry.id), due + 1
+            entry, expected = self.following.get(entry.id), expected + 1
         return entries
 
     def note_state(self, state: Checkpoint) -> None:
@@ -115,7 +115,7 @@ class _Scan:
     owner: bytes
     groups: dict[int, GroupRecords] = field(default_factory=lambda: {SYSTEM: GroupRecords()})
     is_end_readable: bool = True
-    #: The number that the next record should have.
+    #: The expected sequence number of the next record.
     due: int = 0
 
     def skip_records(self) -> None:
@@ -123,7 +123,7 @@ class _Scan:
             group.is_last_certain = False
 
     def read_segment(self, file: Path, number: int) -> None:
-        data, end, is_whole, seen = file.read_bytes(), 0, True, {SYSTEM}
+        data, end, is_intact, seen = file.read_bytes(), 0, True, {SYSTEM}
         if number != self.due:
             self.skip_records()
         self.due, is_sealed = number, False
@@ -136,23 +136,25 @@ class _Scan:
                 continue
             if record.sequence > self.due:
                 self.skip_records()
-                is_whole = False
+                is_intact = False
             self.due, end = record.sequence + 1, record.offset + record.extent
             is_sealed = record.kind is Kind.seal
             # A segment begins with the state of every group that exists.
-            is_new = is_whole and record.group not in seen and record.kind is not Kind.state
+            is_new = is_intact and record.group not in seen and record.kind is not Kind.state
             if is_new or record.kind is Kind.forget:
                 self.groups[record.group] = GroupRecords()
             seen.add(record.group)
             self.groups.setdefault(record.group, GroupRecords(is_last_certain=False)).note(record)
-            if is_whole and is_sealed:
-                self.groups = {group: one for group, one in self.groups.items() if group in seen}
+            if is_intact and is_sealed:
+                self.groups = {
+                    group: records for group, records in self.groups.items() if group in seen
+                }
         # A sealed segment may have had a successor that is lost.
         self.is_end_readable = not is_sealed and end > 0 and len(data.rstrip(b"\0")) <= end
 
 
 def _records(data: bytes, seed: int, segment: int) -> Iterator[Record]:
-    """Yield the records of a segment that have the right checksums."""
+    """Yield the records of a segment that have valid checksums."""
     at = HEADER_BYTES
     while (found := _HEAD.search(data, at + _HEAD_PATTERN_OFFSET)) is not None:
         at = found.start() - _HEAD_PATTERN_OFFSET

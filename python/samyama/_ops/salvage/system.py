@@ -31,7 +31,7 @@ def initial_entries() -> list[Entry]:
 def listing_effects(
     system: Graph, names: dict[int, str], last_group: int, node: int
 ) -> list[bytes]:
-    """Return the encoded effects that list Raft groups under ``names``, as databases that only ``node`` keeps."""
+    """Return the encoded effects that list Raft groups under ``names``, as databases that only ``node`` hosts."""
     # The first transaction of `system` has created all tokens that are needed here.
     labels, _, keys = system.tokens
     (cluster,) = system.labelled("Cluster")
@@ -68,7 +68,7 @@ def _uints(*numbers: int) -> bytes:
 
 
 def _value(value: Any) -> bytes:
-    """Encode a boolean, an integer that is not negative, a string or a list (``docs/format/effects.md``)."""
+    """Encode a boolean, a non-negative integer, a string or a list (``docs/format/effects.md``)."""
     match value:
         case bool():
             return _uints(2 if value else 1)

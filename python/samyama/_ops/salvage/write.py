@@ -68,7 +68,7 @@ def write_replicas(directory: Path, last_group: int, groups: Iterable[int]) -> N
 
 
 def copy_snapshot(source: Path, directory: Path, cluster: bytes) -> None:
-    """Copy a snapshot into ``directory``, as one of ``cluster``."""
+    """Copy a snapshot into ``directory``, changing its cluster id to ``cluster``."""
     make_private_directory(directory)
     with source.open("rb") as old, create_private(directory / source.name) as new:
         magic, length, _ = struct.unpack("<8sII", old.read(16))
@@ -84,7 +84,11 @@ def sole_voter(member: Member) -> bytes:
     addresses = (address.encode() for address in (member.peer, member.bolt, member.http))
     voters = struct.pack("<BIIQ", 2, 1, 1, member.id)
     members = struct.pack("<IQQ", 1, member.id, member.incarnation)
-    return voters + members + b"".join(struct.pack("<I", len(one)) + one for one in addresses)
+    return (
+        voters
+        + members
+        + b"".join(struct.pack("<I", len(encoded)) + encoded for encoded in addresses)
+    )
 
 
 def proposal(id: LogId, number: int, effects: list[bytes], description: bytes) -> bytes:
