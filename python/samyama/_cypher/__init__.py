@@ -23,10 +23,10 @@ Other modules serve several of these steps:
 - ``procedures/`` has the declarations of the procedures that CALL finds, and the tables that SHOW prints.
 - ``explain.py`` writes the text that EXPLAIN and PROFILE show for an operator.
 
-Each step reports its own kind of error, so a later step can rely on the earlier ones. The parser
-reports wrong syntax. The semantic analysis reports everything else that can be known without
-looking at the graph. The planner reports only what is not supported. The plan is the only thing
-that Rust sees, so the syntax tree can change without a change in Rust.
+Each step reports its own kind of error, so a later step can rely on the earlier ones. The parser reports syntax
+errors. The semantic analysis reports everything else that can be known without looking at the graph. The planner
+reports only what is not supported. The plan is the only thing that Rust sees, so the syntax tree can change without a
+change in Rust.
 
 A *stripped literal* is a literal that the plan cache replaced by a placeholder in its key, so that
 texts which differ only in such literals share one plan. The front end still gets the original text,

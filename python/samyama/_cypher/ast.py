@@ -33,9 +33,9 @@ class Expr(Node):
 class StrippedLiterals:
     """What the compilation of one statement found out about the literals that the plan cache stripped.
 
-    ``is_value_used``: the plan is wrong for other values of them.
-    This is so if one is no expression (the dimension in a type), if it is in a column name that is compared,
-    or if two were taken for one expression because their values are equal, as in ``RETURN sum(x * 2), sum(x * 2)``.
+    ``is_value_used`` means that the plan is invalid for other values. This happens if a literal is not an expression
+    (the dimension in a type), appears in a column name that is compared, or was merged with an equal one, as in
+    ``RETURN sum(x * 2), sum(x * 2)``.
     """
 
     is_value_used: bool = False
@@ -191,8 +191,7 @@ class PatternComprehension(Expr):
 class PatternPredicate(Expr):
     """A pattern that is tested for existence.
 
-    ``explicit`` means that it was written as ``exists(...)``. Only then can it stand where any
-    value can stand.
+    ``explicit`` means that it was written as ``exists(...)``. Only then can it be used as a value.
     """
 
     path: PathPattern
@@ -274,9 +273,9 @@ class NodePattern(Node):
 class RelationshipPattern(Node):
     """``-[variable:types*length {properties} WHERE where]->``.
 
-    ``length`` is None for a single relationship. For a path of variable length it is the least and
-    the greatest number of relationships; None as the greatest means that there is no limit.
-    ``direction`` is ``out``, ``in``, ``both``, or ``arrows`` for ``<-->``.
+    ``length`` is None for a single relationship. For a path of variable length it is the minimum and maximum number
+    of relationships; a maximum of None means that there is no limit. ``direction`` is ``out``, ``in``, ``both``, or
+    ``arrows`` for ``<-->``.
     """
 
     variable: str | None
@@ -291,8 +290,7 @@ class RelationshipPattern(Node):
 class Quantified(Node):
     """A quantified path pattern: ``((a)-[r]->(b) WHERE ...){low,high}``.
 
-    It stands between two nodes of a path, as a relationship does. ``high`` is None if there is no
-    limit.
+    It appears between two nodes of a path, as a relationship does. ``high`` is None if there is no limit.
     """
 
     path: PathPattern
@@ -544,7 +542,7 @@ class Batches(Node):
     rows: Expr | None = None
     on_error: str = "fail"
     report: str | None = None
-    #: How long a batch is tried again after transient errors, before ``on_error`` applies.
+    #: How long a batch is retried after transient errors, before ``on_error`` applies.
     retry_seconds: Expr | None = None
 
 
@@ -557,8 +555,8 @@ class Next(Clause):
 class Operand(Clause):
     """A whole query in the place of clauses: a UNION in braces or beside NEXT, or a part of WHEN.
 
-    It runs once on all incoming rows, or with ``per_row`` once for each. Its columns are the only variables
-    behind it. The semantic analysis replaces it by ordinary clauses.
+    It runs once on all incoming rows, or with ``per_row`` once for each. Its columns are the only variables in scope
+    afterwards. The semantic analysis replaces it by ordinary clauses.
     """
 
     query: Query
@@ -692,7 +690,7 @@ class Administration(Command):
 
 @dataclass(slots=True)
 class DefineUser(Administration):
-    """``CREATE USER`` and ``ALTER USER``. What is None stays as it is."""
+    """``CREATE USER`` and ``ALTER USER``. Fields that are None are left unchanged."""
 
     #: ``create``, ``create_missing``, ``replace``, ``alter`` or ``alter_existing``.
     mode: str
@@ -782,7 +780,9 @@ class ChangePrivileges(Administration):
 
 @dataclass(slots=True)
 class DefineDatabase(Administration):
-    """``CREATE DATABASE``, ``CREATE COMPOSITE DATABASE`` and ``ALTER DATABASE``. What is None stays as it is."""
+    """``CREATE DATABASE``, ``CREATE COMPOSITE DATABASE`` and ``ALTER DATABASE``. Fields that are None are left
+    unchanged.
+    """
 
     #: ``create``, ``create_missing``, ``replace``, ``alter`` or ``alter_existing``.
     mode: str
@@ -791,7 +791,7 @@ class DefineDatabase(Administration):
     primaries: Expr | None = None
     secondaries: Expr | None = None
     is_read_only: bool | None = None
-    #: The longest time to wait until the database can be used. None: not at all.
+    #: How long to wait for the database to become available, or None not to wait.
     wait_seconds: Expr | None = None
     #: The id of the seed with which the new database begins.
     seed: Expr | None = None
@@ -800,7 +800,7 @@ class DefineDatabase(Administration):
     #: The option ``txLogEnrichment``, which switches the change feed.
     capture_mode: Expr | None = None
     default_isolation: Expr | None = None
-    #: The database with whose graph the new one begins, and the moment of that graph.
+    #: The database to copy, and the point in time at which to copy it.
     copy_of: Expr | None = None
     as_of: Expr | None = None
     #: ``CYPHER 5`` or ``CYPHER 25``.

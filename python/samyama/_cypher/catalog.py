@@ -28,7 +28,7 @@ class IndexInfo(msgspec.Struct, frozen=True):
     unique: bool = False
     #: The number of nodes or relationships in the index.
     entries: int = 0
-    #: The number of different keys in the index.
+    #: The number of distinct keys in the index.
     distinct: int = 0
 
 

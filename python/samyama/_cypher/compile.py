@@ -35,7 +35,7 @@ def compile(
         catalog: Names, counts and indexes, as MessagePack; empty: an empty graph.
         procedures: The declarations of all procedures, as MessagePack; empty: none.
 
-    Raises: CypherError: the query is wrong, or needs what is not supported yet.
+    Raises: CypherError: the query is invalid or uses an unsupported feature.
 
     Example:
         >>> len(compile("RETURN 1 AS one")) > 0
@@ -54,7 +54,7 @@ def compile(
 
 
 def do_nothing() -> None:
-    """Return at once. A thread that enters a function raises the exception that another thread has set for it."""
+    """Return immediately. Entering a function delivers any asynchronous exception pending for the thread."""
 
 
 def compile_plan(
@@ -65,7 +65,7 @@ def compile_plan(
     parameter_types: Mapping[str, str] | None = None,
     without: Set[str] = frozenset(),
 ) -> plan.Plan:
-    """Compiles like :func:`compile`, but returns the plan itself. ``without`` holds names of rules to leave out."""
+    """Compiles like :func:`compile`, but returns the plan itself. ``without`` holds names of rules to disable."""
     spans = [(start, end) for start, end in literals]
     registry = registry or Registry()
 

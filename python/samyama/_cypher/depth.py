@@ -1,15 +1,13 @@
 """Raises Python's recursion limit for texts that nest deeply.
 
-The front end processes a query by recursion, with about fifteen calls for each parenthesis.
-Python's usual limit of a thousand calls would therefore refuse a query with sixty nested
-parentheses.
+The front end processes a query by recursion, with about fifteen calls for each parenthesis. Python's usual limit of a
+thousand calls would therefore reject a query with sixty nested parentheses.
 
-The limit holds for all threads of the process, and Samyama may be embedded in somebody else's
-program. So the limit is raised only for a text that has reached it, and only while that text is
-being processed.
+The limit applies to all threads of the process, and Samyama may be embedded in another program. So the limit is
+raised only for a text that has reached it, and only while that text is being processed.
 
-The higher limit is safe. Calls from Python to Python use no space on the thread's native stack, and
-the parser refuses texts that nest deeper than ``DEPTH_MAX``.
+The higher limit is safe. Calls from Python to Python use no space on the thread's native stack, and the parser
+rejects texts that nest deeper than ``DEPTH_MAX``.
 """
 
 from __future__ import annotations

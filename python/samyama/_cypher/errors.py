@@ -179,7 +179,7 @@ _NAME_CHARACTERS_MAX = 100
 
 
 def did_you_mean(name: str, known: Iterable[str]) -> str:
-    """Returns ``. Did you mean `x`?`` for the known name that is most similar to ``name``, or an empty text.
+    """Returns ``. Did you mean `x`?`` for the known name that is most similar to ``name``, or an empty string.
 
     Names are compared without regard to case, and the known name is shown as it is written.
     """
@@ -187,7 +187,9 @@ def did_you_mean(name: str, known: Iterable[str]) -> str:
         return ""
     # Comparing lengths first is cheap and excludes most words.
     least, most = len(name) * _LENGTHS[0], len(name) * _LENGTHS[1]
-    by_lower = {one.lower(): one for one in known if least <= len(one) <= most}
+    by_lower = {
+        candidate.lower(): candidate for candidate in known if least <= len(candidate) <= most
+    }
     if not by_lower:
         return ""
     near = difflib.get_close_matches(name.lower(), by_lower, 1, _SIMILARITY)

@@ -1,4 +1,4 @@
-"""Writes a plan as text for people: a tree of operators, each with a short description."""
+"""Renders a plan as a tree of operators, each with a short description."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ __all__ = ["Names", "details", "render"]
 class Names:
     """Names variables and stripped literals by their numbers.
 
-    A subclass that knows the text of the query can return the names that stand there.
+    A subclass that knows the text of the query can return the names used in it.
     """
 
     def slot(self, number: int) -> str:
@@ -35,7 +35,7 @@ def _slot(number: int) -> str:
 
 
 def render(operator: Any, depth: int = 0) -> str:
-    """Returns the tree as text: one line for each operator, its inputs below it and indented by two blanks."""
+    """Returns the tree as text: one line for each operator, its inputs below it and indented by two spaces."""
     about = details(operator)
     lines = ["  " * depth + type(operator).__name__ + (f" {about}" if about else "")]
     for name in ("input", "right", "body"):
@@ -123,7 +123,7 @@ def _projection(operator: p.Projection) -> str:
 
 
 def _pairs(left: Iterable[str], right: Iterable[p.Expression]) -> str:
-    return ", ".join(f"{one} = {_text(other)}" for one, other in zip(left, right, strict=True))
+    return ", ".join(f"{name} = {_text(other)}" for name, other in zip(left, right, strict=True))
 
 
 def _aggregation(operator: p.Aggregation) -> str:
@@ -131,8 +131,10 @@ def _aggregation(operator: p.Aggregation) -> str:
         f"{_slot(slot)} = {_text(key)}"
         for slot, key in zip(operator.key_slots, operator.keys, strict=True)
     ]
-    for one in operator.aggregates:
-        parts.append(f"{_slot(one.slot)} = {one.function}({_texts(one.arguments)})")
+    for aggregate in operator.aggregates:
+        parts.append(
+            f"{_slot(aggregate.slot)} = {aggregate.function}({_texts(aggregate.arguments)})"
+        )
     return ", ".join(parts)
 
 
@@ -145,7 +147,7 @@ def _sort(operator: p.Sort) -> str:
 
 
 def _seek(operator: p.NodeIndexSeek | p.RelationshipIndexSeek) -> str:
-    """Describes what an index seek asks of each key of the index."""
+    """Describes an index seek's condition on each key."""
     texts = [
         f"{key} = {_text(value)}" for key, value in zip(operator.keys, operator.equal, strict=False)
     ]

@@ -4,9 +4,9 @@ The tokens are parallel lists of kinds, values and positions. Positions count ch
 are ordinary names: Cypher reserves none, so the parser decides by context whether a name is a
 keyword.
 
-Word processors replace ``-->`` by an en dash and similar characters. Neo4j accepts such characters
-in patterns, so they are operator tokens here, whose value in ``uppers`` is the plain character.
-Everywhere else ``Cursor.check_sign`` refuses them.
+Word processors replace ``-->`` by an en dash and similar characters. Neo4j accepts such characters in patterns, so
+they are operator tokens here, whose value in ``uppers`` is the plain character. Everywhere else ``Cursor.check_sign``
+rejects them.
 """
 
 from __future__ import annotations
@@ -33,8 +33,8 @@ __all__ = [
 ]
 
 NAME, QUOTED, INTEGER, FLOAT, STRING, PARAMETER, OPERATOR, EOF, BAD_NUMBER = range(9)
-#: The greatest number of tokens that the parser looks ahead. It needs three; the fourth is for a
-#: parser that has moved one token past the end.
+#: The maximum number of tokens that the parser looks ahead. It needs three; the fourth is for a parser that has moved
+#: one token past the end.
 AHEAD_MAX = 4
 
 #: Typographic characters that are accepted in patterns, with the plain character that each stands
@@ -92,8 +92,8 @@ _INTEGER_MAX = 2**63
 class Tokens:
     """The tokens of one text, as parallel lists.
 
-    ``uppers`` holds names in upper case and operators as they are, for comparison with keywords and
-    operators; for other tokens it holds an empty text.
+    ``uppers`` holds names in upper case and operators as they are, for comparison with keywords and operators; for
+    other tokens it holds an empty string.
 
     The end token is repeated ``AHEAD_MAX`` times, so that the parser can look ahead without
     checking for the end of the lists.
@@ -234,8 +234,7 @@ def _add_number(tokens: Tokens, piece: str, start: int, end: int) -> None:
         tokens.add(FLOAT, value, "", start, end)
         return
     assert isinstance(value, int), "a number is an integer or a float"
-    # 2^63 is allowed here, because ``-2^63`` is a valid integer. The parser refuses it where no
-    # minus precedes it.
+    # 2^63 is allowed here, because ``-2^63`` is a valid integer. The parser rejects it where no minus precedes it.
     if value > _INTEGER_MAX:
         raise CypherError(
             tokens.text, start, f"integer is too large: '{piece}'", e.INTEGER_OVERFLOW

@@ -1,4 +1,4 @@
-"""Recognises statements that set a password, also those that do not parse.
+"""Recognises statements that set a password, including those that do not parse.
 
 ``console/src/query/history.ts`` has the same patterns. ``console/tests/secrets.json`` tests both.
 """
@@ -9,8 +9,8 @@ import re
 
 __all__ = ["may_set_password"]
 
-#: Such a statement matches several of these, so that a typing mistake does not defeat them all. ``p[adorsw]{5,8}`` is
-#: PASSWORD with letters left out, doubled or exchanged.
+#: Such a statement matches several of these, so that a typo does not defeat them all. ``p[adorsw]{5,8}`` is PASSWORD
+#: with letters omitted, doubled or transposed.
 _SIGNS = re.compile(
     r"""
       \b(?:CREATE|REPLACE|ALTER|ALTER\s+CURRENT)\s+USER\b(?!\s*=|\s+ON\s+DBMS)

@@ -13,9 +13,9 @@ are. Local variables of comprehensions have slots too.
 one row of nulls. On the right side of ``Apply`` and similar operators, and in a plan inside an
 expression, it is the outer row.
 
-Labels, types, property keys and functions stand in the plan by name. The executor looks up their
-numbers when it starts a plan, so a plan stays valid when new names are created. A literal that the
-plan cache stripped is an ``AutoParameter``.
+Labels, types, property keys and functions appear in the plan by name. The executor looks up their numbers when it
+starts a plan, so a plan stays valid when new names are created. A literal that the plan cache stripped is an
+``AutoParameter``.
 
 This module evaluates nothing: all arithmetic and comparison of Cypher values happens in Rust.
 """
@@ -43,7 +43,7 @@ __all__ = [
     "decode",
 ]
 
-#: The version of the document. The executor refuses every other version.
+#: The version of the document. The executor rejects every other version.
 IR_VERSION = 1
 
 #: What a path may contain more than once: nodes, both nodes and relationships, or neither.
@@ -228,10 +228,10 @@ class PathBuild(Node_, tag="PathBuild", frozen=True):
 
 
 class Once(Node_, tag="Once", frozen=True):
-    """The value of an expression that gives the same value for many rows in a row.
+    """Caches an expression whose value is the same for many consecutive rows.
 
-    It is computed at first use and kept in ``slot``. An operator below sets the slot to null
-    whenever the value can be another one. A null is computed again each time.
+    It is computed at first use and kept in ``slot``. An operator below sets the slot to null whenever the value can
+    change. A null is recomputed each time.
     """
 
     slot: int
@@ -358,9 +358,9 @@ class NodeIndexSeek(Operator_, tag="NodeIndexSeek", frozen=True):
     condition: a range, or a ``prefix``. ``in_list`` is only possible for an index with a single
     key; the executor looks up each distinct element of the list.
 
-    The rows are exactly the nodes whose properties fulfil the conditions under Cypher's comparison.
-    The plan names the label and the keys instead of the index, so it stays valid when the index is
-    replaced by one with another name.
+    The rows are exactly the nodes whose properties satisfy the conditions under Cypher's comparison. The plan names
+    the label and the keys instead of the index, so it stays valid when the index is replaced by one with another
+    name.
     """
 
     input: Operator
@@ -543,7 +543,7 @@ class SegmentStep(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class PathSegment(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Steps that are repeated ``min`` to ``max`` times, and the node ``end`` behind them.
+    """Steps that are repeated ``min`` to ``max`` times, and the node ``end`` after them.
 
     ``relationships`` receives a list if ``is_list`` is true, and else the only relationship. ``inner`` and ``groups``
     are as in ``Repeat``. ``predicate`` is a condition on several steps of each repetition.
@@ -809,8 +809,8 @@ class Create(Operator_, tag="Create", frozen=True):
 class SetProperty(Node_, tag="SetProperty", frozen=True):
     """``entity.key = value``, for consecutive items on the same entity.
 
-    All values are computed before the first property is set. Each key is a text, given as a
-    ``Literal`` or an ``AutoParameter``.
+    All values are computed before the first property is set. Each key is a string, given as a ``Literal`` or an
+    ``AutoParameter``.
     """
 
     entity: Expression
@@ -1119,7 +1119,7 @@ Operator = (
 class Column(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The name of a column, in pieces.
 
-    A piece is a text, or the number of a stripped literal whose source text stands there.
+    A piece is a string, or the number of a stripped literal whose source text goes there.
     """
 
     name: list[str | int]
@@ -1154,9 +1154,9 @@ class Notification(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One stage of a statement of several transactions, such as ``CALL { } IN TRANSACTIONS`` and what precedes it.
 
-    The rows of ``outer`` are cut into batches of ``rows``. ``inner`` runs once for each batch, in a
-    transaction of its own. It gets the batch in the parameter ``\\0rows``, as a list of rows, each
-    of which is a list of its columns. It returns the columns of ``outer`` and then its own.
+    The rows of ``outer`` are split into batches of ``rows``. ``inner`` runs once for each batch, in a transaction of
+    its own. It gets the batch in the parameter ``\\0rows``, as a list of rows, each of which is a list of its
+    columns. It returns the columns of ``outer`` and then its own.
 
     The next stage, or the root of the plan, gets the rows of all batches in the same parameter. With ``status``
     each of these rows has one more column: a map that describes the result of its batch.
@@ -1171,7 +1171,7 @@ class Batched(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     #: error.
     on_error: Lit["fail", "continue", "break"]
     status: bool
-    #: How long a batch is tried again after transient errors, before ``on_error`` applies.
+    #: How long a batch is retried after transient errors, before ``on_error`` applies.
     retry_seconds: Expression | None = None
 
 
@@ -1207,9 +1207,9 @@ class Administration(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     is_encrypted: bool = False
     #: The session checks it, and passes the stored hash in ``\0old_password``, or null if it is wrong.
     old_password: Expression | None = None
-    #: Where the text contains passwords: the first character of each, with its quote, and the character behind it.
+    #: The span of each password in the text, from its opening quote to one past its end.
     secrets: list[tuple[int, int]] = []
-    #: The database that the command is about, and how long the session waits until the members have followed it.
+    #: The command's target database, and how long the session waits for the members to apply the change.
     database: Expression | None = None
     wait_seconds: Expression | None = None
 
@@ -1231,12 +1231,12 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     notifications: list[Notification] = []
     #: The plan cache may keep the plan for the next statement with the same text.
     cacheable: bool = True
-    #: The plan is right for other values of the stripped literals. False where the planner took two of
-    #: them for one expression because their values are equal.
+    #: The plan is valid for other values of the stripped literals. False where the planner took two of them for one
+    #: expression because their values are equal.
     fits_other_literals: bool = True
-    #: The privileges that a user needs to run the plan, as pairs of an action and the name of the
-    #: procedure, function or user that it is about (or an empty text). Privileges to read and change
-    #: nodes and relationships are not listed, because the graph itself checks them.
+    #: The privileges that a user needs to run the plan, as pairs of an action and the name of the procedure, function
+    #: or user that it is about (or an empty string). Privileges to read and change nodes and relationships are not
+    #: listed, because the graph itself checks them.
     requires: list[tuple[str, str]] = []
     #: None unless the statement is a command that changes the database ``system``.
     administration: Administration | None = None
@@ -1250,7 +1250,7 @@ class Plan(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     stages: list[Batched] = []
     #: The database that the statement names with USE.
     database: str | None = None
-    #: The graphs that USE names further on. The plan is right only if all of them are its own database.
+    #: The graphs that USE names later in the statement. The plan is valid only if all of them are its own database.
     graphs: list[UsedGraph] = []
     #: With None, the plan runs row by row. So does one that writes, that has more than 128
     #: slots, or that nests more than 100 levels deep.

@@ -19,9 +19,9 @@ __all__ = [
     "find",
 ]
 
-#: One privilege a line: what it is on, the action, how SHOW PRIVILEGES AS COMMANDS writes it, what stands behind
-#: these words (``properties``, ``labels``, ``entities``, ``users``, ``PROCEDURE``, ``FUNCTION`` or ``SETTING``), and a
-#: pattern of all ways to write it. Without a pattern there is only one way.
+#: One privilege per line: its target, the action, how SHOW PRIVILEGES AS COMMANDS writes it, what follows these words
+#: (``properties``, ``labels``, ``entities``, ``users``, ``PROCEDURE``, ``FUNCTION`` or ``SETTING``), and a pattern of
+#: all ways to write it. Without a pattern there is only one way.
 _TABLE = """
 GRAPH | traverse | TRAVERSE | entities
 GRAPH | read | READ | properties entities
@@ -111,13 +111,13 @@ class Privilege:
     action: str
     #: How SHOW PRIVILEGES AS COMMANDS writes it.
     words: str
-    #: What stands behind the words.
+    #: The arguments that follow the keywords.
     takes: frozenset[str]
     pattern: re.Pattern[str]
 
 
 def _read(line: str) -> Privilege:
-    # The bars of the pattern have no blanks around them.
+    # The bars of the pattern have no spaces around them.
     cells = [cell.strip() for cell in line.split(" | ", 4)]
     on, action, words, takes, pattern = [*cells, "", ""][:5]
     compiled = re.compile(rf"(?:{pattern or words})(?!\S)")
@@ -133,10 +133,12 @@ def find(words: str) -> tuple[int, list[Privilege]]:
     Returns the number of words that name them, and all privileges that these words can mean. ``ALL`` means one on
     graphs, one on databases and one on the DBMS. The longest match wins: ``CREATE USER`` is not ``CREATE``.
     """
-    found = [(one.pattern.match(words), one) for one in PRIVILEGES]
-    ends = {one: match.end() for match, one in found if match}
+    found = [(privilege.pattern.match(words), privilege) for privilege in PRIVILEGES]
+    ends = {privilege: match.end() for match, privilege in found if match}
     longest = max(ends.values(), default=0)
-    return len(words[:longest].split()), [one for one, end in ends.items() if end == longest > 0]
+    return len(words[:longest].split()), [
+        privilege for privilege, end in ends.items() if end == longest > 0
+    ]
 
 
 #: The actions that a command requires, by its first words. What ALTER USER requires depends on what it

@@ -1,4 +1,4 @@
-"""What to write in the place of a function or procedure of Neo4j or APOC that does not exist here."""
+"""Suggested replacements for unsupported Neo4j and APOC functions and procedures."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from fnmatch import fnmatchcase
 
 __all__ = ["advice_for"]
 
-#: By patterns of names in lower case. The first that matches counts.
+#: Keyed by lower-case name pattern. The first match wins.
 _INSTEAD = {
     "apoc.algo.dijkstrawithdefaultweight": "apoc.algo.dijkstra, whose fifth argument is the default",
     "apoc.algo.astar*": "apoc.algo.dijkstra",

@@ -66,19 +66,19 @@ class _LiteralKey:
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, _LiteralKey):
             return False
-        one, two = self.node, other.node
+        left, right = self.node, other.node
         # Python treats 1, 1.0 and True as equal.
-        if one.value.__class__ is not two.value.__class__ or one.value != two.value:
+        if left.value.__class__ is not right.value.__class__ or left.value != right.value:
             return False
-        if one.auto != two.auto:
-            for stripped in (one.stripped, two.stripped):
+        if left.auto != right.auto:
+            for stripped in (left.stripped, right.stripped):
                 if stripped is not None:
                     stripped.is_value_used = True
         return True
 
 
 def signature(node: Any) -> Any:
-    """Returns a value that is equal for expressions that say the same, wherever they stand in the text."""
+    """Returns a key that is equal for structurally equal expressions, regardless of their position."""
     kind = node.__class__
     if kind is str or node is None:
         return node
@@ -137,11 +137,11 @@ def walk(node: ast.Node) -> Iterator[ast.Node]:
     The children of a node are looked up only when the next node is requested, so the caller may
     change a node that it has just received.
     """
-    waiting = [node]
-    while waiting:
-        node = waiting.pop()
+    stack = [node]
+    while stack:
+        node = stack.pop()
         yield node
-        waiting += reversed(children(node))
+        stack += reversed(children(node))
 
 
 #: A longer chain of one logical operator becomes a balanced tree, so that it does not nest deeply.
@@ -174,15 +174,15 @@ def label_parts(
     """
     names: list[str] = []
     values: list[ast.Expr] = []
-    waiting = [] if labels is None else [labels]
-    while waiting:
-        match waiting.pop():
+    stack = [] if labels is None else [labels]
+    while stack:
+        match stack.pop():
             case ast.LabelName(name=name):
                 names.append(name)
             case ast.LabelValue(value=value, is_any=False):
                 values.append(value)
             case ast.LabelAnd(operands=operands):
-                waiting += reversed(operands)
+                stack += reversed(operands)
             case other:
                 return names, values, other
     return names, values, None

@@ -82,7 +82,7 @@ NORMAL_FORMS = ("NFC", "NFD", "NFKC", "NFKD")
 
 @dataclass(slots=True)
 class _When:
-    """What one WHEN of a CASE asks for.
+    """One WHEN condition of a CASE.
 
     ``is_test`` is true for a whole condition on the subject, such as ``> 3``. Otherwise ``value``
     is compared with the subject, or is a condition if there is no subject.
@@ -93,7 +93,7 @@ class _When:
 
 
 def _any_of(whens: list[_When], subject: str) -> ast.Expr:
-    """Returns the condition that the subject has one of these values or fulfils one of these tests."""
+    """Returns the condition that the subject has one of these values or satisfies one of these tests."""
     tests: list[ast.Expr] = []
     for when in whens:
         value = when.value
@@ -258,7 +258,7 @@ class Atoms(Patterns, Types):
     def _keyword(self, function: str, place: int) -> ast.Expr | None:
         """Parses an argument that is a word, such as FLOAT32, as a string.
 
-        Returns None if an expression stands at this place.
+        Returns None if an expression is expected at this position.
         """
         start = self.start()
         if function == "normalize" and self.is_op(")", 1):
@@ -454,7 +454,7 @@ class Atoms(Patterns, Types):
         return ast.Index(start, end, found, ast.Literal(start, start, 0))
 
     def _whens(self, subject: str) -> list[_When]:
-        """Parses what stands between WHEN and THEN.
+        """Parses the conditions between WHEN and THEN.
 
         Without a subject this is one condition. With a subject it is one or several values and
         tests, separated by commas.
@@ -497,7 +497,7 @@ class Atoms(Patterns, Types):
         return name
 
     def chained(self, operands: list[ast.Expr], operators: list[str]) -> ast.Expr:
-        """Joins operands from the left, as in ``a + b - c``. ``operators[i]`` stands before ``operands[i + 1]``.
+        """Joins operands from the left, as in ``a + b - c``. ``operators[i]`` precedes ``operands[i + 1]``.
 
         Two thousand additions would become a tree that is two thousand levels deep. So a long run
         of one operator becomes ``reduce(sum = a, next IN [b, c, ...] | sum + next)``, which means
@@ -506,18 +506,20 @@ class Atoms(Patterns, Types):
         left, at, links = operands[0], 0, 0
         for operator, run in groupby(operators):
             length = len(list(run))
-            behind = operands[at + 1 : at + length + 1]
+            run_operands = operands[at + 1 : at + length + 1]
             at += length
             if operator == "||":
                 # A short chain stays nested, so that its prefix can match a projected expression.
-                for group in [behind] if length > RUN_MAX else [[right] for right in behind]:
+                for group in (
+                    [run_operands] if length > RUN_MAX else [[right] for right in run_operands]
+                ):
                     left = ast.Call(left.start, group[-1].end, CONCATENATE, [left, *group])
                     links += 1
             elif length > RUN_MAX:
-                left = self._folded(left, operator, behind)
+                left = self._folded(left, operator, run_operands)
                 links += 1
             else:
-                for right in behind:
+                for right in run_operands:
                     left = ast.Binary(left.start, right.end, operator, left, right)
                 links += length
         self.check_chain(links)
@@ -572,7 +574,8 @@ class Atoms(Patterns, Types):
         value = ast.Property(at, at, ast.Variable(at, at, name), self.expect_name("a property key"))
         self.expect_op(")")
         tests = [
-            ast.Unary(at, at, "IS NOT NULL", one) for one in (ast.Variable(at, at, name), value)
+            ast.Unary(at, at, "IS NOT NULL", operand)
+            for operand in (ast.Variable(at, at, name), value)
         ]
         return ast.Case(start, self.end(), None, [tests[0]], [tests[1]], None)
 

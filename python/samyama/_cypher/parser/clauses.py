@@ -13,7 +13,7 @@ from samyama._cypher.tree import label_parts
 
 __all__ = ["Clauses"]
 
-#: How long ON ERROR RETRY tries a batch again if the query does not say, as in Neo4j.
+#: The default duration of ON ERROR RETRY, as in Neo4j.
 RETRY_SECONDS_DEFAULT = 30
 
 
@@ -414,7 +414,7 @@ class Clauses(Matching):
         return batches
 
     def _on_error(self, batches: ast.Batches) -> None:
-        """Parses ``[RETRY [[FOR] n SECONDS] [THEN]] CONTINUE | BREAK | FAIL``. Behind RETRY, the default is FAIL."""
+        """Parses ``[RETRY [[FOR] n SECONDS] [THEN]] CONTINUE | BREAK | FAIL``. After RETRY, the default is FAIL."""
         if self.accept_word("RETRY"):
             batches.retry_seconds = ast.Literal(self.end(), self.end(), RETRY_SECONDS_DEFAULT)
             if self.accept_word("FOR") or self.kinds[self.at] in (INTEGER, FLOAT, PARAMETER):

@@ -40,7 +40,7 @@ class Commands(Databases):
         return None
 
     def _refuse_servers(self) -> None:
-        """Refuses Neo4j's commands about servers."""
+        """Rejects Neo4j's commands about servers."""
         word = self.uppers[self.at]
         is_about = word in ("DROP", "ALTER", "ENABLE", "RENAME") and self.is_word("SERVER", 1)
         if is_about or word in ("DEALLOCATE", "REALLOCATE"):
@@ -216,7 +216,7 @@ class Commands(Databases):
         )
 
     def _constraint_kind(self, entity: str) -> tuple[str, str | None]:
-        """Parses what stands after IS. Returns the kind of the constraint, and the type if it requires one."""
+        """Parses what follows IS. Returns the kind of the constraint, and the type if it requires one."""
         if self.accept_words("NOT", "NULL"):
             return "exists", None
         if self.accept_op("::") or self.accept_word("TYPED"):
@@ -318,7 +318,7 @@ class Commands(Databases):
         return self._finish_show(show)
 
     def _shown_names(self) -> list[ast.Expr]:
-        """Parses the names after the command: one name, texts separated by commas, a parameter or a list."""
+        """Parses the names after the command: one name, strings separated by commas, a parameter or a list."""
         if self.kinds[self.at] == EOF or any(
             self.is_word(word) for word in ("YIELD", "WHERE", "RETURN")
         ):

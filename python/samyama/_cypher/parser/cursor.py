@@ -11,11 +11,9 @@ from samyama._cypher.lexer import EOF, NAME, OPERATOR, QUOTED, TYPESET, Tokens
 
 __all__ = ["CHAIN_MAX", "DEPTH_MAX", "Cursor"]
 
-#: The greatest number of expressions, maps and subqueries inside each other. `(` counts as one
-#: level and `{a: ` as two.
+#: The maximum nesting depth of expressions, maps and subqueries. `(` counts as one level and `{a: ` as two.
 DEPTH_MAX = 1_500
-#: The greatest number of operators in a row that cannot be combined, such as `- 1 + 2 - 3` or
-#: `.a.b.c`.
+#: The maximum number of operators in a row that cannot be combined, such as `- 1 + 2 - 3` or `.a.b.c`.
 CHAIN_MAX = 2_000
 #: The keywords that an error message suggests for a misspelled word.
 KEYWORDS = [
@@ -63,7 +61,7 @@ KEYWORDS = [
 ]
 #: Operators with which an expression can begin.
 _OPENINGS = ("(", "[", "{", "-", "+", "$")
-#: Keywords that can stand directly after an expression.
+#: Keywords that can directly follow an expression.
 _FOLLOWERS = frozenset(
     [
         *("AND", "OR", "XOR", "IN", "IS", "STARTS", "ENDS", "CONTAINS", "AS", "WHEN", "THEN"),
@@ -128,17 +126,17 @@ class Cursor:
         ``WHERE not IN [1]`` and ``RETURN not AS x``. In ``NOT in.x`` and ``NOT end`` the second
         word is the variable.
         """
-        place = self.at + ahead
-        kind, upper = self.kinds[place], self.uppers[place]
+        position = self.at + ahead
+        kind, upper = self.kinds[position], self.uppers[position]
         if kind == OPERATOR:
             return upper in _OPENINGS
         if kind != NAME or upper not in _FOLLOWERS:
             return kind != EOF
         # A word such as IN is a variable here if the token after it can follow an expression.
-        behind = place + 1
-        if self.kinds[behind] == OPERATOR:
-            return self.uppers[behind] not in _OPENINGS
-        return self.kinds[behind] == EOF or self.uppers[behind] in _FOLLOWERS
+        following = position + 1
+        if self.kinds[following] == OPERATOR:
+            return self.uppers[following] not in _OPENINGS
+        return self.kinds[following] == EOF or self.uppers[following] in _FOLLOWERS
 
     def is_joining_bar(self) -> bool:
         """Returns whether the next token is a `|` that joins labels or types, as far as is known yet."""
@@ -180,7 +178,7 @@ class Cursor:
         return False
 
     def check_sign(self) -> None:
-        """Refuses a typographic dash or angle bracket, which is accepted in patterns only."""
+        """Rejects a typographic dash or angle bracket, which is accepted in patterns only."""
         sign = self.values[self.at]
         if sign in TYPESET:
             message = (
@@ -237,7 +235,7 @@ class Cursor:
         self.depth -= 1
 
     def check_chain(self, links: int) -> None:
-        """Refuses a chain that is too long, because it becomes a tree that is as deep as the chain is long."""
+        """Rejects a chain that is too long, because it becomes a tree that is as deep as the chain is long."""
         if links > CHAIN_MAX:
             self.fail(
                 f"More than {CHAIN_MAX} operators in a row; split the expression with WITH",

@@ -9,9 +9,9 @@ from samyama._cypher.parser.accounts import Accounts
 
 __all__ = ["Databases"]
 
-#: Both versions accept the additions of Cypher 25, and what it has removed.
+#: Both versions accept the syntax that Cypher 25 added, and the syntax that it removed.
 VERSIONS = ("5", "25")
-#: How long WAIT waits if the command does not say it, in seconds.
+#: The default timeout of WAIT, in seconds.
 WAIT_SECONDS = 300
 #: The OPTIONS of a database, each with its field of the command. ``samyama import`` and ``restore`` write a seed.
 OPTIONS = {
@@ -61,7 +61,7 @@ class Databases(Accounts):
         return self._define_database(start, mode, name, is_composite=is_composite)
 
     def _mode(self, kind: str, word: str, *, is_replaced: bool) -> str:
-        """Parses IF EXISTS or IF NOT EXISTS. Returns what happens if the name is taken, or is not."""
+        """Parses IF EXISTS or IF NOT EXISTS. Returns the command's mode."""
         at, mode = self.start(), "replace" if is_replaced else word.lower()
         if word == "ALTER":
             return "alter_existing" if self.accept_words("IF", "EXISTS") else mode
@@ -108,7 +108,7 @@ class Databases(Accounts):
         return command
 
     def version(self) -> str:
-        """Parses the number behind CYPHER."""
+        """Parses the number after CYPHER."""
         version = str(self.values[self.at]) if self.kinds[self.at] == INTEGER else ""
         if version not in VERSIONS:
             self.fail(f"The version of Cypher is {' or '.join(VERSIONS)}", e.BAD_OPTION)
@@ -184,7 +184,7 @@ class Databases(Accounts):
         )
 
     def _wait(self) -> ast.Expr | None:
-        """Parses WAIT or NOWAIT. Returns the longest time to wait, in seconds."""
+        """Parses WAIT or NOWAIT. Returns the timeout, in seconds."""
         if self.accept_word("NOWAIT") or not self.accept_word("WAIT"):
             return None
         start = self.start()

@@ -1,4 +1,4 @@
-"""Parses what MATCH has beside its patterns: the match mode, the path modes, and SEARCH."""
+"""Parses the parts of MATCH other than patterns: the match mode, path modes and SEARCH."""
 
 from __future__ import annotations
 
@@ -83,8 +83,10 @@ class Matching(Expressions):
         self.expect_word("FOR")
         vector = self.expression()
         where = self.expression() if self.accept_word("WHERE") else None
-        conditions = [one for part in conjuncts(where) for one in self._conditions(variable, part)]
-        if len({(one.key, one.operator) for one in conditions}) < len(conditions):
+        conditions = [
+            condition for part in conjuncts(where) for condition in self._conditions(variable, part)
+        ]
+        if len({(condition.key, condition.operator) for condition in conditions}) < len(conditions):
             self.fail("SEARCH compares a property twice by the same operator", at=start)
         self.expect_word("LIMIT")
         limit = self.expression()

@@ -57,11 +57,11 @@ class Patterns(Cursor):
 
         It does not if an operator follows WHERE, which is then the name of a variable.
         """
-        behind = place + 1
+        following = place + 1
         return (
             self.uppers[place] == "WHERE"
-            and behind < len(self.kinds)
-            and self.kinds[behind] != OPERATOR
+            and following < len(self.kinds)
+            and self.kinds[following] != OPERATOR
         )
 
     def path_pattern(
@@ -108,10 +108,10 @@ class Patterns(Cursor):
         """
         if self.uppers[self.at] not in ("ALL", "ANY", "SHORTEST"):
             return None
-        start, one = self.start(), ast.Literal(self.start(), self.start(), 1)
+        start, default_count = self.start(), ast.Literal(self.start(), self.start(), 1)
         is_all, is_any = self.accept_word("ALL"), self.accept_word("ANY")
         is_shortest = self.accept_word("SHORTEST")
-        count: ast.Expr = one
+        count: ast.Expr = default_count
         if (
             not is_all
             and not (is_any and is_shortest)

@@ -17,7 +17,7 @@ from samyama._cypher.privileges import Privilege, find
 
 __all__ = ["Privileges"]
 
-#: The greatest number of words that name a privilege: EXECUTE BOOSTED USER DEFINED FUNCTIONS.
+#: The maximum number of words that name a privilege: EXECUTE BOOSTED USER DEFINED FUNCTIONS.
 WORDS_MAX = 5
 #: The lists of a command multiply. This bounds the number of their combinations, and the size of the names in these.
 COMBINATIONS_MAX = 10_000
@@ -88,8 +88,8 @@ class Privileges(Clauses):
         return ast.ChangePrivileges(start, end, change, rows, roles)
 
     def _check_combinations(self, start: int, count: int) -> None:
-        own = slice(bisect_left(self.starts, start), self.at)
-        longest = max(map(sub, self.ends[own], self.starts[own]))
+        span = slice(bisect_left(self.starts, start), self.at)
+        longest = max(map(sub, self.ends[span], self.starts[span]))
         count_max = min(COMBINATIONS_MAX, COMBINED_CHARACTERS_MAX // longest)
         if count > count_max:
             message = f"This command has {count} combinations of names, and the limit is {count_max}; split it"
@@ -103,7 +103,7 @@ class Privileges(Clauses):
     # --------------------------------------------------------------------------------------------- one privilege
 
     def _rows(self) -> list[ast.PrivilegeRow]:
-        """Parses a privilege with what it is on, up to TO or FROM."""
+        """Parses a privilege and its target, up to TO or FROM."""
         start = self.start()
         found = self._privilege()
         takes = found[0].takes
@@ -157,7 +157,7 @@ class Privileges(Clauses):
         return names
 
     def _users(self) -> list[Segment]:
-        """Parses ``(*)`` or ``(user, ...)``. Without them all users are meant."""
+        """Parses ``(*)`` or ``(user, ...)``. The default is all users."""
         segments: list[Segment] = [("USER", "*", None)]
         if not self.accept_op("("):
             return segments
@@ -188,19 +188,21 @@ class Privileges(Clauses):
             self.fail_expected("a name or a pattern such as apoc.*")
         return "".join(parts)
 
-    # ------------------------------------------------------------------------------------------- what it is on
+    # ------------------------------------------------------------------------------------------- targets
 
     def _target(self, found: list[Privilege]) -> tuple[Privilege, list[ast.Expr | None]]:
-        """Parses what stands between ON and the elements. Returns the privilege that fits, and the databases."""
+        """Parses the target between ON and the elements. Returns the matching privilege, and the databases."""
         at, is_home = self.start(), self.accept_word("HOME")
         word = self.uppers[self.at].removesuffix("S") if not self.is_word("DBMS") else "DBMS"
         if self.is_word("CIDR"):
             self.fail("LOAD ON CIDR is not supported; write LOAD ON ALL DATA", e.NOT_SUPPORTED)
         if self.is_words("ALL", "DATA"):
             self.at, word = self.at + 1, "DATA"
-        privilege = next((one for one in found if one.on == word), None)
+        privilege = next((candidate for candidate in found if candidate.on == word), None)
         if privilege is None or (is_home and word not in ("GRAPH", "DATABASE")):
-            wanted = " or ".join(f"ON {'ALL ' * (one.on == 'DATA')}{one.on}" for one in found)
+            wanted = " or ".join(
+                f"ON {'ALL ' * (candidate.on == 'DATA')}{candidate.on}" for candidate in found
+            )
             self.fail(f"{found[0].words} is a privilege {wanted}", at=at)
         self.at += 1
         if is_home or word in ("DBMS", "DATA") or self.accept_op("*"):
@@ -211,7 +213,7 @@ class Privileges(Clauses):
         return privilege, graphs
 
     def _elements_of(self, privilege: Privilege) -> list[Segment]:
-        """Parses ELEMENTS, NODES or RELATIONSHIPS with their names. Without them all elements are meant."""
+        """Parses ELEMENTS, NODES or RELATIONSHIPS with their names. The default is all elements."""
         if "labels" in privilege.takes:
             return [("NODE", "*", None)]
         kinds, names = ELEMENTS["ELEMENT"], None

@@ -44,7 +44,7 @@ class Parser(Commands):
         body: ast.Query | ast.Command | None = self.command()
         if body is None:
             body = self.query(use)
-            # It can also stand in braces, or behind `WITH *`.
+            # USE can also appear inside braces, or after `WITH *`.
             use = body.parts[0].use
         elif use is not None and use.name is None:
             self.fail("A command needs the name of its graph behind USE", at=use.start)
@@ -74,7 +74,9 @@ class Parser(Commands):
         )
 
     def _prefix(self, versions: set[str]) -> str:
-        """Parses CYPHER with its options, and adds its version. Returns the runtime that it names, or an empty text."""
+        """Parses CYPHER with its options, and adds its version. Returns the runtime that it names, or an empty
+        string.
+        """
         runtime = ""
         self.at += 1
         if self.kinds[self.at] in (INTEGER, FLOAT):
@@ -95,7 +97,7 @@ class Parser(Commands):
         return runtime
 
     def _use(self) -> ast.Use | None:
-        """Parses USE, if it stands here."""
+        """Parses USE, if present."""
         if not (self.is_word("USE") and self.is_name(1)):
             return None
         start = self.start()
@@ -128,7 +130,7 @@ class Parser(Commands):
         return _of_clauses(start, self.end(), clauses)
 
     def _as_clauses(self, query: ast.Query) -> list[ast.Clause]:
-        """Returns the clauses for a query that stands beside NEXT or behind THEN."""
+        """Returns the clauses of a query that is an operand of NEXT or follows THEN."""
         if (use := _first_use(query)) is not None:
             message = "USE is not supported beside NEXT or in WHEN; write USE name { ... } around the whole query"
             self.fail(message, e.NOT_SUPPORTED, use.start)
@@ -205,7 +207,7 @@ class Parser(Commands):
             clauses.append(clause)
             at = self.start()
             if (later := self._use()) is not None:
-                # Only the WITH that imports the variables of a subquery can stand before USE.
+                # Only the WITH that imports the variables of a subquery can precede USE.
                 if use is not None or len(clauses) > 1 or not _names_only(clause):
                     message = "USE can only appear at the beginning of a (sub-)query"
                     self.fail(message, e.MISPLACED_USE, at)
@@ -239,7 +241,9 @@ def _unwrapped(query: ast.Query) -> ast.SingleQuery:
 def _first_use(query: ast.Query) -> ast.Use | None:
     """Returns a USE of the query itself. Those of its subqueries do not count."""
     for part in query.parts:
-        inner = (_first_use(one.query) for one in part.clauses if isinstance(one, ast.Operand))
+        inner = (
+            _first_use(clause.query) for clause in part.clauses if isinstance(clause, ast.Operand)
+        )
         if (use := part.use or next(filter(None, inner), None)) is not None:
             return use
     return None

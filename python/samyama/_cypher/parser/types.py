@@ -8,7 +8,7 @@ from samyama._cypher.parser.cursor import Cursor
 
 __all__ = ["Types"]
 
-#: The engine reads no longer type.
+#: The maximum length of a type name that the engine accepts.
 TYPE_LENGTH_MAX = 1_024
 #: The accepted spellings of types, with the spelling that the engine reads.
 NAMES: dict[str, str] = {
@@ -68,7 +68,7 @@ _COORDINATES = {
     "FLOAT32": "FLOAT32",
     "FLOAT64": "FLOAT64",
 }
-#: The greatest number of words of a type.
+#: The maximum number of words of a type.
 _LONGEST = max(len(name.split()) for name in NAMES)
 
 

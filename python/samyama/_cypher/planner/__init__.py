@@ -3,7 +3,7 @@
 ``plan_statement`` in ``statement.py`` is the entry point. A query passes through these modules:
 
 - ``query.py`` takes the clauses in order. Each clause adds operators on top of those before it.
-  Where a write and another clause could disturb each other, it adds an Eager operator between them
+  Where a write and another clause could interfere with each other, it adds an Eager operator between them
   (``visibility.py``).
 - ``patterns.py`` plans MATCH. ``pattern_reader.py`` first turns the patterns into a graph of nodes,
   relationships and predicates (``query_graph.py``). Then relationships are added one by one

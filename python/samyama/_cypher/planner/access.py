@@ -1,4 +1,4 @@
-"""The ways to begin a pattern: scans and seeks that find a node or relationship without a step from another one."""
+"""Access paths: the scans and seeks from which a pattern can start."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ HINTED = -1.0
 
 @dataclass(slots=True)
 class Access:
-    """One way to begin a pattern, with its cost."""
+    """An access path and its cost."""
 
     #: The slots that it fills: a node, or a relationship with its two nodes.
     binds: set[int]

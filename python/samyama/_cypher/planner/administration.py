@@ -27,7 +27,9 @@ def plan_administration(context: Context, command: ast.Command) -> p.Operator:
         is_encrypted=fields.pop("is_encrypted", False),
         old_password=lowering.optional(passwords.get("old_password")),
         secrets=[
-            (one.start, one.end) for one in passwords.values() if isinstance(one, ast.Literal)
+            (password.start, password.end)
+            for password in passwords.values()
+            if isinstance(password, ast.Literal)
         ],
         database=lowering.lower(fields["name"]) if names_database else None,
         wait_seconds=lowering.optional(fields.pop("wait_seconds", None)),
@@ -56,7 +58,7 @@ def _words(command: ast.Command) -> list[str]:
                 "SET STATUS": command.is_suspended is not None,
                 "SET HOME DATABASE": command.home_database or command.removes_home_database,
             }
-            return [words for words, is_there in changes.items() if is_there]
+            return [words for words, is_present in changes.items() if is_present]
         case ast.DefineUser() | ast.DefineRole():
             kind = "USER" if isinstance(command, ast.DefineUser) else "ROLE"
             return [f"CREATE {'OR REPLACE ' * (command.mode == 'replace')}{kind}"]
@@ -78,7 +80,7 @@ def _words(command: ast.Command) -> list[str]:
                     (command.capture_mode, command.default_isolation, command.default_language)
                 ),
             }
-            return [words for words, is_there in changes.items() if is_there]
+            return [words for words, is_present in changes.items() if is_present]
         case ast.DefineDatabase():
             kind = f"{'COMPOSITE ' * command.is_composite}DATABASE"
             return [f"CREATE {'OR REPLACE ' * (command.mode == 'replace')}{kind}"]
@@ -108,7 +110,9 @@ def _lowered(lowering: Lowering, value: Any) -> p.Expression:
             return lowering.lower(value)
         case ast.Node():
             fields = _fields(value)
-            return p.MapLiteral(list(fields), [_lowered(lowering, one) for one in fields.values()])
+            return p.MapLiteral(
+                list(fields), [_lowered(lowering, item) for item in fields.values()]
+            )
         case list():
-            return p.ListLiteral([_lowered(lowering, one) for one in value])
+            return p.ListLiteral([_lowered(lowering, item) for item in value])
     return p.Literal(value)

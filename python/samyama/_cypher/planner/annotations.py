@@ -66,9 +66,9 @@ def annotate(
             right = child.info.rows
     if kind is p.Union:
         changes["inputs"] = [
-            annotate(one, catalog, argument_rows, names, labels) for one in operator.inputs
+            annotate(branch, catalog, argument_rows, names, labels) for branch in operator.inputs
         ]
-        rows = sum(one.info.rows for one in changes["inputs"])
+        rows = sum(branch.info.rows for branch in changes["inputs"])
     elif isinstance(operator, p.Expand | p.VarLengthExpand):
         rows = before * _fan_out(operator, catalog, labels.get(operator.from_))
     else:
@@ -113,7 +113,7 @@ def _fan_out(walk: p.Expand | p.VarLengthExpand, catalog: Catalog, label: str | 
     if label is not None and label in catalog.patterns:
         by_type = catalog.patterns[label]
         sides = [by_type.get(name, (0, 0)) for name in walk.types or ("",)]
-        out, into = sum(one for one, _ in sides), sum(other for _, other in sides)
+        out, into = sum(outgoing for outgoing, _ in sides), sum(incoming for _, incoming in sides)
         total = {"out": out, "in": into, "both": out + into}[walk.direction]
         degree = total / max(1, catalog.labels.get(label, 0))
     if isinstance(walk, p.VarLengthExpand):
@@ -137,11 +137,11 @@ def _sought(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog) -
     )
     if index is None:
         return 1.0
-    each = index.entries / max(1, index.distinct)
+    rows_per_key = index.entries / max(1, index.distinct)
     if len(seek.equal) == len(seek.keys):
-        return each
+        return rows_per_key
     if seek.in_list is not None:
-        return each * list_length(seek.in_list)
+        return rows_per_key * list_length(seek.in_list)
     share = PREFIX_SHARE if seek.prefix or seek.fragment or seek.area else RANGE_SHARE
     if seek.lower is not None and seek.upper is not None:
         share = BETWEEN_SHARE
@@ -149,7 +149,7 @@ def _sought(seek: p.NodeIndexSeek | p.RelationshipIndexSeek, catalog: Catalog) -
 
 
 def _share(predicate: p.Expression, catalog: Catalog) -> float:
-    """Returns the estimated share of rows that fulfil a predicate."""
+    """Returns the estimated selectivity of a predicate."""
     if isinstance(predicate, p.And):
         share = 1.0
         for operand in predicate.operands:

@@ -1,8 +1,8 @@
 """Plans a statement with CALL { } IN TRANSACTIONS as stages, which pass rows to each other in a parameter.
 
-The clauses before such a CALL become the outer plan of a stage, whose rows are cut into batches. The inner plan
-gets one batch, runs the subquery for each of its rows, and is one transaction. The clauses after the last CALL
-become the root of the statement's plan. It gets the rows of all batches.
+The clauses before such a CALL become the outer plan of a stage, whose rows are split into batches. The inner plan
+gets one batch, runs the subquery for each of its rows, and is one transaction. The clauses after the last CALL become
+the root of the statement's plan. It gets the rows of all batches.
 
 Other clauses that write are a stage without an inner plan, and one transaction. So is the call of a procedure that
 commits transactions by itself.
@@ -29,7 +29,7 @@ __all__ = ["ROWS", "is_batched", "plan_batches"]
 
 #: The parameter that holds the rows. No query can write this name.
 ROWS = "\0rows"
-#: The number of rows of a batch if the query does not say it.
+#: The default number of rows per batch.
 DEFAULT_ROWS = 1_000
 #: Each stage looks through all later clauses for the variables that they use.
 STAGES_MAX = 100
@@ -61,7 +61,7 @@ def plan_batches(
 ) -> tuple[p.Operator, list[Column], list[p.Batched]]:
     """Plans the query. Returns the root's operator and columns, and the stages that run before it."""
     clauses, stages = query.parts[0].clauses, _Stages(context)
-    waiting: list[ast.Clause] = []
+    pending: list[ast.Clause] = []
     for at, clause in enumerate(clauses):
         if at == 0 and isinstance(clause, ast.ProcedureCall) and _commits(context, clause):
             yielded = [variable for _, variable in clause.yields or []]
@@ -69,21 +69,21 @@ def plan_batches(
             if len(clauses) == 1:
                 return stages.root([(name, 0, None) for name in yielded])
         elif isinstance(clause, ast.CallSubquery) and clause.in_transactions:
-            if stages.writes(waiting):
-                stages.add_whole(waiting, _used(clauses[at:]))
-                waiting = []
-            stages.add_batches(waiting, clause, _used(clauses[at:]))
-            waiting = []
+            if stages.writes(pending):
+                stages.add_whole(pending, _used(clauses[at:]))
+                pending = []
+            stages.add_batches(pending, clause, _used(clauses[at:]))
+            pending = []
         else:
-            waiting.append(clause)
-    if stages.writes(waiting):
-        return stages.root(stages.add_last(waiting))
-    if all(isinstance(clause, ast.Finish) for clause in waiting):
+            pending.append(clause)
+    if stages.writes(pending):
+        return stages.root(stages.add_last(pending))
+    if all(isinstance(clause, ast.Finish) for clause in pending):
         return stages.root([])
     part = _over_rows(context, stages.names or [])
-    # As behind any write, a LIMIT does not skip rows.
+    # As after any write, a LIMIT does not skip rows.
     context.writes = True
-    part.run(waiting)
+    part.run(pending)
     return part.source, part.columns, stages.found
 
 
@@ -105,12 +105,12 @@ class _Stages:
                 f"More than {STAGES_MAX} CALL {{ }} IN TRANSACTIONS in a query are not supported"
             )
             self.context.not_supported(ast.Node(0, 0), message)
-        own = _separate(self.context)
-        own.committing_call = committing_call
+        stage_context = _separate(self.context)
+        stage_context.committing_call = committing_call
         part = (
-            Part(own, p.Argument(), {}, top=True)
+            Part(stage_context, p.Argument(), {}, top=True)
             if self.names is None
-            else _over_rows(own, self.names)
+            else _over_rows(stage_context, self.names)
         )
         part.run(clauses)
         return part
@@ -215,13 +215,13 @@ def _separate(context: Context) -> Context:
 
 def _inner(context: Context, names: list[str], call: ast.CallSubquery) -> tuple[p.Plan, list[str]]:
     """Returns the plan that runs the subquery for one batch, and the names of its columns."""
-    own = _separate(context)
-    part = _over_rows(own, names)
+    stage_context = _separate(context)
+    part = _over_rows(stage_context, names)
     part.batch = True
     part.call_subquery(call)
-    every = [*names, *(name for name in part.names if name not in names)]
-    columns: list[Column] = [(name, part.names[name], None) for name in every]
-    return _plan(own, part.source, columns, "rw"), every
+    all_names = [*names, *(name for name in part.names if name not in names)]
+    columns: list[Column] = [(name, part.names[name], None) for name in all_names]
+    return _plan(stage_context, part.source, columns, "rw"), all_names
 
 
 def _over_rows(context: Context, names: list[str]) -> Part:

@@ -17,7 +17,7 @@ from samyama._cypher.semantic.scope import shown
 
 __all__ = ["Context", "Names"]
 
-#: The greatest number of warnings for one statement. All of them are sent with every result.
+#: The maximum number of warnings for one statement. All of them are sent with every result.
 NOTIFICATIONS_MAX = 100
 
 #: The slots of variables by name. The semantic analysis gives every variable a name that is unique
@@ -39,7 +39,7 @@ class Context:
     ) -> None:
         self.text, self.catalog, self.spans, self.registry = text, catalog, spans, registry
         self.analysis = analysis
-        #: The names of rules to leave out, so that tests can compare plans with and without them.
+        #: The names of rules to disable, so that tests can compare plans with and without them.
         self.without = without
         self.slots = 0
         #: The names of variables by slot, for EXPLAIN.
@@ -75,7 +75,7 @@ class Context:
         ``name`` is the procedure or function that is called, if the actions are about one.
         """
         found = [(action, name) for action in actions]
-        self.requires += [one for one in found if one not in self.requires]
+        self.requires += [requirement for requirement in found if requirement not in self.requires]
 
     def new_slot(self) -> int:
         self.slots += 1
@@ -138,7 +138,7 @@ class Context:
         raise CypherError(self.text, node.start, message, e.NOT_SUPPORTED)
 
     def pieces(self, start: int, end: int) -> list[str | int]:
-        """Returns a part of the source text as a column name: texts, and the numbers of stripped literals."""
+        """Returns a part of the source text as a column name: strings, and the numbers of stripped literals."""
         result: list[str | int] = []
         at = start
         for number, (first, last) in enumerate(self.spans):

@@ -1,8 +1,7 @@
-"""Estimates numbers of rows from the exact counts of the store.
+"""Cardinality estimation from the store's exact counts.
 
-The counts by label, by type, and by label, type and direction are exact. Two things are assumed:
-that predicates do not depend on each other, and which share of nodes fulfils a predicate without an
-index.
+The counts by label, by type, and by label, type and direction are exact. Predicates are assumed to be independent,
+and to have a fixed selectivity unless there is an index.
 
 The cost of a plan is the number of rows that its operators produce.
 """
@@ -26,12 +25,11 @@ __all__ = [
     "path_rows",
 ]
 
-#: The assumed share of rows that fulfil an equality, and the share for every other predicate.
+#: The default selectivity of an equality, and of any other predicate.
 EQUAL_SHARE, OTHER_SHARE = 0.1, 0.5
-#: The assumed number of relationships of a path without a limit.
+#: The assumed length of an unbounded path.
 LENGTH_GUESS = 5
-#: What is assumed if nothing is known: the number of elements of a list or of rows of a procedure,
-#: the number of lines of a file, and the number of groups for each row.
+#: Default estimates: the length of a list or procedure result, the lines in a file, and the groups per input row.
 LIST_GUESS, FILE_GUESS, GROUPS_SHARE = 10.0, 1_000.0, 0.3
 
 
@@ -53,7 +51,7 @@ class Estimates:
         self.catalog = catalog
         #: The rarest label of each node, by slot.
         self.labels: dict[int, str] = {}
-        #: The share of nodes or relationships that fulfil their other predicates, by slot.
+        #: The combined selectivity of the other predicates, by slot.
         self.shares: dict[int, float] = {}
         #: Results of ``expand_direction``: the cost of a relationship, by its slot and by whether
         #: it is followed from its left end.
@@ -77,16 +75,16 @@ class Estimates:
     def _infer_labels(self, relationships: Iterable[Relationship]) -> None:
         """Assumes a label for a node without one, if all relationships of a type have it at that end."""
         labelled = set(self.labels)
-        for one in relationships:
-            if not one.types or (one.length and one.length[0] == 0):
+        for rel in relationships:
+            if not rel.types or (rel.length and rel.length[0] == 0):
                 continue
-            for end in {one.left, one.right} - labelled:
+            for end in {rel.left, rel.right} - labelled:
                 for label in self.catalog.patterns:
-                    if self._share_of_ends(one, end, label) == 1.0:
+                    if self._share_of_ends(rel, end, label) == 1.0:
                         self._note_label(end, label)
 
     def _share(self, slot: int, expression: p.Expression) -> float:
-        """Returns the share of nodes that fulfil a predicate. For an equality, an index knows it."""
+        """Returns a predicate's selectivity. For an equality, index statistics are used if available."""
         if isinstance(expression, p.Comparison) and expression.operators == ["="]:
             for index in self.catalog.indexes:
                 is_own = (index.entity, index.label) == ("node", self.labels.get(slot))
@@ -118,7 +116,7 @@ class Estimates:
         return self._total(types) * both / max(1, catalog.nodes)
 
     def _onward(self, relationship: Relationship, is_left: bool) -> float:
-        """Returns the number of relationships with which a path goes on from a node that it has reached.
+        """Returns the estimated fan-out at the intermediate nodes of a path.
 
         Nodes in the middle of a path can have other labels than those at its ends. In a tree of
         comments below articles, for example, only the first step is as wide as articles have
@@ -154,7 +152,7 @@ class Estimates:
         return out if (relationship.direction == "out") == is_left else into
 
     def share_at(self, relationship: Relationship, end: int) -> float:
-        """Returns the share of a step's rows that fulfil the predicates on the relationship and its end node."""
+        """Returns the fraction of a step's rows that satisfy the predicates on the relationship and its end node."""
         share = self.shares.get(end, 1.0) * self.shares.get(relationship.slot, 1.0)
         label = self.labels.get(end)
         if label is None:
@@ -166,19 +164,19 @@ class Estimates:
         return share * self.catalog.labels.get(label, 0) / max(1, self.catalog.nodes)
 
     def _share_of_ends(self, relationship: Relationship, end: int, label: str) -> float:
-        """Returns the share of all such relationships that have the label at this end."""
+        """Returns the fraction of all such relationships that have the label at this end."""
         total = self._total(relationship.types) * (2 if relationship.direction == "both" else 1)
         is_left, types = end == relationship.left, relationship.types or ("",)
         ends = sum(self._sides(label, name, relationship, is_left) for name in types)
         return min(1.0, ends / max(1, total))
 
     def share_between(self, relationship: Relationship) -> float:
-        """Returns the share of rows whose two bound nodes have the relationship."""
+        """Returns the fraction of rows whose two bound nodes have the relationship."""
         ends = self.catalog.labels.get(self.labels.get(relationship.right, ""), self.catalog.nodes)
         return min(1.0, self.fan_out(relationship, relationship.left) / max(1, ends))
 
     def share_of_rest(self, access: Access) -> float:
-        """Returns the share of an access's rows that fulfil the predicates it does not cover."""
+        """Returns the fraction of an access's rows that satisfy the predicates it does not cover."""
         share = 1.0
         covered = [q.expression for q in access.covers]
         for slot in access.binds:
@@ -209,12 +207,12 @@ def path_rows(low: int, high: int | None, degree: float, onward: float) -> float
 
 
 def list_length(expression: p.Expression) -> float:
-    """Returns the number of elements of a list, which is known only if the query writes them."""
+    """Returns the number of elements of a list, which is known only if it is a literal."""
     return float(len(expression.items)) if isinstance(expression, p.ListLiteral) else LIST_GUESS
 
 
 def share_of(expression: p.Expression) -> float:
-    """Returns the assumed share of rows that fulfil a predicate."""
+    """Returns the default selectivity of a predicate."""
     if isinstance(expression, p.Comparison) and expression.operators == ["="]:
         return EQUAL_SHARE
     return OTHER_SHARE

@@ -69,9 +69,9 @@ def filtered(source: p.Operator, predicates: Sequence[p.Expression]) -> p.Operat
 def slots_of(expression: Any) -> set[int]:
     """Returns every slot that an expression of the plan reads, and those of variables inside it."""
     found: set[int] = set()
-    waiting: list[Any] = [expression]
-    while waiting:
-        value = waiting.pop()
+    stack: list[Any] = [expression]
+    while stack:
+        value = stack.pop()
         kind = value.__class__
         if kind is p.Slot:
             found.add(value.slot)
@@ -81,9 +81,9 @@ def slots_of(expression: Any) -> set[int]:
             # Operators have many fields that hold the number of a slot.
             found |= slots_read(value)
         elif kind is list:
-            waiting += value
+            stack += value
         elif kind is not str and hasattr(value, "__struct_fields__"):
-            waiting += [getattr(value, name) for name in value.__struct_fields__]
+            stack += [getattr(value, name) for name in value.__struct_fields__]
     return found
 
 
@@ -100,9 +100,8 @@ def holds_subplan(expression: Any) -> bool:
 class Lowering:
     """Translates expressions that use the variables ``names``.
 
-    ``replace`` maps the signatures of whole expressions to slots that already hold their values.
-    These are the grouping keys of a projection. ``aggregate`` translates an aggregate, where one
-    can stand.
+    ``replace`` maps the signatures of whole expressions to slots that already hold their values. These are the
+    grouping keys of a projection. ``aggregate`` translates an aggregate, where one is allowed.
     """
 
     def __init__(
@@ -266,7 +265,9 @@ class Lowering:
             }
         else:
             pairs = zip(function.arguments, self.all(given), strict=True)
-            values = {one.name: _checked(value, one, function) for one, value in pairs}
+            values = {
+                argument.name: _checked(value, argument, function) for argument, value in pairs
+            }
         slots = {name: self.context.new_slot() for name in values}
         inner = Lowering(self.context, slots, self.patterns)
         inner.is_body = True
@@ -284,7 +285,7 @@ class Lowering:
         context.calls_out = context.calls_user_function = True
         pairs = zip(function.arguments, self.all(_with_defaults(node, function)), strict=True)
         arguments, slot = (
-            [_checked(value, one, function) for one, value in pairs],
+            [_checked(value, argument, function) for argument, value in pairs],
             context.new_slot(),
         )
         call = p.ProcedureCall(
@@ -332,7 +333,7 @@ class Lowering:
         values: list[p.Expression] = []
         for key, value in node.items:
             if key == "*" and value is None:
-                # Explicit keys take precedence, wherever they stand.
+                # Explicit keys take precedence, regardless of position.
                 maps = [p.Function("properties", [subject])]
                 continue
             keys.append(key)
@@ -371,8 +372,8 @@ def _parsed(text: str) -> ast.Expr:
 
 
 def _with_defaults(node: ast.Call, function: Function) -> list[ast.Expr]:
-    left_out = function.arguments[len(node.arguments) :]
-    return [*node.arguments, *(_parsed(one.default or "") for one in left_out)]
+    omitted = function.arguments[len(node.arguments) :]
+    return [*node.arguments, *(_parsed(argument.default or "") for argument in omitted)]
 
 
 def _checked(value: p.Expression, argument: Argument, function: Function) -> p.Expression:

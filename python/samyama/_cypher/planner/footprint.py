@@ -24,7 +24,7 @@ _FUNCTIONS = READS | {
     p.HAS_ALL_LABELS: frozenset([Reads.LABELS]),
     p.HAS_ANY_LABEL: frozenset([Reads.LABELS]),
 }
-#: Arguments that are certainly no entity: `point({x: 1, y: 2})` reads nothing of the graph.
+#: Arguments that cannot be entities: `point({x: 1, y: 2})` reads nothing from the graph.
 _NO_ENTITIES = (p.MapLiteral, p.Literal, p.AutoParameter)
 _DELETIONS_AND_COMMANDS = (
     p.Delete,
@@ -68,8 +68,7 @@ class Footprint:
     walked: Names = field(default_factory=set)
     #: The keys of properties that are read.
     read: Names = field(default_factory=set)
-    #: The labels of created nodes. A node without a label counts as "", which only a scan of all
-    #: nodes can meet.
+    #: The labels of created nodes. A node without a label counts as "", which only a scan of all nodes can match.
     created: Names = field(default_factory=set)
     #: The labels that are added to or removed from nodes.
     labelled: Names = field(default_factory=set)
@@ -103,9 +102,8 @@ class Footprint:
 def conflict(one: Footprint, other: Footprint) -> bool:
     """Returns whether the result can depend on how the rows of the two sides are interleaved.
 
-    If so, all rows must pass one side before the other begins. Two clauses that create do not
-    conflict, nor does one that creates with one that sets properties. What is created is new for
-    every row, so no other row can meet it.
+    If so, all rows must pass one side before the other begins. Two clauses that create do not conflict, nor does one
+    that creates with one that sets properties. What is created is new for every row, so no other row can see it.
     """
     if (one.everything and _touches(other)) or (other.everything and _touches(one)):
         return True

@@ -1,8 +1,8 @@
-"""Plans the queries behind USE on a composite database.
+"""Plans the queries after USE on a composite database.
 
-Such a query is a statement of its own for another database, which plans it with its own catalogue. So its
-text is sent there, with the variables from outside as parameters. ``CALL (x) { USE shop.europe MATCH (n {id: x})
-RETURN n.name AS name }`` becomes::
+Such a query is a separate statement for another database, which plans it with its own catalogue. So its text is sent
+there, with the variables from outside as parameters.
+``CALL (x) { USE shop.europe MATCH (n {id: x}) RETURN n.name AS name }`` becomes::
 
     WITH $`@@x` AS `x` CALL (`x`) { MATCH (n {id: x}) RETURN n.name AS name } RETURN `name`
 """
@@ -42,11 +42,11 @@ def plan_on_graph(
     top: bool,
     may_ask_early: bool = False,
 ) -> tuple[p.Operator, list[Column]]:
-    """Plans a query behind USE, which runs once for each row of ``source``. Returns the operator and the columns.
+    """Plans a query after USE, which runs once for each row of ``source``. Returns the operator and the columns.
 
-    ``top`` means that the query is the whole statement, or a part of its UNION. ``may_ask_early`` means that
-    no write of the statement can come before it. Only then may one answer, for which it asks before ``source``
-    runs, serve all rows.
+    ``top`` means that the query is the whole statement, or a part of its UNION. ``may_ask_early`` means that no write
+    of the statement can come before it. Only then may a single result, fetched before ``source`` runs, serve all
+    rows.
     """
     assert part.use is not None, "the caller has looked"
     graph = part.use.argument or ast.Literal(part.use.start, part.use.end, part.use.name)
@@ -68,7 +68,7 @@ def plan_on_graph(
         values=[p.Slot(names[name]) for name in part.imports],
         slots=[slot for _, slot, _ in columns],
         writes=is_write,
-        # One input row needs no answer that can be used again.
+        # With a single input row there is no need to cache the result.
         once=may_ask_early
         and not isinstance(source, p.Argument)
         and bool(columns)
@@ -79,7 +79,7 @@ def plan_on_graph(
 
 
 def _is_same_for_all_rows(part: ast.SingleQuery) -> bool:
-    """Returns whether the answer of a query that only reads depends on no row."""
+    """Returns whether a read-only query's result is independent of the input row."""
     assert part.use is not None, "the caller has looked"
     if part.imports or (part.use.argument and any(map(_is_variable, walk(part.use.argument)))):
         return False
@@ -116,7 +116,7 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
 
 
 def _body(context: Context, part: ast.SingleQuery) -> list[str | int]:
-    """Returns the text behind USE. A USE further inside names the same graph, and is left out."""
+    """Returns the text after USE. A USE further inside names the same graph, and is left out."""
     assert part.use is not None, "the caller has looked"
     uses = [node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node.use]
     pieces: list[str | int] = []

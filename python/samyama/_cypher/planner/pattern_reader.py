@@ -73,7 +73,7 @@ class PatternReader:
         for name in expression.__struct_fields__:
             old = getattr(expression, name)
             is_list = isinstance(old, list)
-            new = [self._with_ends(one) for one in old] if is_list else self._with_ends(old)
+            new = [self._with_ends(item) for item in old] if is_list else self._with_ends(old)
             if new != old if is_list else new is not old:
                 changes[name] = new
         return msgspec.structs.replace(expression, **changes) if changes else expression
@@ -166,10 +166,10 @@ class PatternReader:
             name is not None
             and name in names
             and any(
-                one.slot == names[name] and not one.is_bound for one in self.graph.relationships
+                rel.slot == names[name] and not rel.is_bound for rel in self.graph.relationships
             )
         ):
-            # With REPEATABLE ELEMENTS, a variable can stand twice.
+            # With REPEATABLE ELEMENTS, a variable can appear twice.
             relationship.slot = self.context.new_slot()
             self.add_predicate(
                 p.Comparison([p.Slot(names[name]), p.Slot(relationship.slot)], ["="])

@@ -52,7 +52,7 @@ from samyama._cypher.tree import conjuncts
 
 __all__ = ["Patterns"]
 
-#: For fewer rows than this, it is not worth the effort to keep parts of predicates.
+#: Below this many rows, caching subexpressions of predicates does not pay off.
 SCAN_ROWS_MIN = 8.0
 
 
@@ -125,7 +125,7 @@ class Patterns:
         return self._join(source, graph, bound), names
 
     def rows_at(self, node: int, graph: QueryGraph, bound: set[int]) -> float:
-        """Returns the estimated number of nodes that fulfil the predicates on one node."""
+        """Returns the estimated number of nodes that satisfy the predicates on one node."""
         access = self.starts.node_access(node, graph, bound)
         return access.cost * Estimates(self.context.catalog, graph).share_of_rest(access)
 
@@ -184,7 +184,9 @@ class Patterns:
             graph.predicates.remove(predicate)
         expressions = [predicate.expression for predicate in ready]
         if "once_per_row" not in self.context.without:
-            expressions = [once_per_row.constants(self.context, one) for one in expressions]
+            expressions = [
+                once_per_row.constants(self.context, expression) for expression in expressions
+            ]
         return filtered(source, expressions)
 
     def _keep_parts(
@@ -192,7 +194,7 @@ class Patterns:
     ) -> p.Operator:
         """Gives slots to parts of the predicates that have the same value for all rows of a scan.
 
-        Only predicates that are tested directly behind the scan are considered.
+        Only predicates that are tested directly after the scan are considered.
         """
         if access.cost < SCAN_ROWS_MIN or "once_per_row" in self.context.without:
             return source
@@ -267,7 +269,7 @@ class Patterns:
         self, relationship: Relationship, used: list[Relationship]
     ) -> list[Relationship]:
         """Returns the earlier relationships that could match the same one, but may not."""
-        return [one for one in used if self.mode != "walk" and may_be_same(one, relationship)]
+        return [rel for rel in used if self.mode != "walk" and may_be_same(rel, relationship)]
 
     # --------------------------------------------------------------------------------------------------- starting
 
@@ -384,9 +386,9 @@ class Patterns:
             estimates,
         )
         cost, rows = start_point.followed(best, part.relationships, set(), estimates)
-        # If both sides begin with the argument row, they can be exchanged. The right side is kept
-        # in memory and should be the smaller one.
-        is_exchanged = bool(found) and self.is_first and self.rows < rows
+        # If both sides begin with the argument row, they can be swapped. The right side is kept in memory and should
+        # be the smaller one.
+        is_swapped = bool(found) and self.is_first and self.rows < rows
         if found:
             is_cut = any(predicate.expression in self.cuts for predicate in taken)
             if not is_cut and not hash_join.wins(self.rows, nested, cost, rows):
@@ -404,7 +406,7 @@ class Patterns:
             self._begin_with(graph, relationship, pending, used)
         self.single = False
         sides, kept = (source, right), part.slots
-        if is_exchanged:
+        if is_swapped:
             sides, kept = sides[::-1], bound & self._written(graph)
         bound |= part.slots
         if not found:
@@ -412,7 +414,7 @@ class Patterns:
             return p.CartesianProduct(input=source, right=right, right_slots=sorted(kept))
         self.rows *= max(1.0, rows) * 0.1
         keys = [key.left for key in found], [key.right for key in found]
-        if is_exchanged:
+        if is_swapped:
             keys = keys[::-1]
         return p.HashJoin(
             input=sides[0],

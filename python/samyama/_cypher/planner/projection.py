@@ -29,7 +29,7 @@ def plan_projection(
     """
     is_grouped = any(find_aggregate(item.expression) for item in clause.items)
     if is_grouped:
-        # A group is from no single line of a file.
+        # A group does not correspond to a single line of a file.
         kept = outer | {
             name: slot for name, slot in names.items() if name not in CSV_POSITION.values()
         }

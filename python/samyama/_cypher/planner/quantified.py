@@ -1,8 +1,8 @@
 """Plans quantified path patterns.
 
-In ``((a)-[r]->(b) WHERE ...){1,3}`` the inner pattern is planned once. The operator Repeat runs it as
-often as needed. Outside the pattern, its variables are lists. If only the node behind the pattern is
-bound, the search begins there and goes backwards, and the lists are reversed afterwards.
+In ``((a)-[r]->(b) WHERE ...){1,3}`` the inner pattern is planned once. The operator Repeat runs it as often as
+needed. Outside the pattern, its variables are lists. If only the node after the pattern is bound, the search begins
+there and goes backwards, and the lists are reversed afterwards.
 """
 
 from __future__ import annotations
@@ -97,10 +97,12 @@ def repetition_conditions(
     ``relationships`` has the slots of its relationships, and ``singles`` the slot of the element of each list.
     """
     conditions: list[p.Expression] = [
-        replace(one, list=p.ListLiteral([p.Slot(singles[group])])) for group, one in found.elements
+        replace(quantifier, list=p.ListLiteral([p.Slot(singles[group])]))
+        for group, quantifier in found.elements
     ]
     if found.hop is not None and (every := conjunction(found.every)):
-        # `all` takes a single value for a list of one, and a relationship in the pattern can have a variable length.
+        # `all` treats a single value as a one-element list, and a relationship in the pattern can have a variable
+        # length.
         conditions += [
             p.Quantifier("all", found.hop, p.Slot(slot), every) for slot in relationships
         ]

@@ -1,6 +1,6 @@
 """Plans queries: clauses in order, unions and subqueries.
 
-It adds an Eager operator between two clauses that could disturb each other (``visibility``).
+It adds an Eager operator between two clauses that could interfere with each other (``visibility``).
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Part:
         self.columns: list[Column] = []
         #: The variables of the outer row, which an aggregation keeps.
         self._outer = {} if top else names
-        #: This is the whole statement or a part of its UNION, and no subquery.
+        #: This is the whole statement or a part of its UNION, not a subquery.
         self.top = top
         #: There is at most one row here, so no Eager is needed.
         self.single = top
@@ -213,7 +213,7 @@ class Part:
     def _call_on_graph(self, part: ast.SingleQuery) -> None:
         """Adds a subquery that is one query on another graph.
 
-        Its operator takes the rows itself, so that it can ask several graphs at the same time.
+        Its operator takes the rows itself, so that it can query several graphs concurrently.
         """
         is_write = writes(self.context, part)
         if is_write and self.reads:
@@ -234,7 +234,7 @@ class Part:
 
 
 def _rows_projected(clause: ast.Projection, rows: float) -> float:
-    """Returns the estimated number of rows behind WITH or RETURN."""
+    """Returns the estimated number of rows after WITH or RETURN."""
     if any(find_aggregate(item.expression) for item in clause.items):
         is_grouped = not all(find_aggregate(item.expression) for item in clause.items)
         rows = max(1.0, rows * GROUPS_SHARE) if is_grouped else 1.0

@@ -44,7 +44,7 @@ class Relationship:
     right: int
     direction: p.Direction
     types: list[str]
-    #: The least and the greatest length of a variable-length path, or None.
+    #: The minimum and maximum length of a variable-length path, or None.
     length: tuple[int, int | None] | None
     #: The user named the relationship or its path. So the list of a variable-length path must have
     #: the order of the pattern.
@@ -127,8 +127,8 @@ class QueryGraph:
     walked: set[int] = field(default_factory=set)
     #: The slots of lists that a search has written against the order of the pattern, and that are not reversed yet.
     backwards: list[int] = field(default_factory=list)
-    #: The ways to begin at a node or relationship, by slot. The number is how many predicates on
-    #: the slot needed other slots when these ways were computed.
+    #: The access paths for a node or relationship, by slot. The number is how many predicates on the slot needed
+    #: other slots when they were computed.
     accesses: dict[int, tuple[int, list[Access]]] = field(default_factory=dict)
 
 

@@ -20,7 +20,7 @@ from samyama._cypher.planner.slots import slot_uses
 
 __all__ = ["choose"]
 
-#: The columns of a chunk of this size fit into the processor's nearest cache.
+#: The columns of a chunk of this size fit into the L1 cache.
 CHUNK_ROWS = 1_024
 #: A graph with fewer nodes and relationships than this is always read row by row.
 ENTITIES_MIN = 500
@@ -57,13 +57,13 @@ def choose(context: Context, source: p.Operator, asked: str) -> p.Chunks | None:
 
 def _operators(operator: Any, ends: tuple[type, ...] = ()) -> Iterator[p.Operator]:
     """Yields an operator and those below it, down to those of the classes in ``ends``."""
-    waiting = [operator]
-    while waiting:
-        if isinstance(one := waiting.pop(), ends):
+    stack = [operator]
+    while stack:
+        if isinstance(node := stack.pop(), ends):
             continue
-        yield one
-        waiting += [getattr(one, name) for name in ("input", "right") if hasattr(one, name)]
-        waiting += getattr(one, "inputs", ())
+        yield node
+        stack += [getattr(node, name) for name in ("input", "right") if hasattr(node, name)]
+        stack += getattr(node, "inputs", ())
 
 
 def _has_long_lists(operators: list[p.Operator]) -> bool:
@@ -72,9 +72,9 @@ def _has_long_lists(operators: list[p.Operator]) -> bool:
     A chunk has a list for each, while a row reuses one.
     """
     lists = [
-        one.relationships
-        for one in operators
-        if isinstance(one, p.VarLengthExpand | p.Repeat) and one.max is None
+        node.relationships
+        for node in operators
+        if isinstance(node, p.VarLengthExpand | p.Repeat) and node.max is None
     ]
     return bool(lists) and any(
         count > 1 for slot, count in slot_uses(operators[0]).items() if slot in lists
@@ -84,10 +84,10 @@ def _has_long_lists(operators: list[p.Operator]) -> bool:
 def _cuts_off_a_search(limit: p.Operator) -> bool:
     """Returns whether a LIMIT ends work that can take very long for one row, so that nothing may be read ahead."""
     return isinstance(limit, p.Limit) and any(
-        isinstance(one, _SEARCHES)
-        or (isinstance(one, p.Filter) and holds_subplan(one.predicate))
-        or (isinstance(one, p.Projection) and any(map(holds_subplan, one.expressions)))
-        for one in _operators(limit, ends=(p.Sort, p.Aggregation))
+        isinstance(node, _SEARCHES)
+        or (isinstance(node, p.Filter) and holds_subplan(node.predicate))
+        or (isinstance(node, p.Projection) and any(map(holds_subplan, node.expressions)))
+        for node in _operators(limit, ends=(p.Sort, p.Aggregation))
     )
 
 

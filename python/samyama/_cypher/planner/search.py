@@ -15,10 +15,10 @@ __all__ = ["plan_search"]
 def plan_search(
     lowering: Lowering, source: p.Operator, search: ast.Search
 ) -> tuple[p.Operator, dict[str, int]]:
-    """Returns the operator, and the slots of all variables behind it."""
+    """Returns the operator, and the slots of all variables after it."""
     vector, limit, found, score = (lowering.context.new_slot() for _ in range(4))
     source = p.Projection(source, [vector, limit], lowering.all([search.vector, search.limit]))
-    # The procedure refuses a null vector and a limit of 0. SEARCH finds nothing then.
+    # The procedure rejects a null vector and a limit of 0. SEARCH finds nothing then.
     is_zero = p.Function(
         "coalesce", [p.Comparison([p.Slot(limit), p.Literal(0)], ["="]), p.Literal(False)]
     )

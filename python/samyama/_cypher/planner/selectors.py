@@ -45,7 +45,7 @@ def plan_selected(
     assert path.selector is not None, "the caller has looked"
     context, bound = patterns.context, set(outer.values())
     graph, lowering, nodes = _read(Lowering(context, outer, type(patterns)), path)
-    own = {*nodes, *lowering.names.values(), *(one.slot for one in graph.relationships)} - bound
+    own = {*nodes, *lowering.names.values(), *(rel.slot for rel in graph.relationships)} - bound
     reader, after = PatternReader(context, graph), []
     for condition in lowering.all(conjuncts(where)):
         if slots_of(condition) & own <= {nodes[0], nodes[-1]} and not is_drawn(condition):
@@ -86,7 +86,7 @@ def _bind_ends(
     first = min(rows, key=rows.__getitem__)
     # A search to a known node explores little, but one search finds all ends.
     chosen = [end for end in rows if end == first or rows[end] <= _ENDS_MAX]
-    if any(slots_of(one.hop_predicate) & ends for one in graph.relationships):
+    if any(slots_of(rel.hop_predicate) & ends for rel in graph.relationships):
         chosen = [*rows]
     ready = _take(graph, {*chosen})
     return patterns.bind(source, QueryGraph(chosen, predicates=Predicates(ready)), bound)
@@ -116,8 +116,8 @@ def _search(
     order = slice(None, None, -1 if is_reversed else 1)
     (start, *ends), relationships = nodes[order], graph.relationships[order]
     guides = [
-        guide(context, graph, one, bound) if one.length and not one.is_bound else Guide()
-        for one in relationships
+        guide(context, graph, rel, bound) if rel.length and not rel.is_bound else Guide()
+        for rel in relationships
     ]
     source = filtered(source, [predicate.expression for predicate in _take(graph, bound)])
     segments = []
@@ -133,13 +133,14 @@ def _search(
             segment = replace(segment, steps=steps[::-1])
         segments.append(replace(segment, end=end, end_predicate=_condition(graph, bound | {end})))
     on_path = {slot for slot, _ in graph.paths}
-    rest = [one.expression for one in graph.predicates if not one.needs & on_path]
+    rest = [pred.expression for pred in graph.predicates if not pred.needs & on_path]
     # The path is built last, because its parts only meet if all copies are equal.
     for slot, slots in graph.paths:
         rest += [
-            let(slot, p.PathBuild(slots), one.expression) for one in graph.predicates.about(on_path)
+            let(slot, p.PathBuild(slots), pred.expression)
+            for pred in graph.predicates.about(on_path)
         ]
-    longest = [one for found in guides for one in found.longest] if len(guides) == 1 else []
+    longest = [limit for found in guides for limit in found.longest] if len(guides) == 1 else []
     return p.StatefulShortestPath(
         source,
         start,
@@ -193,13 +194,13 @@ def _repeated(
 ) -> p.PathSegment:
     context = outer.context
     graph, lowering, nodes = _read(outer, pattern.path)
-    if any(one.length for one in graph.relationships):
+    if any(rel.length for rel in graph.relationships):
         context.not_supported(
             pattern,
             "Under a selector, a quantified pattern cannot contain a relationship of variable length",
         )
     singles = {group: lowering.names[name] for name, group in relationship.groups.items()}
-    slots = [one.slot for one in graph.relationships]
+    slots = [rel.slot for rel in graph.relationships]
     for condition in [
         *lowering.all(conjuncts(pattern.where)),
         *repetition_conditions(found, slots, singles),
@@ -213,13 +214,13 @@ def _repeated(
     steps = [
         p.SegmentStep(
             start,
-            one.slot,
+            rel.slot,
             end,
-            one.types,
-            one.direction,
-            _condition(graph, {start, one.slot, end}),
+            rel.types,
+            rel.direction,
+            _condition(graph, {start, rel.slot, end}),
         )
-        for start, one, end in zip(nodes, graph.relationships, nodes[1:], strict=False)
+        for start, rel, end in zip(nodes, graph.relationships, nodes[1:], strict=False)
     ]
     return p.PathSegment(
         steps,

@@ -51,10 +51,10 @@ def _names(context: Context, command: ast.Show) -> p.Expression:
     """Returns the list of the names after the command."""
     lowering = Lowering(context, {}, Patterns)
     if len(command.names) == 1 and not isinstance(command.names[0], ast.Literal):
-        # The expression gives a text or a list of texts. Adding it to an empty list gives a list in
-        # both cases. Null becomes a name that nothing has.
-        one = lowering.lower(command.names[0])
-        return p.Binary("add", p.ListLiteral([]), p.Function("coalesce", [one, p.Literal("")]))
+        # The expression is a string or a list of strings; adding it to an empty list gives a list either way. Null
+        # becomes a name that matches nothing.
+        value = lowering.lower(command.names[0])
+        return p.Binary("add", p.ListLiteral([]), p.Function("coalesce", [value, p.Literal("")]))
     return p.ListLiteral(lowering.all(command.names))
 
 
@@ -63,8 +63,10 @@ def _table(context: Context, command: ast.Show, found: dict[str, int]) -> p.Oper
     wanted, row = list(dict.fromkeys([*found, "name"])), context.new_slot()
     table = rows(SHOWN[command.thing].source, context.registry)
     if "BUILT" in command.kinds or "DEFINED" in command.kinds:
-        table = [one for one in table if one["isBuiltIn"] == ("BUILT" in command.kinds)]
-    items = [p.MapLiteral(wanted, [_constant(one[column]) for column in wanted]) for one in table]
+        table = [entry for entry in table if entry["isBuiltIn"] == ("BUILT" in command.kinds)]
+    items = [
+        p.MapLiteral(wanted, [_constant(entry[column]) for column in wanted]) for entry in table
+    ]
     source: p.Operator = p.Unwind(input=p.Argument(), slot=row, list=p.ListLiteral(list(items)))
     if "EXECUTABLE" in command.kinds:
         source = p.ProcedureCall(

@@ -34,7 +34,7 @@ __all__ = ["Starts"]
 
 
 class Starts:
-    """The ways to begin the patterns of one clause."""
+    """The access paths for the patterns of one clause."""
 
     def __init__(self, context: Context) -> None:
         self.context = context
@@ -58,7 +58,7 @@ class Starts:
     def _remembered(
         graph: QueryGraph, slot: int, bound: set[int], find: Callable[[], list[Access]]
     ) -> list[Access]:
-        """Returns the ways to begin at a slot, and remembers them in the graph.
+        """Returns the access paths for a slot, and caches them in the graph.
 
         They change only when another predicate on the slot has all other slots that it needs.
         """

@@ -44,8 +44,7 @@ def plan_statement(
 ) -> p.Plan:
     """Returns the plan of a statement that the semantic analysis has checked.
 
-    ``spans`` holds the positions of the stripped literals, and ``without`` the names of rules to
-    leave out.
+    ``spans`` holds the positions of the stripped literals, and ``without`` the names of rules to disable.
     """
     context = Context(text, catalog, spans, registry, analysis, without)
     kind, stages = "r", list[p.Batched]()
@@ -55,7 +54,7 @@ def plan_statement(
         else:
             source, columns = plan_query(context, statement.body)
         if not catalog.composite:
-            # The graph of a composite database has no names, and would make each one suspicious.
+            # A composite database has an empty catalogue, so every name would trigger a warning.
             warn(context, statement.body)
         if context.writes or stages:
             kind = "rw" if columns else "w"

@@ -127,10 +127,12 @@ def _repeated(context: Context, walk: p.VarLengthExpand, mode: p.PathMode) -> p.
     """Returns the same search as a quantified path pattern, because VarLengthExpand finds only trails."""
     start, end = context.new_slot(), context.new_slot()
     hop = context.new_slot() if walk.hop is None else walk.hop
-    one = p.Expand(p.Argument(), start, hop, end, walk.types, walk.direction, exclude=walk.exclude)
+    expand = p.Expand(
+        p.Argument(), start, hop, end, walk.types, walk.direction, exclude=walk.exclude
+    )
     return p.Repeat(
         input=walk.input,
-        body=one if walk.predicate is None else p.Filter(one, walk.predicate),
+        body=expand if walk.predicate is None else p.Filter(expand, walk.predicate),
         from_=walk.from_,
         to=walk.to,
         into=False,
@@ -167,18 +169,18 @@ def shortest_step(
         every.insert(0, relationship.hop_predicate)
     low, high = relationship.length or (1, 1)
     is_all = relationship.shortest == "all"
-    # If there are predicates on the whole path, the result is the shortest path that fulfils them.
-    asks_more = any(
+    # If there are predicates on the whole path, the result is the shortest path that satisfies them.
+    has_path_filter = any(
         predicate.needs & (paths | {relationship.slot}) for predicate in graph.predicates
     )
-    some = found.some if asks_more else []
+    some = found.some if has_path_filter else []
     if some and not every:
         every = [p.Literal(True)]
-    longest = [*found.longest] if asks_more else []
-    if asks_more and is_all:
+    longest = [*found.longest] if has_path_filter else []
+    if has_path_filter and is_all:
         longest.append(p.Slot(shortest := context.new_slot()))
     search = p.ShortestPath(
-        input=p.Argument() if asks_more else source,
+        input=p.Argument() if has_path_filter else source,
         from_=from_,
         relationships=relationship.slot,
         to=to,
@@ -189,11 +191,11 @@ def shortest_step(
         all=is_all,
         hop=found.hop if every else None,
         predicate=conjunction(every),
-        longer=asks_more,
+        longer=has_path_filter,
         some=some,
         longest=longest,
     )
-    if not asks_more:
+    if not has_path_filter:
         return search
     right = filtered(search)
     if is_all:

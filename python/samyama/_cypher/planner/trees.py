@@ -15,13 +15,13 @@ __all__ = ["conjunction", "let", "parts_of", "transformed"]
 
 def parts_of(root: Any) -> Iterator[Any]:
     """Yields an operator or expression and everything in it, also the plans inside expressions."""
-    waiting = [root]
-    while waiting:
-        if isinstance(value := waiting.pop(), list):
-            waiting += value
+    stack = [root]
+    while stack:
+        if isinstance(value := stack.pop(), list):
+            stack += value
         elif isinstance(value, Struct):
             yield value
-            waiting += astuple(value)
+            stack += astuple(value)
 
 
 def transformed(value: Any, change: Callable[[Any], Any]) -> Any:

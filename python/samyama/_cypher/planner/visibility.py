@@ -1,4 +1,4 @@
-"""Decides which clauses can disturb each other, so that an Eager must stand between them (CIP2015-10-27).
+"""Decides which clauses can interfere with each other and so need an Eager between them (CIP2015-10-27).
 
 A clause sees everything that earlier clauses did, for all rows, and nothing that later clauses do.
 But rows pass through the operators one by one. So all rows must arrive before the next clause
@@ -29,7 +29,7 @@ _READERS = (
     ast.PatternPredicate,
     ast.PatternComprehension,
 )
-#: Arguments that are certainly no entity. A function that reads properties of entities reads nothing of the graph here.
+#: Arguments that cannot be entities. With these, a function that reads properties does not access the graph.
 _NO_ENTITIES = (ast.MapLiteral, ast.Literal)
 
 
@@ -43,11 +43,10 @@ def reads_graph(node: ast.Node) -> bool:
 
 
 def writes_conflict(earlier: type[ast.Clause], later: type[ast.Clause]) -> bool:
-    """Returns whether two clauses that write can disturb each other.
+    """Returns whether two write clauses can interfere with each other.
 
-    If so, the earlier one must finish all rows before the later one begins. CREATE makes something
-    new for each row, which no other row can meet. So it does not conflict with another CREATE, nor
-    with SET.
+    If so, the earlier one must finish all rows before the later one begins. CREATE makes something new for each row,
+    which no other row can see. So it does not conflict with another CREATE, nor with SET.
     """
     harmless = ((ast.Create, ast.Create), (ast.Create, ast.Set), (ast.Set, ast.Create))
     return (earlier, later) not in harmless
@@ -66,7 +65,7 @@ def _call_reads(call: ast.Call) -> bool:
     name = call.name.lower()
     reads = READS.get(name)
     if reads is None:
-        # A function of a user gets the labels and properties of each entity among its arguments.
+        # A user-defined function gets the labels and properties of each entity among its arguments.
         return "." in name and name not in BY_NAME
     # `point({x: 1, y: 2})` reads nothing, `point(node)` does.
     return reads != {Reads.PROPERTIES} or not isinstance(call.arguments[0], _NO_ENTITIES)

@@ -182,8 +182,8 @@ def _plan_merge(
     """
     path = clause.path
     _name_all(path)
-    behind = dict(names)
-    new = _NewPattern(context, behind)
+    names_after = dict(names)
+    new = _NewPattern(context, names_after)
     new.add(path)
     bare = ast.PathPattern(path.start, path.end, None, path.nodes, path.relationships)
     right, matched = Patterns(context).plan(p.Argument(), names, [bare], None)
@@ -201,8 +201,8 @@ def _plan_merge(
         right=right,
         nodes=new.nodes,
         relationships=new.relationships,
-        on_match=_actions(context, behind, clause.on_match),
-        on_create=_actions(context, behind, clause.on_create),
+        on_match=_actions(context, names_after, clause.on_match),
+        on_create=_actions(context, names_after, clause.on_create),
         not_null=[
             value
             for part in path_parts(path)
@@ -210,8 +210,8 @@ def _plan_merge(
             for value in values.all(part.properties.values)
         ],
     )
-    source = _bind_path(context, source, behind, path, new.slots)
-    return source, {name: slot for name, slot in behind.items() if not name.startswith("\0")}
+    source = _bind_path(context, source, names_after, path, new.slots)
+    return source, {name: slot for name, slot in names_after.items() if not name.startswith("\0")}
 
 
 def _name_all(path: ast.PathPattern) -> None:

@@ -17,12 +17,12 @@ class Registry:
 
     def __init__(self, procedures: Iterable[Procedure] = ()) -> None:
         known = list(procedures)
-        public = [one for one in known if not one.is_internal]
-        self._by_name = {one.name.lower(): one for one in public if not one.is_function}
+        public = [proc for proc in known if not proc.is_internal]
+        self._by_name = {proc.name.lower(): proc for proc in public if not proc.is_function}
         #: The functions that users have defined, by their lower-case names.
-        self.functions = {one.name.lower(): one for one in public if one.is_function}
+        self.functions = {proc.name.lower(): proc for proc in public if proc.is_function}
         #: The procedures behind commands, which CALL does not find.
-        self.internal = {one.name: one for one in known if one.is_internal}
+        self.internal = {proc.name: proc for proc in known if proc.is_internal}
 
     def find(self, name: str) -> Procedure | None:
         return self._by_name.get(name.lower())

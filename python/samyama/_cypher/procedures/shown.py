@@ -33,9 +33,9 @@ class Shown:
     kinds: tuple[str, ...] = ()
     #: The columns of the procedure that this command does not have.
     without: tuple[str, ...] = ()
-    #: A regular expression for the words that can stand before the thing.
+    #: A regular expression for the words that can precede the object type.
     words: str = ""
-    #: Whether names can follow the thing.
+    #: Whether names can follow the object type.
     takes_names: bool = False
 
 

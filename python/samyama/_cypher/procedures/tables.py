@@ -76,9 +76,11 @@ def columns(shown: Shown, registry: Registry) -> list[str]:
 def rows(what: str, registry: Registry) -> list[Row]:
     """Returns the rows of the table ``functions`` or ``procedures``."""
     if what == "functions":
-        own = [
-            _function(function_of(one)) | {"isBuiltIn": False}
-            for one in registry.functions.values()
+        user_defined = [
+            _function(function_of(declared)) | {"isBuiltIn": False}
+            for declared in registry.functions.values()
         ]
-        return sorted([*map(_function, FUNCTIONS), *own], key=lambda row: row["name"].lower())
-    return [_procedure(one) for one in registry.all()]
+        return sorted(
+            [*map(_function, FUNCTIONS), *user_defined], key=lambda row: row["name"].lower()
+        )
+    return [_procedure(declared) for declared in registry.all()]

@@ -7,10 +7,10 @@ call it the static pass. These are its modules:
 - ``queries`` checks the order of clauses and UNION, and calls the module for each clause:
   ``patterns``, ``projection``, ``updates``, ``subqueries``, ``composition``, ``procedures``.
   ``commands`` checks SHOW and schema commands.
-- ``graphs`` checks where USE stands.
+- ``graphs`` checks where USE appears.
 - ``expressions`` resolves variables and checks the type of every operand, with the help of
   ``types``, ``arithmetic`` and ``signatures``, the table of all functions.
-- ``aggregation`` checks where aggregates can stand, and what can stand beside them.
+- ``aggregation`` checks where aggregates can appear, and what can appear beside them.
 
 The first error is raised with its position and with the names that the openCypher TCK uses.
 
@@ -55,7 +55,7 @@ def analyse(
     ``parameters`` holds the parameters that the client sent, by name. None means that they are not
     known. ``composite`` is the name of the statement's database if that is a composite one.
 
-    Raises: CypherError: the statement is wrong.
+    Raises: CypherError: the statement is invalid.
     """
     analyser = Analyser(text, registry, parameters)
     queries = Queries(analyser)
@@ -70,8 +70,8 @@ def analyse(
 def analyse_body(procedure: Procedure, text: str, query: ast.Query, registry: Registry) -> Analysis:
     """Checks the query of a defined procedure, in which the arguments are variables, and completes its tree.
 
-    Raises: CypherError: the body is wrong, does not return the columns of the procedure, or writes
-    although the procedure may only read.
+    Raises: CypherError: the body is invalid, does not return the columns of the procedure, or writes although the
+    procedure may only read.
     """
     analyser = Analyser(text, registry)
     scope = Scope()

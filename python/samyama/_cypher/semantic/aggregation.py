@@ -1,4 +1,4 @@
-"""Checks aggregates: where they can stand, what can stand inside them, and what beside them.
+"""Checks where aggregates may appear, and what may appear inside and beside them.
 
 The rules are those of openCypher 9 on implicit grouping keys, as the TCK tests them in
 ReturnOrderBy6, Return6, With6 and WithOrderBy4.
@@ -25,7 +25,7 @@ _INSIDE_ANOTHER = "inside of another"
 #: An aggregate inside one of these works on the rows of the subquery, not on those of the clause.
 _OWN_ROWS = (ast.Subquery, ast.PatternComprehension, ast.PatternPredicate)
 
-#: Neo4j refuses only these in aggregates. It allows all others that vary, such as ``uuid`` and ``apoc.text.random``.
+#: Neo4j rejects only these in aggregates. It allows all others that vary, such as ``uuid`` and ``apoc.text.random``.
 _RANDOM = frozenset({"rand", "randomuuid"})
 
 
@@ -48,7 +48,7 @@ def find_aggregate(node: ast.Node) -> ast.Call | None:
 
 @contextmanager
 def argument(analyser: Analyser, call: ast.Call) -> Iterator[None]:
-    """Checks that the aggregate can stand here and, while the context is open, refuses aggregates inside it."""
+    """Checks that the aggregate can appear here and, while the context is open, rejects aggregates inside it."""
     if analyser.no_aggregates == _INSIDE_ANOTHER:
         message = f"Aggregating functions cannot be nested: {call.name}() stands {_INSIDE_ANOTHER}"
         analyser.fail(call, e.AGGREGATE_NESTED, message)
@@ -73,7 +73,7 @@ def argument(analyser: Analyser, call: ast.Call) -> Iterator[None]:
 
 
 def is_simple_key(node: ast.Expr) -> bool:
-    """Returns whether a projected expression can also stand beside an aggregate: a variable, or a property of one."""
+    """Returns whether a projected expression can also appear beside an aggregate: a variable, or a property of one."""
     is_property = isinstance(node, ast.Property) and isinstance(node.entity, ast.Variable)
     return is_property or isinstance(node, ast.Variable)
 

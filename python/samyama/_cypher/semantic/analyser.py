@@ -41,9 +41,9 @@ class Analysis:
 class Analyser:
     """The state of the analysis of one statement, or of the body of one procedure.
 
-    ``parameters`` holds the parameters that the client sent, or None if they are not known.
-    ``no_aggregates`` says why an aggregate cannot stand at the current place, and is empty if it
-    can. ``no_writes`` says the same about clauses that write.
+    ``parameters`` holds the parameters that the client sent, or None if they are not known. ``no_aggregates`` says
+    why an aggregate cannot appear at the current place, and is empty if it can. ``no_writes`` says the same about
+    clauses that write.
     """
 
     def __init__(
@@ -92,7 +92,7 @@ class Analyser:
         return node.start + (tokens.starts[(aliases or found)[0]] if found else 0)
 
     def place(self, node: ast.Node) -> str:
-        """Returns a text such as `` in line 3``, for messages about another place, or an empty text.
+        """Returns a text such as `` in line 3``, for messages about another place, or an empty string.
 
         It is empty if the statement has only one line.
         """
@@ -141,7 +141,7 @@ class Analyser:
     # ---------------------------------------------------------------------------------------- what is allowed here
 
     def aggregates(self, why_not: str) -> _Aggregates:
-        """Sets, for the duration of a ``with``, why aggregates are not allowed. An empty text allows them."""
+        """Sets, for the duration of a ``with``, why aggregates are not allowed. An empty string allows them."""
         return _Aggregates(self, why_not)
 
     @contextmanager

@@ -31,7 +31,7 @@ class Composition:
     def next(
         self, clause: ast.Next, before: ast.Clause, scope: Scope, done: list[ast.Clause]
     ) -> Scope:
-        """Returns the scope behind NEXT. ``before`` is the clause before it, as the parser has made it.
+        """Returns the scope after NEXT. ``before`` is the clause before it, as the parser has made it.
 
         RETURN becomes WITH. A query without columns passes on one row. As in Neo4j, it passes on all its rows if it
         ends with CALL or is a WHEN.

@@ -1,8 +1,7 @@
 """Checks expressions: resolves every variable and checks the type of every operand.
 
-Nothing is evaluated. An error that depends on a value, such as a list index that is no integer or a
-step of 0, is left to the executor. The TCK expects some of these errors at run time even if the
-value is a literal.
+Nothing is evaluated. An error that depends on a value, such as a list index that is not an integer or a step of 0, is
+left to the executor. The TCK expects some of these errors at run time even if the value is a literal.
 """
 
 from __future__ import annotations
@@ -54,8 +53,7 @@ _ENTITY = of("NODE", "RELATIONSHIP")
 #: What a label or type written as ``$(...)`` can be.
 NAMES = of("STRING", "LIST")
 _HAS_KEYS = of("NODE", "RELATIONSHIP", "MAP")
-#: What can stand before a dot: maps, nodes, relationships, and values with components such as
-#: dates.
+#: What can appear before a dot: maps, nodes, relationships, and values with components such as dates.
 _HAS_PROPERTIES = of(
     "NODE",
     "RELATIONSHIP",
@@ -70,7 +68,7 @@ _HAS_PROPERTIES = of(
 )
 #: The executor's version of uuid() with arguments. It gives no new value for each row, so an index can look it up.
 UUID_OF_PARTS = "uuid of parts"
-#: The executor's version of range() that refuses floats.
+#: The executor's version of range() that rejects floats.
 RANGE_OF_INTEGERS = "range of integers"
 _SIGNED = of("INTEGER", "FLOAT", "DURATION")
 _LITERALS: dict[type, Type] = {
@@ -105,7 +103,7 @@ class Expressions:
         return found
 
     def predicate(self, node: ast.Expr, scope: Scope) -> None:
-        """Resolves a condition. This is the only place where a pattern can stand without ``exists()``."""
+        """Resolves a condition. This is the only place where a pattern can appear without ``exists()``."""
         if isinstance(node, ast.PatternPredicate):
             self._existence(node, scope)
         else:
@@ -240,16 +238,16 @@ class Expressions:
             for argument in node.arguments:
                 self.value(argument, scope)
             return _OPERATOR_RESULTS[node.name]
-        own = self.analyser.registry.functions
-        declared = own.get(node.name.lower())
+        user_defined = self.analyser.registry.functions
+        declared = user_defined.get(node.name.lower())
         function = function_of(declared) if declared else BY_NAME.get(node.name.lower())
         if function is None:
             if node.name.lower() in ("graph.byname", "graph.byelementid"):
                 message = f"`{node.name}` is only allowed at the first position of a USE clause"
                 self.analyser.fail(node, e.GRAPH_FUNCTION_HERE, message)
             names = [
-                *(one.name for one in BY_NAME.values()),
-                *(one.name for one in own.values()),
+                *(known.name for known in BY_NAME.values()),
+                *(known.name for known in user_defined.values()),
                 *SYNTAX,
             ]
             hint = advice_for(node.name) or did_you_mean(node.name, names)
@@ -268,7 +266,7 @@ class Expressions:
                 and function.name.startswith("apoc.")
                 and _may_be_entity(argument, found)
             ):
-                # APOC takes a node or relationship for the map of its properties.
+                # APOC accepts a node or relationship in place of its property map.
                 node.arguments[place] = ast.Call(
                     argument.start, argument.end, "properties", [argument]
                 )

@@ -1,7 +1,7 @@
-"""Finds out which graph each part of a statement uses, and checks where USE stands.
+"""Finds out which graph each part of a statement uses, and checks where USE appears.
 
-A statement on a standard database runs on one graph, whatever it consists of. On a composite database, each
-query behind a USE runs on the graph that it names. What stands outside works with their rows, and has no graph.
+A statement on a standard database runs on one graph, whatever it consists of. On a composite database, each query
+after a USE runs on the graph that it names. The enclosing query processes their rows and has no graph.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = ["UsedGraph", "find_graphs"]
 
-#: What needs a graph, and can therefore not stand outside of USE on a composite database.
+#: Constructs that need a graph, and so cannot appear outside USE on a composite database.
 _NEEDS_GRAPH = (
     *(ast.Match, ast.Create, ast.Merge, ast.Set, ast.Delete, ast.Foreach),
     *(ast.PatternPredicate, ast.PatternComprehension),

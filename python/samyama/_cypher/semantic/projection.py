@@ -124,7 +124,7 @@ class Projections:
         if not clause.star:
             return
         # In a branch of WHEN, `*` does not stand for the incoming variables, although it would seem so.
-        is_branch = any(one.name in self.analyser.replaceable for one in scope.fixed.values())
+        is_branch = any(symbol.name in self.analyser.replaceable for symbol in scope.fixed.values())
         if not scope.names and (is_branch or not clause.items) and clause.is_return:
             message = "RETURN * is not allowed when there are no variables in scope"
             self.analyser.fail(clause, e.NOTHING_TO_RETURN, message)
@@ -189,8 +189,8 @@ class Projections:
             for item in items
             if aggregation.is_simple_key(item.expression)
         }
-        # Variables from outside a subquery have the same value for all its rows, so they can stand
-        # beside an aggregate.
+        # Variables from outside a subquery have the same value for all its rows, so they can appear beside an
+        # aggregate.
         outside = {symbol.name for symbol in scope.names.values()}
         for item in mixed:
             aggregation.check_beside(self.analyser, item.expression, keys, outside)
@@ -220,7 +220,7 @@ class Projections:
             self.expressions.value(item.expression, sorted_in)
 
     def _check_left_over(self, shape: _Shape, node: ast.Expr, sorted_in: Scope) -> None:
-        """Refuses an aggregate in ORDER BY that is not projected.
+        """Rejects an aggregate in ORDER BY that is not projected.
 
         An unknown variable inside it is reported first, because that is the more useful error.
         """
@@ -237,9 +237,9 @@ class Projections:
     ) -> ast.Expr:
         """Replaces every part of an expression that is also projected by the projected variable.
 
-        ``strict`` is set for an expression with an aggregate. Only variables, properties and
-        aggregates can stand there. With ``prefers_new``, a part that uses a name which the clause rebinds is not
-        replaced, because the name means the new variable.
+        ``strict`` is set for an expression with an aggregate. Only variables, properties and aggregates can appear
+        there. With ``prefers_new``, a part that uses a name which the clause rebinds is not replaced, because the
+        name means the new variable.
         """
         new = {item.name for item in shape.clause.items}
         rebound = shape.rebound if prefers_new else set()

@@ -58,7 +58,7 @@ class Queries:
         """Checks one part of a query and returns its columns."""
         columns: list[Column] = []
         ended_by, done, last = "", list[ast.Clause](), len(part.clauses) - 1
-        # USE stands before the first clause, or behind a WITH that imports variables.
+        # USE precedes the first clause, or follows an importing WITH.
         use_at = int(part.use is not None and part.use.start > part.clauses[0].start)
         for at, clause in enumerate(part.clauses):
             if at == use_at:
@@ -103,7 +103,7 @@ class Queries:
                 self.expressions.expect(part.use.argument, scope, STRING)
 
     def _check_end(self, clause: ast.Clause, *, brings: bool, is_alone: bool) -> None:
-        """Refuses a last clause that neither returns nor changes anything.
+        """Rejects a last clause that neither returns nor changes anything.
 
         A CALL without columns is accepted as the last clause, and a call of a procedure that is the
         whole statement.
@@ -173,12 +173,12 @@ class Queries:
         """Returns the columns of a UNION, and puts those of each part into the order of the first."""
         names = [name for name, _ in parts[0]]
         for part, columns in zip(query.parts, parts, strict=True):
-            own, last = [name for name, _ in columns], part.clauses[-1]
-            if own != names and sorted(own) == sorted(names) and part.use is None:
+            part_names, last = [name for name, _ in columns], part.clauses[-1]
+            if part_names != names and sorted(part_names) == sorted(names) and part.use is None:
                 assert isinstance(last, ast.Projection), "only RETURN gives columns to a UNION"
-                items = dict(zip(own, last.items, strict=True))
+                items = dict(zip(part_names, last.items, strict=True))
                 last.items = [items[name] for name in names]
-            elif own != names:
+            elif part_names != names:
                 found = ", ".join(f"`{name}`" for name, _ in columns) or "none"
                 wanted = ", ".join(f"`{name}`" for name in names) or "none"
                 message = (
@@ -193,13 +193,13 @@ class Queries:
             self.analyser.fail(query, e.MIXED_UNION, message)
         by_name = [dict(columns) for columns in parts]
         return [
-            (name, Symbol(symbol.name, reduce(join, (one[name].type for one in by_name))))
+            (name, Symbol(symbol.name, reduce(join, (symbols[name].type for symbols in by_name))))
             for name, symbol in parts[0]
         ]
 
 
 def _ends_by(clause: ast.Clause) -> str:
-    """Returns RETURN or FINISH if nothing can follow the clause, else an empty text."""
+    """Returns RETURN or FINISH if nothing can follow the clause, else an empty string."""
     if isinstance(clause, ast.Projection) and clause.is_return:
         return "RETURN"
     return "FINISH" if isinstance(clause, ast.Finish) else ""

@@ -284,8 +284,8 @@ class Function:
     result: Type
     varies: Varies = Varies.NEVER
     reads: frozenset[Reads] = frozenset()
-    #: The expression that it stands for. Empty if the executor has the function. That of an aggregating function
-    #: has the variable ``rows``: for each row of the group, the list of the arguments.
+    #: The expression that replaces a call, or empty if the executor implements the function. In an aggregate's body,
+    #: ``rows`` holds the argument list for each row of the group.
     body: str = ""
 
     @property
@@ -298,16 +298,16 @@ class Function:
 
     @property
     def least(self) -> int:
-        """The least number of arguments."""
+        """The minimum number of arguments."""
         return sum(argument.default is None for argument in self.arguments)
 
     @property
     def most(self) -> int | None:
-        """The greatest number of arguments, or None if there is no limit."""
+        """The maximum number of arguments, or None if there is no limit."""
         return None if self.name in VARIADIC else len(self.arguments)
 
     def wanted(self, place: int) -> Type:
-        """Returns what the argument at this place can be."""
+        """Returns the type accepted at this argument position."""
         if self.name.lower() in CHECKED_LATE:
             return ANY
         return self.arguments[min(place, len(self.arguments) - 1)].wanted
@@ -367,7 +367,7 @@ def _function(
 ) -> Function:
     words = set(filter(None, notes.split(", ")))
     reads = frozenset(part for part in Reads if part.name in words)
-    varies = [one for one in Varies if one.name in words]
+    varies = [member for member in Varies if member.name in words]
     assert len(reads) + len(varies) == len(words), f"{name}: unknown words in {notes}"
     arguments = () if name in SYNTAX else tuple(map(_argument, _split(written)))
     if any(argument.default == "now" for argument in arguments):
@@ -428,34 +428,40 @@ def _read() -> tuple[Function, ...]:
 
 _ALL = _read()
 #: The functions that have a body, by their lower-case names. Only bodies can call those with a space in their name.
-DEFINED: dict[str, Function] = {one.name.lower(): one for one in _ALL if one.body}
-FUNCTIONS: tuple[Function, ...] = tuple(one for one in _ALL if " " not in one.name)
+DEFINED: dict[str, Function] = {func.name.lower(): func for func in _ALL if func.body}
+FUNCTIONS: tuple[Function, ...] = tuple(func for func in _ALL if " " not in func.name)
 #: All functions that can be called, by their lower-case names.
 BY_NAME: dict[str, Function] = {
-    one.name.lower(): one for one in FUNCTIONS if one.name not in SYNTAX
+    func.name.lower(): func for func in FUNCTIONS if func.name not in SYNTAX
 }
-AGGREGATES: frozenset[str] = frozenset(name for name, one in BY_NAME.items() if one.is_aggregating)
+AGGREGATES: frozenset[str] = frozenset(
+    name for name, func in BY_NAME.items() if func.is_aggregating
+)
 #: The lower-case names of the functions that give a new value for every row.
 NEW_FOR_EACH_ROW: frozenset[str] = frozenset(
-    name for name, one in BY_NAME.items() if one.varies is Varies.ROW
+    name for name, func in BY_NAME.items() if func.varies is Varies.ROW
 )
 #: The hidden variable that LOAD CSV binds for each function that returns its position.
-CSV_POSITION = {name: f"{name}()\0" for name, one in BY_NAME.items() if one.varies is Varies.INPUT}
+CSV_POSITION = {
+    name: f"{name}()\0" for name, func in BY_NAME.items() if func.varies is Varies.INPUT
+}
 #: What the functions that read the graph look at, by their lower-case names.
-READS: dict[str, frozenset[Reads]] = {name: one.reads for name, one in BY_NAME.items() if one.reads}
+READS: dict[str, frozenset[Reads]] = {
+    name: func.reads for name, func in BY_NAME.items() if func.reads
+}
 
 
 def find(name: str) -> Function | None:
-    """Finds a function by its name in any case."""
+    """Finds a function by name, ignoring case."""
     return BY_NAME.get(name.lower())
 
 
 def function_of(declared: Procedure) -> Function:
     """Returns a function that a user has defined."""
     arguments = tuple(
-        Argument(one.name, one.type, accepting(one.type), one.default) for one in declared.arguments
+        Argument(arg.name, arg.type, accepting(arg.type), arg.default) for arg in declared.arguments
     )
-    result, written = declared.columns[0].type, ", ".join(one.written for one in declared.arguments)
+    result, written = declared.columns[0].type, ", ".join(arg.written for arg in declared.arguments)
     return Function(
         declared.name, "", written, arguments, result, declared.description, parse(result)
     )

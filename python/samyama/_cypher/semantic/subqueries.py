@@ -28,17 +28,17 @@ class Subqueries:
         """Checks a subquery and returns the scope after it."""
         if clause.batches is not None:
             self._check_batches(clause, top=top)
-        columns, behind = self.columns(clause, scope), scope.copy()
+        columns, scope_after = self.columns(clause, scope), scope.copy()
         for name, symbol in columns:
             if scope.find(name) is not None:
                 message = f"Variable `{name}` already declared outside of the subquery; return it under another name"
                 last = clause.query.parts[0].clauses[-1]
                 self.analyser.fail(self.analyser.spot(last, name), e.ALREADY_BOUND, message)
-            behind.names[name] = symbol
+            scope_after.names[name] = symbol
         status = clause.batches.report if clause.batches is not None else None
         if clause.batches is not None and status is not None:
-            clause.batches.report = self.analyser.declare(behind, status, MAP, clause).name
-        return behind
+            clause.batches.report = self.analyser.declare(scope_after, status, MAP, clause).name
+        return scope_after
 
     def columns(self, clause: ast.CallSubquery, scope: Scope) -> list[Column]:
         """Checks the query inside, and returns its columns."""
@@ -68,16 +68,16 @@ class Subqueries:
         return self._mentioned(part, names)
 
     def import_visible(self, part: ast.SingleQuery, scope: Scope) -> None:
-        """Imports the variables from outside into a query on another graph that stands in EXISTS, COUNT or COLLECT."""
+        """Imports the variables from outside into a query on another graph that appears in EXISTS, COUNT or COLLECT."""
         part.imports = self._mentioned(part, [symbol.name for symbol in scope.visible().values()])
-        # Only CALL (name) { } keeps a variable behind a WITH, and that can only return what has a name.
+        # Only CALL (name) { } keeps a variable after a WITH, and that can only return what has a name.
         last = part.clauses[-1]
         part.keeps_imports = isinstance(last, ast.Projection) and all(i.aliased for i in last.items)
 
     def _mentioned(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
-        """Returns those of the names that occur behind the USE of a query."""
+        """Returns those of the names that occur after the USE of a query."""
         assert part.use is not None, "the caller has looked"
-        # A name that only stands in a text or a label is taken for a use, which does no harm.
+        # A name that appears only in a string or label counts as used, which is harmless.
         text = self.analyser.text[part.use.end : part.end]
         words = {*re.findall(r"\w+", text), *tokenize(text).values}
         return [name for name in names if shown(name) in words]
@@ -130,7 +130,7 @@ class Subqueries:
         return found
 
     def _check_import(self, clause: ast.Projection) -> None:
-        """Refuses a WITH that imports variables and also does something else."""
+        """Rejects a WITH that imports variables and also does something else."""
         for item in clause.items:
             if not isinstance(item.expression, ast.Variable) or item.expression.name != item.name:
                 message = (

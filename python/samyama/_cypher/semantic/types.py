@@ -179,9 +179,9 @@ def parse(text: str) -> Type:
     alternatives = _alternatives(text)
     if len(alternatives) > 1:
         types = [parse(piece) for piece in alternatives]
-        elements = [one.element for one in types if "LIST" in one.names]
+        elements = [member.element for member in types if "LIST" in member.names]
         element = elements[0] if len(elements) == 1 else None
-        return Type(frozenset().union(*(one.names for one in types)), element)
+        return Type(frozenset().union(*(member.names for member in types)), element)
     text = text.removesuffix("?").removesuffix(" NOT NULL").strip()
     if text.startswith("LIST<") and text.endswith(">"):
         element = parse(text[5:-1])

@@ -46,8 +46,8 @@ def _look(context: Context, clause: ast.Match, seen: set[str]) -> None:
     if len(parts) < 2:
         return
     firsts = _firsts(clause, parts)
-    told = ", ".join(f"`{shown(name)}`" for name in firsts if name)
-    where = f", of {told}," if told else ""
+    listed = ", ".join(f"`{shown(name)}`" for name in firsts if name)
+    where = f", of {listed}," if listed else ""
     context.notify(
         clause,
         CODE,
@@ -102,7 +102,7 @@ def _bound(node: ast.Node) -> set[str]:
 
 
 def _firsts(clause: ast.Match, parts: list[set[str]]) -> list[str]:
-    """Returns for each part a variable by which the user can find it, or an empty text."""
+    """Returns for each part a variable by which the user can find it, or an empty string."""
     part_of = {name: number for number, part in enumerate(parts) for name in part}
     firsts: dict[int, str] = {}
     for path in clause.paths:

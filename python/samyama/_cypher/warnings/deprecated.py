@@ -41,7 +41,7 @@ def warn_of_deprecated(context: Context, nodes: Nodes) -> None:
 
 
 def _found(context: Context, node: ast.Node) -> str:
-    """Returns why a node is deprecated, or an empty text if it is not."""
+    """Returns why a node is deprecated, or an empty string if it is not."""
     match node:
         case ast.Call():
             return FUNCTIONS.get(node.name.lower(), "")

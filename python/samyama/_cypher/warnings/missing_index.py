@@ -21,7 +21,7 @@ CODE = "Neo.ClientNotification.Statement.NoApplicableIndex"
 TITLE = "Adding a schema index may speed up this query."
 GQL_STATUS = "03N93"
 
-#: With fewer nodes than this, an index makes no difference that anybody notices.
+#: Below this many nodes, an index makes no noticeable difference.
 NODES_MIN = 1_000
 
 
@@ -77,8 +77,8 @@ def _equalities(node: ast.NodePattern, where: list[ast.Expr]) -> Iterator[tuple[
     for condition in [*where, *conjuncts(node.where)]:
         if not isinstance(condition, ast.Comparison) or condition.operators != ["="]:
             continue
-        one, other = condition.operands
-        for side, value in ((one, other), (other, one)):
+        left, right = condition.operands
+        for side, value in ((left, right), (right, left)):
             if (
                 isinstance(side, ast.Property)
                 and isinstance(side.entity, ast.Variable)

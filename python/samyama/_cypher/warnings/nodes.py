@@ -20,15 +20,15 @@ class Nodes:
         self.query = query
         by_kind: dict[type[ast.Node], list[ast.Node]] = {}
         self._by_kind = by_kind
-        waiting: list[ast.Node] = [query]
-        while waiting:
-            node = waiting.pop()
+        stack: list[ast.Node] = [query]
+        while stack:
+            node = stack.pop()
             same = by_kind.get(node.__class__)
             if same is None:
                 by_kind[node.__class__] = [node]
             else:
                 same.append(node)
-            waiting += children(node)
+            stack += children(node)
 
     def of(self, kind: type[N]) -> Sequence[N]:
         return self._by_kind.get(kind, ())  # type: ignore[return-value]

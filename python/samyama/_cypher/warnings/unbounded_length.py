@@ -1,4 +1,4 @@
-"""Warns about paths without a limit of their length, where the number of possible paths can be very large."""
+"""Warns about unbounded paths, where the number of possible paths can be very large."""
 
 from __future__ import annotations
 
@@ -17,8 +17,12 @@ GQL_STATUS = "03N91"
 
 def warn_of_lengths(context: Context, nodes: Nodes) -> None:
     unbounded: list[ast.Node] = [
-        *(one for one in nodes.of(ast.RelationshipPattern) if one.length and one.length[1] is None),
-        *(one for one in nodes.of(ast.Quantified) if one.high is None),
+        *(
+            pattern
+            for pattern in nodes.of(ast.RelationshipPattern)
+            if pattern.length and pattern.length[1] is None
+        ),
+        *(pattern for pattern in nodes.of(ast.Quantified) if pattern.high is None),
     ]
     if not unbounded:
         return

@@ -1,8 +1,7 @@
 """Warns about labels, relationship types and property keys that the graph does not have.
 
-Such names are often typing errors. There is no warning about a name that the statement itself
-creates. The plan may be used again when the graph has the name, so the notification contains it,
-and the engine then leaves the warning out.
+Such names are often typos. There is no warning about a name that the statement itself creates. The plan may be reused
+when the graph has the name, so the notification contains it, and the engine then leaves the warning out.
 """
 
 from __future__ import annotations
@@ -57,7 +56,7 @@ WRITTEN: tuple[type[ast.Node], ...] = (
     ast.SetLabels,
 )
 
-#: The use of a name: its kind, the name, and the node where it stands.
+#: The use of a name: its kind, the name, and the node where it appears.
 Use = tuple[str, str, ast.Node]
 
 

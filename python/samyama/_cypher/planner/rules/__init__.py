@@ -6,7 +6,7 @@ There are two kinds of rules:
 - A *rewrite* takes an operator of a finished plan, and returns a cheaper one with the same rows, or
   None if the rule does not apply. Rewrites are tried from the bottom of the plan to its top, in the
   order of ``REWRITES``. ``improved`` also applies those that work on the whole plan.
-- A *choice* is asked while a pattern is planned, for example where to begin.
+- A *choice* is consulted while a pattern is planned, for example where to begin.
 
 Every rule can be left out by its name. The scripts use this to show the plan without the rule, and
 tests use it to compare results.
@@ -133,7 +133,7 @@ def rewrite(operator: Any, context: Context) -> Any:
     for name in _CHILDREN[kind]:
         child = getattr(operator, name)
         if name == "inputs":
-            new = [rewrite(one, context) for one in child]
+            new = [rewrite(branch, context) for branch in child]
         else:
             new = rewrite(child, context)
         if new is not child:
@@ -153,9 +153,9 @@ def rewrite_subplan(context: Context, subplan: p.Subplan) -> p.Subplan:
 
 def _apply(node: Any, context: Context) -> Any:
     """Applies the rewrites for one operator. If the result is of another class, the rewrites for that class follow."""
-    asked: set[type] = set()
-    while (kind := type(node)) not in asked:
-        asked.add(kind)
+    visited: set[type] = set()
+    while (kind := type(node)) not in visited:
+        visited.add(kind)
         for name, rule in _BY_TYPE.get(kind, ()):
             new = None if name in context.without else rule(node, context)
             if new is not None:

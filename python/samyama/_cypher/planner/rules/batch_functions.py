@@ -1,8 +1,8 @@
-"""Call a function that a user has defined for many rows at a time, because each call costs a message to its process.
+"""Batch the calls of a user-defined function, because each call costs a message to its process.
 
 The call moves out of its expression into an operator of its own, which reads rows ahead.
 
-The rule does not apply where that could call the function for a row that the query does not ask about:
+The rule does not apply where that could call the function for a row that the query does not need:
 
 - in a part of an expression that is evaluated only for some rows, such as a branch of CASE,
 - below a LIMIT, and in subqueries, which may end before their input.
@@ -47,7 +47,9 @@ def apply(source: p.Operator) -> p.Operator:
 def _rewritten(operator: Any, *, is_cut: bool) -> Any:
     """``is_cut`` says that the operators above may not read all rows."""
     if isinstance(operator, p.Union):
-        return replace(operator, inputs=[_rewritten(one, is_cut=is_cut) for one in operator.inputs])
+        return replace(
+            operator, inputs=[_rewritten(branch, is_cut=is_cut) for branch in operator.inputs]
+        )
     if not hasattr(operator, "input"):
         return operator
     if isinstance(operator, p.Aggregation | p.Eager):

@@ -45,7 +45,7 @@ def _marked(operator: Any, everywhere: Counter[int]) -> tuple[Any, Counter[int]]
     """Returns the operator with its dead slots, and how often each slot occurs in it and below it."""
     if isinstance(operator, p.Union):
         return replace(
-            operator, inputs=[_marked(one, everywhere)[0] for one in operator.inputs]
+            operator, inputs=[_marked(branch, everywhere)[0] for branch in operator.inputs]
         ), slot_uses(operator)
     if not hasattr(operator, "input"):
         return operator, slot_uses(operator)

@@ -26,13 +26,13 @@ def access(
     catalog: Catalog, slot: int, predicates: Sequence[Predicate], bound: set[int]
 ) -> Access | None:
     """Returns the lookup, or None if the rule does not apply."""
-    known = [one.expression for one in predicates if one.needs - {slot} <= bound]
+    known = [predicate.expression for predicate in predicates if predicate.needs - {slot} <= bound]
     for expression in known:
         match expression:
             case p.Function(name=p.HAS_ALL_LABELS, arguments=[node, labels]) if node == p.Slot(
                 slot
             ) and slot not in slots_of(labels):
-                tests = filter(None, (property_test(one, slot) for one in known))
+                tests = filter(None, (property_test(condition, slot) for condition in known))
                 equal = {key: value for key, operator, value in tests if operator == "="}
                 # The catalogue has only the indexes of labels that the statement names, so one is assumed.
                 cost = _SEEK_COST if equal else scan_cost(catalog.nodes)

@@ -8,7 +8,7 @@ The rule does not apply
 
 - across OPTIONAL MATCH, aggregates, SKIP, LIMIT, or anything that writes,
 - to a MATCH with ``shortestPath()``, where a predicate changes which paths are chosen,
-- to predicates that compute from variables behind a MATCH that drops rows, because that can fail for a row that
+- to predicates that compute from variables after a MATCH that drops rows, because that can fail for a row that
   would never have reached them,
 - to MATCH clauses that can find the same relationship, which a single clause must not.
 """
@@ -140,20 +140,20 @@ def _can_merge(first: ast.Match, second: ast.Match) -> bool:
         return False
     if not (_only_compares(first) and _only_compares(second)):
         return False
-    ours, theirs = (
-        [node for node in walk(one) if isinstance(node, ast.RelationshipPattern)]
-        for one in (first, second)
+    first_rels, second_rels = (
+        [node for node in walk(clause) if isinstance(node, ast.RelationshipPattern)]
+        for clause in (first, second)
     )
     # A condition on each relationship of a path has to be bound before the search.
-    if any(one.length for one in theirs):
+    if any(rel.length for rel in second_rels):
         return False
     return all(
-        (a := type_names(one.types))
+        (a := type_names(rel.types))
         and (b := type_names(other.types))
         and not {*a} & {*b}
-        and (not one.variable or one.variable != other.variable)
-        for one in ours
-        for other in theirs
+        and (not rel.variable or rel.variable != other.variable)
+        for rel in first_rels
+        for other in second_rels
     )
 
 
@@ -169,8 +169,8 @@ def _moved(match: ast.Match, projection: ast.Projection) -> list[ast.Clause]:
     def inlined(node: ast.Node) -> ast.Node:
         if isinstance(node, ast.Variable):
             return values.get(node.name, node)
-        own = copy(node)
-        return transform(own, lambda part: None if part is own else inlined(part))
+        clone = copy(node)
+        return transform(clone, lambda part: None if part is clone else inlined(part))
 
     early = conjuncts(match.where)
     late: list[ast.Expr] = []

@@ -5,8 +5,8 @@ one that an earlier step has used. The order is:
 
 1. relationships that an earlier clause has bound,
 2. relationships between two bound nodes, which only filter,
-3. the others by their cost. It depends on the number of relationships for each node, and on the
-   share of end nodes that fulfil their predicates.
+3. the others by their cost. It depends on the number of relationships for each node, and on the fraction of end nodes
+that satisfy their predicates.
 
 If a relationship is followed from its right end, its direction is reversed.
 

@@ -1,4 +1,4 @@
-"""Put a subquery at the start of a reading statement in the place of its Apply.
+"""Inline a subquery at the start of a read-only statement, removing its Apply.
 
 In ``CALL () { MATCH (n) RETURN n.x AS x, count(*) AS c } RETURN max(c)`` the subquery runs once, so the
 Apply does nothing. But a subquery that groups or sorts runs row by row below an Apply, and in chunks

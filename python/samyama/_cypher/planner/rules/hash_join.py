@@ -8,13 +8,12 @@ The rule also helps with a pattern between two selective ends, such as
 ``(:A {id: 1})-->(m)<--(:B {id: 2})``. Followed from one end, it may have very many rows in the
 middle. So it is cut at a node into two parts, which are joined by the identity of that node.
 
-This is correct because the parts have nothing in common but the equality. The right part uses no
-slot of the left one, so it can be read once and kept in memory. The executor reads it when the left
-side has returned its first row. An earlier clause that writes has finished by then, because an
-Eager stands between the two if they can meet. A null equals nothing, as with ``=``. A MATCH must
-not use a relationship twice, so the relationships of the two parts are compared after the join. If
-both parts qualify, the one with fewer rows is kept. A part whose key needs a variable of an earlier
-clause, as in ``a.x = b.x + offset``, cannot be kept, so the pattern begins with it.
+This is correct because the parts have nothing in common but the equality. The right part uses no slot of the left
+one, so it can be read once and kept in memory. The executor reads it when the left side has returned its first row.
+An earlier clause that writes has finished by then, because an Eager separates the two if they can conflict. A null
+equals nothing, as with ``=``. A MATCH must not use a relationship twice, so the relationships of the two parts are
+compared after the join. If both parts qualify, the one with fewer rows is kept. A part whose key needs a variable of
+an earlier clause, as in ``a.x = b.x + offset``, cannot be kept, so the pattern begins with it.
 
 The rule does not apply
 
@@ -124,7 +123,7 @@ def keys(predicates: Iterable[Predicate], part: Part, left: set[int]) -> list[Ke
 def probing_first(
     accesses: Sequence[Access], graph: QueryGraph, pending: Sequence[Relationship], bound: set[int]
 ) -> Sequence[Access]:
-    """Leaves out the beginnings in a part that can only be the kept side of its join."""
+    """Excludes access paths in a part that can only be the build side of its join."""
     part_of = parts(pending, bound)
     for relationship in pending:
         part_of[relationship.slot] = part_of.get(relationship.left, relationship.left)
@@ -174,8 +173,8 @@ def cut(
 ) -> tuple[Relationship, int] | None:
     """Returns the relationship at which to cut the pattern, and the node at one end of it where it is cut off.
 
-    Returns None if the pattern should stay whole. ``accesses`` holds the ways to begin the pattern,
-    of which nothing is bound yet.
+    Returns None if the pattern should stay whole. ``accesses`` holds the access paths of the pattern, of which
+    nothing is bound yet.
     """
     relationships = graph.relationships
     if len(relationships) < 2 or len(accesses) < 2:
@@ -227,7 +226,7 @@ def _cost_of_cut(
 
 def can_compare(ours: Sequence[Relationship], others: Sequence[Relationship]) -> bool:
     """Returns whether a filter after the join can check that no relationship was used on both sides."""
-    return not any(one.length and may_be_same(one, other) for one in ours for other in others)
+    return not any(rel.length and may_be_same(rel, other) for rel in ours for other in others)
 
 
 def is_independent(predicate: Predicate, part: Part) -> bool:

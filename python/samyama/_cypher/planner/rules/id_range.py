@@ -19,7 +19,7 @@ from samyama._cypher.planner.query_graph import Predicate
 
 __all__ = ["bounds_of", "narrowed"]
 
-#: The estimated share of the ids that one bound leaves.
+#: The estimated selectivity of one bound.
 BOUND_SHARE = 0.3
 _CONSTANTS = (p.Parameter, p.AutoParameter, p.Literal)
 _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.RelationshipScan)
@@ -27,7 +27,7 @@ _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.RelationshipScan)
 
 def bounds_of(slot: int, predicates: Sequence[Predicate]) -> p.IdBounds | None:
     """Returns the bounds that the predicates give to the id of a node or relationship, if they give any."""
-    own = p.Function("id", [p.Slot(slot)])
+    id_call = p.Function("id", [p.Slot(slot)])
     lower = upper = None
     for predicate in predicates:
         if not isinstance(chain := predicate.expression, p.Comparison):
@@ -39,9 +39,9 @@ def bounds_of(slot: int, predicates: Sequence[Predicate]) -> p.IdBounds | None:
                 left, right = right, left
             elif operator not in ("<", "<="):
                 continue
-            if right == own and isinstance(left, _CONSTANTS):
+            if right == id_call and isinstance(left, _CONSTANTS):
                 lower = left
-            elif left == own and isinstance(right, _CONSTANTS):
+            elif left == id_call and isinstance(right, _CONSTANTS):
                 upper = right
     return None if lower is None and upper is None else p.IdBounds(lower, upper)
 

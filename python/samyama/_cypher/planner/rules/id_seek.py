@@ -60,12 +60,14 @@ def _ids(
     slot: int, predicates: Sequence[Predicate], bound: set[int]
 ) -> tuple[p.Expression, bool] | None:
     """Returns the id or the list of ids, and whether it is a single one."""
-    own = [p.Function(name, [p.Slot(slot)]) for name in _NAMES]
+    id_calls = [p.Function(name, [p.Slot(slot)]) for name in _NAMES]
     for predicate in predicates:
         match predicate.expression:
-            case p.Comparison(operands=[one, other], operators=["="]) if one in own or other in own:
-                value, is_single = other if one in own else one, True
-            case p.Binary(operator="in", left=one, right=value) if one in own:
+            case p.Comparison(operands=[one, other], operators=["="]) if (
+                one in id_calls or other in id_calls
+            ):
+                value, is_single = other if one in id_calls else one, True
+            case p.Binary(operator="in", left=one, right=value) if one in id_calls:
                 is_single = False
             case _:
                 continue

@@ -54,7 +54,7 @@ def _presorted(operator: p.Operator, context: Context) -> p.Operator | None:
 
 def _extreme(aggregation: p.Aggregation, catalog: Catalog) -> p.Operator | None:
     """Returns the aggregation with only the first row of each seek, or None if the rule does not apply."""
-    if [one.function for one in aggregation.aggregates] not in (["min"], ["max"]):
+    if [aggregate.function for aggregate in aggregation.aggregates] not in (["min"], ["max"]):
         return None
     (extreme,) = aggregation.aggregates
     outer, inner = _split(aggregation.input)
@@ -87,7 +87,10 @@ def _ordered(
     """Returns the operator with its rows in the order of ``key``, or None if no index gives that order."""
     if isinstance(operator, p.NodeByLabelScan) and isinstance(key, p.Property) and skips_nulls:
         wanted = ("node", operator.label, [key.key], "range")
-        if any((one.entity, one.label, one.keys, one.kind) == wanted for one in catalog.indexes):
+        if any(
+            (index.entity, index.label, index.keys, index.kind) == wanted
+            for index in catalog.indexes
+        ):
             operator = p.NodeIndexSeek(operator.input, operator.slot, operator.label, [key.key])
     if isinstance(operator, p.NodeIndexSeek):
         others = (

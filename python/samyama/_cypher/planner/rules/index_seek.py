@@ -1,10 +1,9 @@
-"""Use an index to find the nodes or relationships that fulfil predicates, instead of testing each one.
+"""Use an index to find the nodes or relationships that satisfy predicates, instead of testing each one.
 
-The predicates must require equality or IN for the first keys of the index. If a key is left, it can have
-STARTS WITH, a lower and an upper bound, or IS NOT NULL. Several equalities of one key that are joined by
-OR or by ``any()`` count as IN. These predicates are removed from the plan. The index returns
-exactly the entities that fulfil them under Cypher's comparison; null and values that cannot be
-compared are not found.
+The predicates must require equality or IN for the first keys of the index. If a key is left, it can have STARTS WITH,
+a lower and an upper bound, or IS NOT NULL. Several equalities of one key that are joined by OR or by ``any()`` count
+as IN. These predicates are removed from the plan. The index returns exactly the entities that satisfy them under
+Cypher's comparison; null and values that cannot be compared are not found.
 
 A text index also serves CONTAINS and ENDS WITH, and any index on one key serves ``point.distance`` and
 ``point.withinBBox``. They only narrow the entities down, so these predicates stay in the plan.
@@ -35,8 +34,7 @@ __all__ = ["node_seeks", "property_test", "relationship_seeks"]
 
 #: The kinds of indexes that are ordered.
 ORDERED = ("range", "text", "point")
-#: What is assumed where the index does not know better: the share of entities on one side of a
-#: bound, between two bounds, and with a prefix or another fragment.
+#: Default selectivities: of one bound, of two bounds, and of a prefix or substring.
 RANGE_SHARE, BETWEEN_SHARE, PREFIX_SHARE = 0.3, 0.1, 0.1
 #: Reading a whole index costs this much for each entity, compared with the scan of a label.
 WHOLE_INDEX_COST = 3.0
@@ -47,10 +45,10 @@ COMPARED = {
     ">": ("lower", False),
     ">=": ("lower", True),
 }
-#: The operator that remains true when the sides of a comparison are exchanged.
+#: The equivalent operator when a comparison's operands are swapped.
 MIRRORED = {"<": ">", "<=": ">=", ">": "<", ">=": "<=", "=": "="}
 
-#: What an operator asks of an index.
+#: The kind of index lookup for each operator.
 ASKED = {"in": "in", "starts_with": "prefix", "contains": "fragment", "ends_with": "fragment"}
 
 #: Takes the values to search for, and returns the function that adds the seek to an input operator.
@@ -140,8 +138,8 @@ def _indexes(catalog: Catalog, entity: str, name: str, hint: ast.Hint | None) ->
     ]
     if hint is None:
         return found
-    is_it = hint.kind == "index" and hint.name == name
-    return [index for index in found if is_it and index.keys == hint.keys]
+    is_hinted = hint.kind == "index" and hint.name == name
+    return [index for index in found if is_hinted and index.keys == hint.keys]
 
 
 def _access(
@@ -163,7 +161,7 @@ def _access(
     equal: list[p.Expression] = []
     lists: dict[int, p.Expression] = {}
     covers, rows = [*labels], max(1.0, float(index.entries))
-    each = rows / max(1, index.distinct)
+    rows_per_key = rows / max(1, index.distinct)
     for key in index.keys:
         found = [
             (operator, q, value)
@@ -176,28 +174,34 @@ def _access(
         covers.append(predicate)
         if operator == "in":
             # The length of a list is mostly unknown, and a seek is never much slower than a scan.
-            each = min(each * list_length(value), max(each, rows * RANGE_SHARE))
+            rows_per_key = min(
+                rows_per_key * list_length(value), max(rows_per_key, rows * RANGE_SHARE)
+            )
             if len(index.keys) == 1:
-                return Access(binds, each, covers, False, make([], in_list=value))
+                return Access(binds, rows_per_key, covers, False, make([], in_list=value))
             lists[element := context.new_slot()] = value
             value = p.Slot(element)
         equal.append(value)
     if len(equal) == len(index.keys):
         is_single = index.unique and not lists
         return Access(
-            binds, 0.5 if is_single else each, covers, is_single, _for_each(lists, make(equal))
+            binds,
+            0.5 if is_single else rows_per_key,
+            covers,
+            is_single,
+            _for_each(lists, make(equal)),
         )
     # An index with several keys contains only entities that have all of them, so there must be
     # a predicate for each key.
     if not {*index.keys} <= {key for _, key, _, _ in tests}:
         return None
-    here = [
+    key_tests = [
         (q, operator, value) for q, key, operator, value in tests if key == index.keys[len(equal)]
     ]
-    share, covered, fields = _narrowed(index, here)
+    share, covered, fields = _narrowed(index, key_tests)
     return Access(
         binds,
-        (each if equal else rows) * share,
+        (rows_per_key if equal else rows) * share,
         covers + covered,
         False,
         _for_each(lists, make(equal, **fields)),
@@ -209,7 +213,7 @@ def _narrowed(
 ) -> tuple[float, list[Predicate], dict[str, object]]:
     """Uses the tests of the first key without an equality.
 
-    Returns the share of entries, what is covered, and fields of the seek.
+    Returns the fraction of entries, what is covered, and fields of the seek.
     """
     first = {operator: (q, value) for q, operator, value in reversed(tests)}
     if "prefix" in first:

@@ -45,8 +45,8 @@ def apply(operator: p.Limit | p.Sort, _: Context) -> p.Operator | None:
     while above and isinstance(above[-1], p.Skip):
         below = msgspec.structs.replace(above.pop(), input=below)
     result: p.Operator = msgspec.structs.replace(late, input=below)
-    for one in reversed(above):
-        result = msgspec.structs.replace(one, input=result)
+    for parent in reversed(above):
+        result = msgspec.structs.replace(parent, input=result)
     return result
 
 

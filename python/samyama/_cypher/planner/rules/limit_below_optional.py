@@ -1,9 +1,9 @@
 """Choose the first rows of ORDER BY ... LIMIT before an OPTIONAL MATCH instead of after it.
 
-This is correct because an optional match returns at least one row for each input row, in the same
-order. If the order depends only on what stood before the optional match, its first k rows come from
-its first k input rows. The sort above stays, but now has few rows, which are already sorted. Sort
-keys that a projection computes in between are computed below as well.
+This is correct because an optional match returns at least one row for each input row, in the same order. If the order
+depends only on variables bound before the optional match, its first k rows come from its first k input rows. The sort
+above stays, but now has few rows, which are already sorted. Sort keys that a projection computes in between are
+computed below as well.
 
 The rule does not apply
 

@@ -1,9 +1,9 @@
 """Compute the part of a predicate that does not depend on the scanned nodes once, not for each node.
 
-In ``UNWIND $days AS i MATCH (n) WHERE n.day = toString(i)`` the text is the same for all nodes that
-are compared with one ``i``. The rule gives it a slot. The first node for which the predicate is
-tested computes the value, and the others find it there. Before each scan the slot is set to null. A
-part that uses no variable at all, such as ``date('2024-01-01')``, is computed once for the statement.
+In ``UNWIND $days AS i MATCH (n) WHERE n.day = toString(i)`` the string is the same for all nodes that are compared
+with one ``i``. The rule gives it a slot. The first node for which the predicate is tested computes the value, and the
+others find it there. Before each scan the slot is set to null. A part that uses no variable at all, such as
+``date('2024-01-01')``, is computed once for the statement.
 
 This is correct because nothing that the value depends on changes while the scan runs. If there is
 no node, or another predicate is false for all of them, the value is not computed, as before. So it
@@ -81,8 +81,8 @@ def _kept(context: Context, expression: Any, changing: set[int] | None, slots: l
     for name in expression.__struct_fields__:
         old = getattr(expression, name)
         if isinstance(old, list):
-            new: Any = [_part(context, one, changing, slots) for one in old]
-            is_new = any(one is not other for one, other in zip(old, new, strict=True))
+            new: Any = [_part(context, item, changing, slots) for item in old]
+            is_new = any(item is not other for item, other in zip(old, new, strict=True))
         else:
             new = _part(context, old, changing, slots)
             is_new = new is not old

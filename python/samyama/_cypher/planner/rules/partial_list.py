@@ -41,7 +41,7 @@ def apply(expression: p.Expression) -> p.Expression | None:
             limited = _limited(subplan, [index], p.Binary("add", index, p.Literal(1)))
             return limited and replace(expression, container=limited)
         case p.Slice(list=p.Subplan(kind="collect") as subplan, start=start, end=end) if end:
-            limited = _limited(subplan, [one for one in (start, end) if one], end)
+            limited = _limited(subplan, [bound for bound in (start, end) if bound], end)
             return limited and replace(expression, list=limited)
     return None
 

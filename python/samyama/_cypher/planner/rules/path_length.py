@@ -25,17 +25,21 @@ def apply(root: p.ProduceResults) -> p.ProduceResults:
     """Returns the plan of a whole statement with lengths in the place of such paths."""
     parts = list(parts_of(root))
     lists = {
-        one.relationships
-        for one in parts
-        if isinstance(one, p.VarLengthExpand | p.Repeat | p.ShortestPath)
-        or (isinstance(one, p.PathSegment) and one.is_list)
+        node.relationships
+        for node in parts
+        if isinstance(node, p.VarLengthExpand | p.Repeat | p.ShortestPath)
+        or (isinstance(node, p.PathSegment) and node.is_list)
     }
     lists |= {
-        one.relationship for one in parts if isinstance(one, p.BoundRelationships) and one.is_list
+        node.relationship
+        for node in parts
+        if isinstance(node, p.BoundRelationships) and node.is_list
     }
     uses = _other_uses(root)
     paths = {
-        one.slots[0] for one in parts if lists & set(_path_parts(one)) and uses[one.slots[0]] == 1
+        node.slots[0]
+        for node in parts
+        if lists & set(_path_parts(node)) and uses[node.slots[0]] == 1
     }
 
     def measured(part: Any) -> Any:
@@ -63,7 +67,9 @@ def apply(root: p.ProduceResults) -> p.ProduceResults:
         root = transformed(root, measured)
         uses = _other_uses(root)
     return (
-        transformed(root, unreversed) if any(unreversed(one) is not one for one in parts) else root
+        transformed(root, unreversed)
+        if any(unreversed(node) is not node for node in parts)
+        else root
     )
 
 

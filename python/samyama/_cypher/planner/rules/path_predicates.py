@@ -1,4 +1,4 @@
-"""Use the predicates on a path already during the search for it.
+"""Push predicates on a path down into the search for it.
 
 That is possible for predicates about single relationships and about the length.
 ``all(r IN relationships(p) WHERE ...)`` is true for a path exactly if the condition is true for
@@ -24,7 +24,7 @@ from samyama._cypher.planner.query_graph import Predicate, QueryGraph, Relations
 
 __all__ = ["Guide", "guide"]
 
-#: The operator that remains true when the sides of a comparison are exchanged.
+#: The equivalent operator when a comparison's operands are swapped.
 _TURNED = {">": "<", ">=": "<=", "=": "="}
 
 
@@ -32,9 +32,9 @@ _TURNED = {">": "<", ">=": "<=", "=": "="}
 class Guide:
     """The conditions that a search can use."""
 
-    #: Conditions on every relationship of the path, which stands in the slot ``hop``.
+    #: Conditions on every relationship of the path, which is held in the slot ``hop``.
     every: list[p.Expression] = field(default_factory=list)
-    #: Conditions, each of which at least one relationship must fulfil.
+    #: Conditions, each of which at least one relationship must satisfy.
     some: list[p.Expression] = field(default_factory=list)
     #: Upper limits for the length of the path.
     longest: list[p.Expression] = field(default_factory=list)
@@ -59,7 +59,9 @@ def guide(
     longer = {slot for slot, slots in graph.paths if len(slots) > 3}
     own = {*paths, relationship.slot, *relationship.groups.values()}
     predicates = [
-        one for one in graph.predicates.about(own) if one.needs & own and one.needs <= bound | own
+        candidate
+        for candidate in graph.predicates.about(own)
+        if candidate.needs & own and candidate.needs <= bound | own
     ]
     if not predicates:
         return Guide(hop=relationship.hop)

@@ -36,9 +36,9 @@ __all__ = ["apply"]
 #: Paths up to this length are so few that listing them is faster than choosing the shortest.
 LISTED_LENGTH_MAX = 3
 _SCANS = (p.AllNodesScan, p.NodeByLabelScan, p.NodeByIdSeek, p.NodeIndexSeek)
-#: Operators that may stand between the search and the operator that ignores repeated rows.
+#: Operators that may appear between the search and the operator that ignores repeated rows.
 _THROUGH = (p.Expand, p.VarLengthExpand, p.Repeat, p.Filter, p.Projection, p.Unwind, *_SCANS)
-#: Rows that these operators get twice have an effect twice.
+#: Operators with side effects, for which duplicate rows matter.
 _EFFECTS = (p.Create, p.Merge, p.Set, p.Delete, p.Foreach, p.ProcedureCall, p.RunOnGraph)
 
 
@@ -68,11 +68,11 @@ def apply(node: p.Distinct | p.Aggregation | p.Subplan, context: Context) -> Any
 def _with_lengths(root: Any) -> Any:
     """Replaces the size of a list of relationships by its slot, where a search writes only the length."""
     searches = (
-        one
-        for one in parts_of(root)
-        if isinstance(one, p.StatefulShortestPath) and one.lengths_only
+        search
+        for search in parts_of(root)
+        if isinstance(search, p.StatefulShortestPath) and search.lengths_only
     )
-    sizes = [p.Function("size", [p.Slot(one.segments[0].relationships)]) for one in searches]
+    sizes = [p.Function("size", [p.Slot(search.segments[0].relationships)]) for search in searches]
     return (
         transformed(root, lambda part: part.arguments[0] if part in sizes else part)
         if sizes
@@ -87,7 +87,7 @@ def _prune(operator: Any, seen: set[int], least: list[p.Expression], context: Co
     """
     if isinstance(operator, p.Union):
         read = seen | slots_read([operator.mappings, least])
-        inputs = [_prune(one, read, [], context) for one in operator.inputs]
+        inputs = [_prune(branch, read, [], context) for branch in operator.inputs]
         return operator if inputs == operator.inputs else replace(operator, inputs=inputs)
     if not isinstance(operator, (*_THROUGH, p.Apply, p.OptionalApply)):
         return operator
@@ -100,7 +100,9 @@ def _prune(operator: Any, seen: set[int], least: list[p.Expression], context: Co
             below = _prune(operator.input, seen, least, context)
             # The projection is removed only if a search below it has changed.
             return operator if below is operator.input else below
-        if slot not in slots_read([one for one in least if one != p.Slot(slot)]):
+        if slot not in slots_read(
+            [expression for expression in least if expression != p.Slot(slot)]
+        ):
             own, least = None, [*least, value]
     if isinstance(operator, p.Apply | p.OptionalApply):
         right = _prune(operator.right, seen, least, context)
@@ -126,7 +128,7 @@ def _searched(
     if isinstance(walk, p.Repeat) and walk.mode != "trail":
         return None
     length = p.Function("size", [p.Slot(walk.relationships)])
-    used = seen | slots_read([one for one in least if one != length])
+    used = seen | slots_read([expression for expression in least if expression != length])
     if used & {walk.relationships, *getattr(walk, "groups", ())} or walk.max == 1:
         return None
     if isinstance(walk, p.VarLengthExpand) and walk.min <= 1 and length not in least:
@@ -175,17 +177,25 @@ def _steps(walk: p.VarLengthExpand | p.Repeat, context: Context) -> list[p.Segme
         else:
             return []
         at = at.input
-    steps, inner = [], {slot for one in hops for slot in (one.from_, one.relationship, one.to)}
-    for one in hops:
+    steps, inner = (
+        [],
+        {slot for expand in hops for slot in (expand.from_, expand.relationship, expand.to)},
+    )
+    for expand in hops:
         ready = [
             test
             for test in conditions
-            if slots_read(test) & inner <= {one.from_, one.relationship, one.to}
+            if slots_read(test) & inner <= {expand.from_, expand.relationship, expand.to}
         ]
         conditions = [test for test in conditions if test not in ready]
         steps.append(
             p.SegmentStep(
-                one.from_, one.relationship, one.to, one.types, one.direction, conjunction(ready)
+                expand.from_,
+                expand.relationship,
+                expand.to,
+                expand.types,
+                expand.direction,
+                conjunction(ready),
             )
         )
     return [] if conditions else steps

@@ -25,7 +25,7 @@ NODES_MIN = 100
 
 
 def wins(access: Access, rows: float, fan_out: float, estimates: Estimates) -> bool:
-    """Returns whether to use the access for each of ``rows``, which have ``fan_out`` neighbours in the mean."""
+    """Returns whether to use the access for each of ``rows``, which have ``fan_out`` neighbours on average."""
     if not 0 <= access.cost <= FOUND_MAX:
         return False
     match access.build(p.Argument()):

@@ -1,15 +1,14 @@
 """Choose where a pattern begins, so that the pattern as a whole makes the fewest rows.
 
-Every beginning gives the same result. For each possible beginning (a seek, or a scan of a label, a
-type or everything) the following steps are estimated, cheapest first, and the rows of all steps are
-added up. So a rare label whose nodes have many relationships can lose to a more common label whose
-nodes have few.
+Every start point gives the same result. For each possible start point (a seek, or a scan of a label, a type or
+everything) the following steps are estimated, cheapest first, and the rows of all steps are added up. So a rare label
+whose nodes have many relationships can lose to a more common label whose nodes have few.
 
-If the pattern has several parts that no relationship connects, each part gets its own best
-beginning. The first part is then the one that leaves the fewest rows after its predicates, because
-the others are combined with each of these rows.
+If the pattern has several parts that no relationship connects, each part gets its own best start point. The first
+part is then the one that leaves the fewest rows after its predicates, because the others are combined with each of
+these rows.
 
-There is no choice if a hint names the beginning, or if only one is possible.
+There is no choice if a hint names the start point, or if only one is possible.
 """
 
 from __future__ import annotations
@@ -23,9 +22,8 @@ from samyama._cypher.planner.rules import expand_direction
 
 __all__ = ["choose", "followed", "parts"]
 
-#: Limits the work of this rule: how many relationships it looks at while it estimates the steps. A
-#: pattern of twenty relationships is estimated from every beginning, one of a hundred only from the
-#: five cheapest.
+#: Limits the work of this rule: how many relationships it looks at while it estimates the steps. A pattern of twenty
+#: relationships is estimated from every start point, one of a hundred only from the five cheapest.
 LOOKS_MAX = 50_000
 
 
@@ -35,11 +33,11 @@ def choose(
     bound: set[int],
     estimates: Estimates,
 ) -> Access:
-    """Returns the best way to begin."""
+    """Returns the best access path."""
     hinted = min(accesses, key=lambda access: access.cost)
     if hinted.cost < 0 or len(accesses) == 1:
         return hinted
-    # If exactly one beginning gives at most one row, it is the best one.
+    # If exactly one start point gives at most one row, it is the best one.
     single = [access for access in accesses if access.cost <= 1.0]
     if len(single) == 1:
         return single[0]
@@ -82,7 +80,7 @@ def parts(pending: Sequence[Relationship], bound: set[int]) -> dict[int, int]:
 def followed(
     access: Access, pending: Sequence[Relationship], bound: set[int], estimates: Estimates
 ) -> tuple[float, float]:
-    """Returns the estimated rows of all steps after this beginning together, and the rows that remain at the end."""
+    """Returns the estimated rows of all steps after this start point together, and the rows that remain at the end."""
     bound = bound | access.binds
     left = [relationship for relationship in pending if relationship is not access.relationship]
     total = rows = max(access.cost, 0.0)

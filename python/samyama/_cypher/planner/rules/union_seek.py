@@ -1,12 +1,12 @@
 """Search once for each alternative of an OR, instead of testing every node.
 
-``MATCH (a:A) WHERE a.i = 7 OR a.s = '9'`` becomes two index seeks, whose results are put together.
-Each alternative is searched for in its cheapest way, by an index, by id, or by a label as in
-``(n:A|B)``. If all alternatives compare the same property, ``index_seek`` treats them as an IN.
+``MATCH (a:A) WHERE a.i = 7 OR a.s = '9'`` becomes two index seeks, whose results are combined. Each alternative is
+searched for in its cheapest way, by an index, by id, or by a label as in ``(n:A|B)``. If all alternatives compare the
+same property, ``index_seek`` treats them as an IN.
 
-This is correct because every row that fulfils the OR fulfils one of its alternatives. A node that
-fulfils several of them is returned once. If the searches test only a part of what the alternatives
-require, the OR stays as a filter.
+This is correct because every row that satisfies the OR satisfies one of its alternatives. A node that satisfies
+several of them is returned once. If the searches test only a part of what the alternatives require, the OR stays as a
+filter.
 
 The rule does not apply
 
@@ -38,7 +38,7 @@ _Find = Callable[[list[Predicate]], Access]
 def accesses(
     slot: int, predicates: Sequence[Predicate], bound: set[int], find: _Find
 ) -> list[Access]:
-    """Returns one access for each OR among the predicates. ``find`` is asked for each alternative."""
+    """Returns one access for each OR among the predicates. ``find`` is called for each alternative."""
     found = []
     for predicate in predicates:
         alternatives = _alternatives(predicate.expression, slot)
@@ -77,7 +77,7 @@ def _union(
     Returns None if one of them requires nothing of this node alone.
     """
     seeks: list[Access] = []
-    #: Every row fulfils the OR, and no filter has to test it again.
+    #: Every row satisfies the OR, and no filter has to test it again.
     is_exact = True
     for alternative in alternatives:
         parts = alternative.operands if isinstance(alternative, p.And) else [alternative]
