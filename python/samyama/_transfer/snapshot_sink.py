@@ -8,7 +8,6 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from typing import Any
 
 from samyama._base.directory import check_new_path, create_private, staged_directory
 from samyama._client.base import BaseDatabase
@@ -89,7 +88,7 @@ class NewDatabase(SnapshotSink):
     def __init__(self, client: Client, name: str, timeout_s: float) -> None:
         self.client, self.name = client, name.lower()
         check_database_name(self.name)
-        if self._listed_ids():
+        if self._listed("databaseID"):
             raise Rejected(f"database `{name}` already exists; choose a new name")
         self._seeder = Seeder(client, timeout_s)
         #: Distinguishes this database from one that somebody else creates under the same name.
@@ -130,7 +129,7 @@ class NewDatabase(SnapshotSink):
     def _roll_back(self, cause: BaseException) -> None:
         """Drop the database, unless that could lose somebody else's data."""
         try:
-            if not (ids := self._listed_ids()):
+            if not (ids := self._listed("databaseID")):
                 raise Rejected("it is not visible to this user, or no longer exists")
             if self._id not in ids:
                 return
@@ -139,6 +138,10 @@ class NewDatabase(SnapshotSink):
                 # An encoded seed is transaction 1.
                 if self._latest_transaction() != 1 + self._schema_commits:
                     raise Rejected("another client may have written to it, so it is now read-only")
+            elif (
+                "read-write" in self._listed("access") or self._seeder.latest_applied(self.name) > 1
+            ):
+                raise Rejected("another client has made it writable, and may have written to it")
             self._run("DROP DATABASE $name IF EXISTS")
         except (SamyamaError, OSError, KeyboardInterrupt) as error:
             raise self._left_behind(cause, f"was not dropped: {_reason(error)}") from None
@@ -150,23 +153,22 @@ class NewDatabase(SnapshotSink):
         )
 
     def _check_not_replaced(self) -> None:
-        if (ids := self._listed_ids()) and self._id not in ids:
+        if (ids := self._listed("databaseID")) and self._id not in ids:
             raise Rejected(f"database `{self.name}` was replaced during the transfer")
 
-    def _listed_ids(self) -> list[str]:
+    def _listed(self, column: str) -> list[str]:
         """Return nothing if the user lacks ACCESS to the database, which an import does not require."""
-        return self._run(
-            "SHOW DATABASES YIELD name, databaseID WHERE name = $name RETURN databaseID"
-        )
+        query = f"SHOW DATABASES YIELD name, {column} WHERE name = $name RETURN {column}"
+        result = self.client.execute_query(query, {"name": self.name}, "r", SYSTEM_DATABASE)
+        return [record[0] for record in result.records]
 
     def _latest_transaction(self) -> int:
         query = Query(LATEST_TRANSACTION, {"samyama.read": "linearizable"})
-        return int(self.client.execute_query(query, database_=self.name).records[0][0])
+        return int(self.client.execute_query(query, None, "r", self.name).records[0][0])
 
-    def _run(self, command: str, **parameters: object) -> list[Any]:
+    def _run(self, command: str, **parameters: object) -> None:
         parameters["name"] = self.name
-        result = self.client.execute_query(command, parameters, database_=SYSTEM_DATABASE)
-        return [record[0] for record in result.records]
+        self.client.execute_query(command, parameters, database_=SYSTEM_DATABASE)
 
 
 def _reason(error: BaseException) -> str:

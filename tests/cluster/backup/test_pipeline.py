@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import gzip
+import io
 import uuid
 from collections.abc import Iterator
 from pathlib import Path
@@ -229,6 +230,28 @@ def test_a_rollback_never_drops_the_writes_of_others(
     with pytest.raises(Rejected if is_replaced else Unfinished, match=r"replaced|another client"):
         NewDatabase(server, "target", 120).write(source, interfere)
     assert server.execute("USE target MATCH (n:Acknowledged) RETURN count(n)").value() == [1]
+
+
+@pytest.mark.parametrize("steps", [1, 2, 3])
+def test_a_rollback_spares_a_database_that_an_operator_has_opened(
+    server: samyama.Client, steps: int
+) -> None:
+    statements = [
+        "ALTER DATABASE target SET ACCESS READ WRITE WAIT",
+        "USE target CREATE ()",
+        "ALTER DATABASE target SET ACCESS READ ONLY WAIT",
+    ]
+    seed = logical.BackupSource(write_backup(Path("file"), [NODE])).encode(io.BytesIO(), print)
+
+    def interrupted_transfer() -> None:
+        with NewDatabase(server, "target", 120).staged(seed, print):
+            for statement in statements[:steps]:
+                server.execute(statement)
+            raise TimeoutError
+
+    with pytest.raises(Unfinished, match="another client"):
+        interrupted_transfer()
+    assert server.execute("USE target MATCH (n) RETURN count(n)").value() == [min(steps, 2)]
 
 
 def test_a_user_without_access_can_load_a_graph_and_is_told_what_remains() -> None:

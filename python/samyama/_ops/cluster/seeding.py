@@ -75,6 +75,11 @@ class Seeder:
         statuses = (member.admin.status(STATUS_TIMEOUT_S) for member in self.members)
         return any(status.about(name).fingerprint == fingerprint for status in statuses)
 
+    def latest_applied(self, name: str) -> int:
+        """Return the highest transaction number of a database on any reachable member. Needs no quorum."""
+        statuses = filter(None, map(_status, self.members))
+        return max((status.about(name).transaction_number for status in statuses), default=0)
+
     def full_members(self) -> list[int]:
         """Return the ids of the members that have reached their memory limit."""
         return [
