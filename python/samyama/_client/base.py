@@ -10,7 +10,7 @@ from typing import Any, Literal, Self, TypeVar, overload
 from samyama._client.conversation import Backend
 from samyama._client.parameters import merge_parameters
 from samyama._client.results import FETCH_ROWS, EagerResult, Result
-from samyama._client.retry import DEFAULT_RETRY, IDEMPOTENCY_KEY
+from samyama._client.retry import DEFAULT_RETRY, IDEMPOTENCY_KEY, KEY_RETENTION_S
 from samyama._client.session import AccessMode, Query, Session, Transaction, access_mode_of
 
 __all__ = ["BaseDatabase"]
@@ -186,7 +186,8 @@ class BaseDatabase(ABC):
             if mode == "READ" and result_transformer_ is Result.to_eager_result:
                 return self._retry.call(lambda: run().to_eager_result())
             # A write is committed when `run` returns, so a failing transformer must not repeat it.
-            return result_transformer_(self._retry.call(run, idempotent=has_key))
+            result = self._retry.call(run, idempotent_for_s=KEY_RETENTION_S if has_key else 0)
+            return result_transformer_(result)
 
     def begin(self, *, read_only: bool = False) -> Transaction:
         """Begin an explicit transaction in the home database.

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from samyama import _core
-from samyama._client.pool import NETWORK_ERRORS, Connection, Pool
+from samyama._client.connection import NETWORK_ERRORS, Connection
+from samyama._client.pool import Pool
 from samyama.errors import AuthError, OutcomeUnknown, SamyamaError, Unavailable, Unreachable
 
 __all__ = ["BoltBackend"]
@@ -61,7 +62,7 @@ class BoltBackend:
         with self._lock:
             if self._connection is not None:
                 self._interrupted = True
-                self._connection.bolt.interrupt()
+                self._connection.interrupt()
 
     def abandon(self, qid: int) -> None:
         """A server sends no rows unless asked, and the next statement resets the connection."""
@@ -70,7 +71,7 @@ class BoltBackend:
         if self._connection is None:
             return
         try:
-            self._connection.bolt.reset()
+            self._connection.call(_core.Client.reset)
         except (*NETWORK_ERRORS, SamyamaError):
             # The server rolls back when the connection closes.
             self._connection = None
@@ -99,7 +100,7 @@ class BoltBackend:
         connection = self._connection
         assert connection is not None, "a transaction or a result is open"
         try:
-            return request(connection.bolt)
+            return connection.call(request)
         except NETWORK_ERRORS as error:
             self._connection = None
             self._pool.demote(connection.server)

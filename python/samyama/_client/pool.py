@@ -7,30 +7,20 @@ import threading
 import time
 from collections import defaultdict
 from collections.abc import Iterable
-from dataclasses import dataclass
-from weakref import WeakSet
+from weakref import WeakMethod, WeakSet
 
 from samyama import _core
 from samyama._client.address import Address
+from samyama._client.connection import NETWORK_ERRORS, Connection, watch
 from samyama._client.login import Login
 from samyama.errors import AuthError, SamyamaError, TransientError, Unreachable
 
-__all__ = ["NETWORK_ERRORS", "Connection", "Pool"]
+__all__ = ["Pool"]
 
-#: The native client has closed its socket when it raises one of these.
-NETWORK_ERRORS = (ConnectionError, TimeoutError)
 _CONNECT_TIMEOUT_S = 5.0
 _MAX_IDLE_PER_SERVER = 32
 #: A firewall may silently drop an idle connection, and only RESET has a timeout to detect that.
 _PING_AFTER_IDLE_S = 30.0
-
-
-@dataclass(eq=False)
-class Connection:
-    server: str
-    bolt: _core.Client
-    #: Set if the connection comes from the pool, where the server may have closed it.
-    idle_since: float | None = None
 
 
 class Pool:
@@ -46,8 +36,11 @@ class Pool:
         self._routes: dict[str | None, tuple[str, float]] = {}
         self._idle: defaultdict[str, list[Connection]] = defaultdict(list)
         self._open: WeakSet[Connection] = WeakSet()
-        self._closed = False
+        self._closed = threading.Event()
         self._pid = os.getpid()
+        # A strong reference would keep an unclosed client alive.
+        arguments = WeakMethod(self._connections), self._closed
+        threading.Thread(target=watch, args=arguments, name="samyama-watchdog", daemon=True).start()
 
     def acquire(self, database: str | None) -> Connection:
         """Return a connection for a database. Tries each server once, and stops at a rejected login."""
@@ -76,7 +69,7 @@ class Pool:
             if len(idle) < _MAX_IDLE_PER_SERVER:
                 idle.append(connection)
                 return
-        connection.bolt.close()
+        connection.close()
 
     def demote(self, server: str) -> None:
         """Drop the routes to a server, and try it last: it may be partitioned from the others."""
@@ -93,7 +86,7 @@ class Pool:
             self.routed = True
 
     def require_open(self) -> None:
-        if self._closed:
+        if self._closed.is_set():
             raise RuntimeError("the client is closed")
         if self._pid != os.getpid():
             # Two processes on one socket would read each other's results.
@@ -101,13 +94,17 @@ class Pool:
 
     def close(self) -> None:
         """Close all connections, including those in use."""
+        if self._pid != os.getpid():
+            return
+        self._closed.set()
+        for connection in self._connections():
+            connection.close()
         with self._lock:
-            self._closed = True
-            connections = list(self._open)
             self._idle.clear()
-        for connection in connections:
-            connection.bolt.interrupt()
-            connection.bolt.close()
+
+    def _connections(self) -> list[Connection]:
+        with self._lock:
+            return list(self._open)
 
     def _checkout(self, server: str) -> Connection:
         with self._lock:
@@ -115,7 +112,7 @@ class Pool:
         if idle is not None:
             try:
                 if time.monotonic() - (idle.idle_since or 0) > _PING_AFTER_IDLE_S:
-                    idle.bolt.reset()
+                    idle.call(_core.Client.reset)
                 return idle
             except (*NETWORK_ERRORS, SamyamaError):
                 with self._lock:
@@ -138,14 +135,14 @@ class Pool:
         """
         connection = self._checkout(router)
         try:
-            table = connection.bolt.route(router, database)
+            table = connection.call(lambda bolt: bolt.route(router, database))
         except NETWORK_ERRORS:
             if connection.idle_since is None:
                 raise
             return self._route(router, database)
         except SamyamaError:
             # The database is missing, stopped or forbidden.
-            connection.bolt.reset()
+            connection.call(_core.Client.reset)
             return connection
         connection.idle_since = None
         roles = defaultdict(list, {entry["role"]: entry["addresses"] for entry in table["servers"]})

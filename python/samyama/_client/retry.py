@@ -11,14 +11,14 @@ from typing import TypeVar
 
 from samyama.errors import AuthError, OutcomeUnknown, TransientError
 
-__all__ = ["DEFAULT_RETRY", "IDEMPOTENCY_KEY", "Backoff", "Poll", "RetryPolicy"]
+__all__ = ["DEFAULT_RETRY", "IDEMPOTENCY_KEY", "KEY_RETENTION_S", "Backoff", "Poll", "RetryPolicy"]
 
 T = TypeVar("T")
 
 #: The transaction metadata entry that makes a write safe to resend.
 IDEMPOTENCY_KEY = "samyama.idempotency_key"
 #: Servers remember an idempotency key for at least this long.
-_KEY_RETENTION_S = 60.0
+KEY_RETENTION_S = 60.0
 _FIRST_PAUSE_S, _MAX_PAUSE_S = 0.002, 0.5
 _POLL_INTERVAL_S = 0.1
 
@@ -41,20 +41,34 @@ class RetryPolicy:
         self,
         work: Callable[[], T],
         *,
-        idempotent: bool = False,
+        idempotent_for_s: float = 0,
         retryable: Callable[[Exception], bool] = _is_transient,
     ) -> T:
-        """Call ``work`` until it succeeds. An unknown outcome is retried only if it is ``idempotent``."""
-        backoff = Backoff(self)
-        while True:
-            try:
-                return work()
-            except AuthError as error:
-                raise backoff.unknown_outcome or error from None
-            except Exception as error:
-                if not (idempotent if isinstance(error, OutcomeUnknown) else retryable(error)):
-                    raise
-                backoff.wait(error)
+        """Call ``work`` until it succeeds.
+
+        An attempt whose outcome is unknown is repeated only within ``idempotent_for_s`` of its start.
+        """
+        backoff, safe_until = Backoff(self), float("inf")
+        unknown: OutcomeUnknown | None = None
+        try:
+            while True:
+                started = time.monotonic()
+                try:
+                    return work()
+                except Exception as error:
+                    if isinstance(error, OutcomeUnknown):
+                        unknown, safe_until = error, min(safe_until, started + idempotent_for_s)
+                    elif isinstance(error, AuthError) or not retryable(error):
+                        raise
+                    backoff.wait(error)
+                    if time.monotonic() >= safe_until:
+                        raise
+        except Exception as error:
+            if unknown is None or error is unknown:
+                raise
+            # The later error alone would imply that nothing was written.
+            unknown.add_note(f"The last retry failed: {error}")
+            raise unknown from error
 
 
 DEFAULT_RETRY = RetryPolicy()
@@ -70,19 +84,14 @@ class Backoff:
     def reset(self) -> None:
         self._deadline = float("inf")
         self._pause_s = _FIRST_PAUSE_S
-        #: Reported instead of later errors, which would wrongly imply that nothing was written.
-        self.unknown_outcome: OutcomeUnknown | None = None
 
     def pause_s(self, error: Exception) -> float:
         """Return the delay before the next attempt, or raise ``error`` if the time is up."""
         now = time.monotonic()
         self._deadline = min(self._deadline, now + self._timeout_s)
-        if isinstance(error, OutcomeUnknown):
-            self.unknown_outcome = error
-            self._deadline = min(self._deadline, now + _KEY_RETENTION_S)
         pause_s, self._pause_s = self._pause_s, min(self._pause_s * 2, _MAX_PAUSE_S)
         if now + pause_s >= self._deadline:
-            raise self.unknown_outcome or error
+            raise error
         if pause_s < self._pause_s == _MAX_PAUSE_S:
             logging.getLogger("samyama").warning(
                 "Retrying for up to %g s: %s", self._timeout_s, error

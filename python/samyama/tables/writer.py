@@ -21,6 +21,7 @@ from typing import Any, Literal, TypeVar
 import pyarrow as pa
 
 from samyama._client.address import Address
+from samyama._client.retry import IDEMPOTENCY_KEY
 from samyama._client.session import Query, Session
 from samyama.errors import ClientError
 from samyama.tables.server import Server
@@ -31,7 +32,6 @@ __all__ = ["TableWriter"]
 T = TypeVar("T")
 
 BATCH_ROWS = 5_000
-_KEY = "samyama.idempotency_key"
 #: A read would not record its key, so this is a write that changes nothing.
 _NO_OP = "FOREACH (never IN [] | CREATE ()) RETURN randomUUID()"
 _IDEMPOTENT_HINT = "use an idempotent statement (MERGE) and set `idempotent`"
@@ -148,7 +148,7 @@ class _Connection(ExitStack):
 
     def run(self, text: str, key: str | None, **parameters: Any) -> list[Any]:
         """Return the rows of a statement."""
-        query = Query(text, {_KEY: key} if key else None)
+        query = Query(text, {IDEMPOTENCY_KEY: key} if key else None)
         return self._retried(lambda session: session.run(query, parameters).values())
 
     def columns(self, text: str) -> list[str]:
@@ -157,21 +157,25 @@ class _Connection(ExitStack):
 
     def offer(self, text: str, key: str, **parameters: Any) -> Literal["new", "repeated"] | None:
         """Run a statement under a key. Return None if the key was used for a different request."""
-        query = Query(text, {_KEY: key})
-        try:
-            summary = self._retried(lambda session: session.run(query, parameters).consume())
-        except ClientError as error:
-            if error.code.endswith(".ArgumentError") and key in error.message:
-                return None
-            raise
-        return "repeated" if summary._outcome.get("_samyama_repeated") else "new"
+
+        def attempt(session: Session) -> Literal["new", "repeated"] | None:
+            try:
+                summary = session.run(Query(text, {IDEMPOTENCY_KEY: key}), parameters).consume()
+            except ClientError as error:
+                if error.code.endswith(".ArgumentError") and key in error.message:
+                    return None
+                raise
+            return "repeated" if summary._outcome.get("_samyama_repeated") else "new"
+
+        return self._retried(attempt)
 
     def members(self) -> tuple[str, ...]:
         return self._retried(self._server._members)
 
     def _retried(self, work: Callable[[Session], T]) -> T:
         with self._client.session(database=self._server.database) as session:
-            return self._client._retry.call(lambda: work(session), idempotent=True)
+            # The sentinel detects evicted keys.
+            return self._client._retry.call(lambda: work(session), idempotent_for_s=float("inf"))
 
 
 def _rebatch(batches: Iterable[Any], rows: int) -> Iterator[Any]:

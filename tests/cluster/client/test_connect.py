@@ -5,6 +5,8 @@ from __future__ import annotations
 import select
 import socket
 import socketserver
+import subprocess
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -15,6 +17,7 @@ from typing import Any
 import pytest
 
 import samyama
+from samyama._client import connection
 from samyama.errors import OutcomeUnknown, Unreachable
 from samyama.testing import Cluster
 
@@ -158,6 +161,68 @@ def test_failed_retries_do_not_hide_an_unknown_outcome(proxy: LossyProxy) -> Non
             WRITES["keyed"](db, proxy.uri)
         with pytest.raises(Unreachable):
             WRITES["plain"](db, proxy.uri)
+
+
+def test_a_rejected_retry_does_not_hide_an_unknown_outcome(proxy: LossyProxy) -> None:
+    # The result is too large to be stored with the key.
+    query = samyama.Query(
+        "CREATE () RETURN $text", {"samyama.idempotency_key": f"large {proxy.uri}"}
+    )
+    with samyama.connect(proxy.uri) as db:
+        proxy.lose = [PULL]
+        with pytest.raises(OutcomeUnknown, match="The last retry failed"):
+            db.execute_query(query, text="x" * 100_000)
+
+
+def test_a_key_that_may_have_expired_is_not_resent(
+    proxy: LossyProxy, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("samyama._client.base.KEY_RETENTION_S", 1e-6)
+    with samyama.connect(proxy.uri) as db:
+        proxy.lose = [PULL]
+        with pytest.raises(OutcomeUnknown):
+            WRITES["keyed"](db, f"expired {proxy.uri}")
+
+
+def test_the_client_leaves_a_frozen_server(
+    cluster: Cluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    leader = cluster.leader()
+    assert connection._responds(leader.bolt)
+    monkeypatch.setattr(connection, "_PROBE_INTERVAL_S", 0.05)
+    monkeypatch.setattr(connection, "_SILENCE_MAX_S", 0.5)
+    monkeypatch.setattr("samyama._client.pool._CONNECT_TIMEOUT_S", 2)
+    with samyama.connect(leader.neo4j_uri) as db:
+        transaction = db.begin()
+        transaction.run("CREATE ()")
+        frozen = next(node for node in cluster if node.bolt == db.server_address())
+        frozen.pause()
+        try:
+            with pytest.raises(OutcomeUnknown, match="no response"):
+                transaction.commit()
+            WRITES["keyed"](db, "frozen")
+        finally:
+            frozen.resume()
+
+
+FORK = """
+import contextlib, os, sys, samyama
+db = samyama.connect(sys.argv[1])
+transaction = db.begin()
+for action in (lambda: None, db.close, transaction.rollback, transaction.commit):
+    if os.fork() == 0:
+        with contextlib.suppress(RuntimeError):
+            action()
+        sys.exit()
+    assert os.wait()[1] == 0
+    transaction.run("CREATE (:Forked)")
+transaction.rollback()
+assert db.execute("MATCH (n:Forked) RETURN n").value() == []
+"""
+
+
+def test_a_forked_child_cannot_disturb_its_parent(cluster: Cluster) -> None:
+    subprocess.run([sys.executable, "-c", FORK, cluster.leader().bolt_uri], check=True, timeout=120)
 
 
 @pytest.mark.parametrize("option", [{"auth": "ab"}, {"ca": "ca.pem"}, {"retry_s": -1}])
