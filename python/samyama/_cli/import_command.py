@@ -117,8 +117,8 @@ def command(
 ) -> None:
     """Bulk-load CSV, Parquet or Arrow files into a new database.
 
-    CSV files use the neo4j-admin header format. Exits with 1 if the input is invalid, and with 5 if the
-    database has not yet reached all members.
+    CSV files use the neo4j-admin header format. Exits with 1 if the input is invalid, and with 5 if an
+    incomplete database is left behind.
 
     \b
     Example: samyama import --nodes Person=people.csv --relationships KNOWS=knows.parquet --to data

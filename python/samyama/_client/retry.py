@@ -60,9 +60,9 @@ class RetryPolicy:
                         unknown, safe_until = error, min(safe_until, started + idempotent_for_s)
                     elif isinstance(error, AuthError) or not retryable(error):
                         raise
-                    backoff.wait(error)
-                    if time.monotonic() >= safe_until:
+                    if time.monotonic() + _MAX_PAUSE_S >= safe_until:
                         raise
+                    backoff.wait(error)
         except Exception as error:
             if unknown is None or error is unknown:
                 raise

@@ -190,13 +190,13 @@ def test_the_client_leaves_a_frozen_server(
     leader = cluster.leader()
     assert connection._responds(leader.bolt)
     monkeypatch.setattr(connection, "_PROBE_INTERVAL_S", 0.05)
-    monkeypatch.setattr(connection, "_SILENCE_MAX_S", 0.5)
     monkeypatch.setattr("samyama._client.pool._CONNECT_TIMEOUT_S", 2)
     with samyama.connect(leader.neo4j_uri) as db:
         transaction = db.begin()
         transaction.run("CREATE ()")
         frozen = next(node for node in cluster if node.bolt == db.server_address())
         frozen.pause()
+        monkeypatch.setattr(connection, "_SILENCE_MAX_S", 0.5)
         try:
             with pytest.raises(OutcomeUnknown, match="no response"):
                 transaction.commit()
