@@ -15,7 +15,7 @@ from samyama.testing import Node
 
 __all__ = ["BUILT", "CHROMIUM", "DESK", "PHONE", "PICTURES", "Console", "open_console", "open_page"]
 
-BUILT = Path(samyama.__file__).parent / "console"
+BUILT = Path(samyama.__file__).parent / "_engine/console"
 PICTURES = ROOT / "target/pictures"
 CHROMIUM = next(
     filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None

@@ -102,7 +102,7 @@ def test_start_and_stop_are_privileges_on_the_named_database(cluster: Cluster) -
     for command in ("STOP DATABASE neo4j", "START DATABASE own"):
         with pytest.raises(Forbidden):
             ask(node, command, "owner")
-    with pytest.raises(ClientError, match="It is no composite database"):
+    with pytest.raises(ClientError, match="It is not a composite database"):
         ask(node, "CREATE OR REPLACE COMPOSITE DATABASE neo4j", "owner")
     ask(node, "DROP DATABASE own")
 

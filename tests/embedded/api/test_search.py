@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from typing import Any
 
 import pytest
+from benchmarks.vectors import main as benchmark
 from click.testing import CliRunner
 
 import samyama
-from samyama._cli.bench import command
 from samyama.errors import ClientError, TransientError
 
 LINE = "UNWIND range(0, 5999) AS i CREATE (:P {i: i, kind: i % 3, v: [i, 0]})"
@@ -105,7 +105,7 @@ def test_a_search_for_words_skips_frequent_ones_and_loses_none() -> None:
 
 
 def test_the_benchmark_reports_the_recall() -> None:
-    done = CliRunner().invoke(command, "vectors --count 5000 --dimensions 48 --queries 20")
+    done = CliRunner().invoke(benchmark, "--count 5000 --dimensions 48 --queries 20")
     assert done.exit_code == 0, done.output
     (default,) = (row for row in done.output.splitlines() if row.startswith("default"))
     assert float(default.split()[1]) >= 0.95

@@ -49,9 +49,7 @@ def _plan_call(
     assert clause.yields is not None, "the static pass completes calls"
     arguments = Lowering(context, names, Patterns).all(clause.arguments)
     if procedure.commits and (clause is not context.committing_call or context.catalog.composite):
-        where = (
-            "the first clause of a statement without UNION, on a database that is no composite one"
-        )
+        where = "the first clause of a statement without UNION, on a database that is not composite"
         context.not_supported(
             clause, f"{procedure.name} commits transactions, so it must be {where}"
         )

@@ -49,7 +49,7 @@ def _check_existing(operation: Operation, cluster: Cluster, *, is_composite: boo
     if operation.name not in cluster.databases:
         raise operation.failed("Database does not exist.", NOT_FOUND)
     if is_composite and not cluster.is_composite(operation.name):
-        raise operation.failed("It is no composite database.", NOT_FOUND)
+        raise operation.failed("It is not a composite database.", NOT_FOUND)
 
 
 def _check_topology(

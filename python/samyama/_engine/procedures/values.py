@@ -55,7 +55,7 @@ class ValueChecker:
         self.size_bytes += 8 * len(value.coordinates) if kind is Vector else 0
         if self.size_bytes > ROW_BYTES_MAX:
             raise ProcedureError(
-                f"it has given more than {ROW_BYTES_MAX >> 20} MiB in one row or query"
+                f"it returned more than {ROW_BYTES_MAX >> 20} MiB in one row or query"
             )
         actual = _TEMPORALS.get(value.kind, "ANY") if kind is Temporal else _EXACT.get(kind)
         if actual in ("NODE", "RELATIONSHIP", "PATH"):
@@ -79,8 +79,8 @@ class ValueChecker:
                 return {
                     self.checked(key, "STRING"): self.checked(item) for key, item in value.items()
                 }
-        expected = "a value of Cypher" if wanted == "ANY" else wanted
-        raise ProcedureError(f"it has given a {kind.__name__} where {expected} is needed")
+        expected = "a Cypher value" if wanted == "ANY" else wanted
+        raise ProcedureError(f"expected {expected}, got {kind.__name__}")
 
     def _check_entities(self, entities: list[Node | Relationship]) -> None:
         """The engine gets only the id, which in another database would name something else."""
@@ -90,5 +90,5 @@ class ValueChecker:
                 f":{self._database_uuid}:{entity.id}"
             ):
                 raise ProcedureError(
-                    f"it has given {entity.element_id}, which is not stored in this database"
+                    f"it returned {entity.element_id}, which is not stored in this database"
                 )
