@@ -13,7 +13,7 @@ from samyama import _core
 from samyama._client.address import Address
 from samyama._client.connection import NETWORK_ERRORS, Connection, watch
 from samyama._client.login import Login
-from samyama.errors import AuthError, SamyamaError, TransientError, Unreachable
+from samyama.errors import RATE_LIMIT_CODE, AuthError, SamyamaError, TransientError, Unreachable
 
 __all__ = ["Pool"]
 
@@ -21,6 +21,8 @@ _CONNECT_TIMEOUT_S = 5.0
 _MAX_IDLE_PER_SERVER = 32
 #: A firewall may silently drop an idle connection, and only RESET has a timeout to detect that.
 _PING_AFTER_IDLE_S = 30.0
+#: Each failed login counts toward a lockout, which would also affect clients that have the new password.
+_LOGIN_PAUSE_S = 60.0
 
 
 class Pool:
@@ -36,6 +38,8 @@ class Pool:
         self._routes: dict[str | None, tuple[str, float]] = {}
         self._idle: defaultdict[str, list[Connection]] = defaultdict(list)
         self._open: WeakSet[Connection] = WeakSet()
+        #: Each server's last rejection of the login, and until when it is raised again without asking.
+        self._rejections: dict[str, tuple[AuthError, float]] = {}
         self._closed = threading.Event()
         self._pid = os.getpid()
         # A strong reference would keep an unclosed client alive.
@@ -118,10 +122,21 @@ class Pool:
                 with self._lock:
                     # The others have been idle for even longer.
                     self._idle[server].clear()
+        return self._connect(server)
+
+    def _connect(self, server: str) -> Connection:
+        rejection, expiry = self._rejections.get(server, (None, 0.0))
+        if rejection is not None and time.monotonic() < expiry:
+            raise rejection.with_traceback(None)
         login, verify = self._login, self._address.verify
-        bolt = _core.Client.connect(
-            server, self._user_agent, _CONNECT_TIMEOUT_S, login.auth, verify, login.ca
-        )
+        try:
+            bolt = _core.Client.connect(
+                server, self._user_agent, _CONNECT_TIMEOUT_S, login.auth, verify, login.ca
+            )
+        except AuthError as error:
+            if error.code != RATE_LIMIT_CODE:
+                self._rejections[server] = error, time.monotonic() + _LOGIN_PAUSE_S
+            raise
         connection = Connection(server, bolt)
         with self._lock:
             self.require_open()

@@ -15,10 +15,11 @@ from datetime import date
 from typing import Any
 
 import pytest
+from tests.cluster.security.tenants import PASSWORD, secured
 
 import samyama
 from samyama._client import connection
-from samyama.errors import OutcomeUnknown, Unreachable
+from samyama.errors import AuthError, OutcomeUnknown, Unreachable
 from samyama.testing import Cluster
 
 pytestmark = pytest.mark.cluster
@@ -229,3 +230,15 @@ def test_a_forked_child_cannot_disturb_its_parent(cluster: Cluster) -> None:
 def test_invalid_options_are_rejected(option: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match=f"`{next(iter(option))}`"):
         samyama.connect("bolt://127.0.0.1:1", **option)
+
+
+def test_a_client_with_an_outdated_password_does_not_lock_its_user_out() -> None:
+    with secured(1, None) as cluster:
+        with samyama.connect(cluster.uri, auth=("neo4j", PASSWORD)) as db:
+            db.execute("ALTER CURRENT USER SET PASSWORD FROM $old TO 'new-password'", old=PASSWORD)
+            # The transaction holds the only connection, so each statement needs a login.
+            with db.begin():
+                for _ in range(5):
+                    with pytest.raises(AuthError, match="password is wrong"):
+                        db.execute("RETURN 1")
+        samyama.connect(cluster.uri, auth=("neo4j", "new-password")).close()
