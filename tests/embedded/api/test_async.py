@@ -26,7 +26,7 @@ NOT_AWAITED = {"session", "keys", "closed"}
 
 
 def public(kind: type) -> dict[str, Any]:
-    return {n: m for n, m in vars(kind).items() if not n.startswith("_") and callable(m)}
+    return {n: m for n, m in inspect.getmembers_static(kind, callable) if not n.startswith("_")}
 
 
 @pytest.mark.parametrize(("sync", "twin"), PAIRS, ids=lambda kind: kind.__name__)
