@@ -115,7 +115,13 @@ def one_write(demo: Demo) -> None:
     demo.step("The path of a write")
     query = 'CREATE (p:Person {name: "Alice"}) RETURN elementId(p) AS id'
     demo.say(f"[cyan]{query}[/cyan]   (official neo4j Python driver)")
+    wait_until("a write without an election", lambda: _trace_write(demo, query))
+
+
+def _trace_write(demo: Demo, query: str) -> bool:
+    """Return False if an election interfered, because only the write's leader has the whole trace."""
     leader = demo.cluster.leader()
+    status = leader.status()
     began = time.monotonic()
     with demo.driver.session() as session:
         record = session.run(query).single(strict=True)
@@ -129,7 +135,12 @@ def one_write(demo: Demo) -> None:
         # The followers alone are a majority, so the leader's own flush may be the last stage.
         return trace if on_followers and None not in trace.values() else None
 
-    trace = wait_until("the write to be on every disk", complete)
+    wait_until(
+        "the write to be on every disk",
+        lambda: complete() or status.role != "leader" or leader.status().term != status.term,
+    )
+    if (trace := complete()) is None:
+        return False
     stations = [
         (
             0,
@@ -155,6 +166,7 @@ def one_write(demo: Demo) -> None:
     demo.facts.append(
         ("A write is on a majority's disks before it is acknowledged", f"{majority:,} µs")
     )
+    return True
 
 
 def families(demo: Demo) -> None:
