@@ -95,13 +95,13 @@ const election = (term: number, leader: number | null, reason: string | null): E
 test("the winner of an election says why there was one", () => {
   const members = [
     member(1, { elections: [election(1, 1, "first election"), election(2, 2, null)] }),
-    member(2, { elections: [election(1, 1, null), election(1, null, null), election(2, 2, "leader was silent")] }),
+    member(2, { elections: [election(1, 1, null), election(1, null, null), election(2, 2, "leader timed out")] }),
   ];
   const elections = electionsOf(members);
   assert.deepEqual(
     elections.map(({ term, leader, reason }) => [term, leader, reason]),
     [
-      [2, 2, "leader was silent"],
+      [2, 2, "leader timed out"],
       [1, 1, "first election"],
       [1, undefined, undefined],
     ],

@@ -11,7 +11,7 @@ export interface Finding {
   remedy: string;
 }
 
-/** The graph may not grow above this share of the memory limit. */
+/** The graph cannot grow above this share of the memory limit. */
 const MEMORY_END = 0.9;
 const MEMORY_WARNING = 0.75;
 const DISK_WARNING = 0.1;
@@ -31,7 +31,7 @@ export function examine({ members, databases }: ClusterView, now: number): Findi
   ];
   const changes = electionsOf(members).filter(
     ({ at, leader, reason }) =>
-      leader !== undefined && now - at < HOUR_MS && reason !== "first election" && reason !== "handed over",
+      leader !== undefined && now - at < HOUR_MS && reason !== "first election" && reason !== "leadership transfer",
   );
   const most = Math.max(
     0,
@@ -142,7 +142,7 @@ function examineMember(member: Member): Finding[] {
   const used = Number(node.memoryUsed) / Number(node.memoryLimit);
   if (used > MEMORY_WARNING) {
     warn(
-      `Node ${id} uses ${percent(used)} of its memory limit. Above ${percent(MEMORY_END)}, the graph may not grow.`,
+      `Node ${id} uses ${percent(used)} of its memory limit. Above ${percent(MEMORY_END)}, the graph cannot grow.`,
       "Delete data, or raise limits.memory_bytes_max on all nodes: docs/operations/memory.md.",
     );
   }

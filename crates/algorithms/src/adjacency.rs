@@ -130,7 +130,7 @@ impl<'a> Topology<'a> {
         match self.weights.into_iter().flatten().find(|weight| !(0.0..=1e150).contains(*weight)) {
             None => Ok(self),
             Some(weight) => Err(job.failed(&format!(
-                "a relationship has the weight {weight:?}, and weights must be from 0 to 1e150. NaN stands for a missing \
+                "relationship weights must be from 0 to 1e150, got {weight:?}. NaN indicates a missing \
                  property: project it with a `defaultValue`"
             ))),
         }

@@ -164,7 +164,7 @@ impl<'a> Computation<'a> {
         }
         outcome?;
         if finished.into_inner() < count {
-            return Err(ExecError::internal("a helper thread has not finished its work"));
+            return Err(ExecError::internal("a helper thread did not finish"));
         }
         Ok(states.into_inner())
     }

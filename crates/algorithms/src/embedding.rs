@@ -124,8 +124,10 @@ fn first_vectors(input: &FastRp<'_>, job: &Computation<'_>) -> Result<Vec<f32>, 
         if numbers.len() * feature_dimension != directions.len()
             || numbers.iter().any(|number| !number.is_finite())
         {
-            return Err(job
-                .failed("each node needs the `featureProperties`, with finite numbers and the same length"));
+            return Err(job.failed(
+                "`featureProperties` must be present on every node, with finite numbers and the same \
+                     length",
+            ));
         }
         for (number, direction) in numbers.iter().zip(directions.chunks(feature_dimension)) {
             add_scaled(&mut vector[dimension - feature_dimension..], direction, *number as f32);

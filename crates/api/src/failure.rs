@@ -141,8 +141,8 @@ impl Failure {
         Self::new(
             "Neo.TransientError.General.MemoryPoolOutOfMemoryError",
             "51N73",
-            "The server has no memory left for this message (limits.memory_bytes_max). Nothing of it was done: send it again \
-             later, or less at a time.",
+            "The server has no memory left for this message (limits.memory_bytes_max). It was not \
+             processed. Retry later, or send less data.",
         )
     }
 
@@ -152,8 +152,8 @@ impl Failure {
         Self::new(
             "Neo.ClientError.Transaction.Terminated",
             "25N14",
-            "The transaction was ended before it was done: the client reset it, an operator stopped it, or its old state of \
-             the graph took memory that the node needed.",
+            "The transaction was terminated: the client reset it, an operator stopped it, or the node had \
+             to reclaim the memory held by its snapshot.",
         )
     }
 

@@ -49,7 +49,7 @@ impl<'m> ArrayBuilder<'m> {
     pub fn build(&mut self, column_type: &ColumnType, values: &[&Value]) -> BuiltArray {
         self.cells_left = self.cells_left.checked_sub(values.len()).ok_or_else(|| {
             ConversionError(
-                "has maps with too many different keys; return apoc.convert.toJson() of them".into(),
+                "contains maps with too many distinct keys; convert them with apoc.convert.toJson()".into(),
             )
         })?;
         self.memory.charge(values.iter().map(|value| cell_bytes(value)).sum())?;
@@ -176,8 +176,8 @@ impl<'a> Cells<'a> {
     fn mismatch(self, value: &Value) -> ConversionError {
         ColumnType::outermost(value).err().unwrap_or_else(|| {
             ConversionError(format!(
-                "holds a {}, which its type {} cannot hold exactly. A stream takes its types from its first rows: \
-                 declare the type of the column, or convert the values in the query",
+                "contains a {}, which its type {} cannot represent exactly. A stream infers its types from \
+                 its first rows: declare the type of the column, or convert the values in the query",
                 value.type_name(),
                 self.0.name()
             ))
@@ -222,7 +222,7 @@ fn cell_bytes(value: &Value) -> usize {
 fn offsets<T: Clone>(parts: &[Cow<'_, [T]>]) -> Result<OffsetBuffer<i32>, ConversionError> {
     let lengths = parts.iter().map(|part| part.len());
     if i32::try_from(lengths.clone().sum::<usize>()).is_err() {
-        return Err(ConversionError("holds a value of more than 2 GiB".into()));
+        return Err(ConversionError("contains a value larger than 2 GiB".into()));
     }
     Ok(OffsetBuffer::from_lengths(lengths))
 }

@@ -62,7 +62,7 @@ impl ColumnType {
             None => {
                 let names = NAMES.map(|(name, _)| name).join(", ");
                 Err(ConversionError(format!(
-                    "is declared with an unknown type; there are {names} and LIST<...>"
+                    "is declared with an unknown type; valid types are {names} and LIST<...>"
                 )))
             }
         }
@@ -80,7 +80,8 @@ impl ColumnType {
     pub fn widen(&mut self, value: &Value, depth: usize, keys: &mut usize) -> Result<(), ConversionError> {
         if depth > DEPTH_MAX || *keys > KEYS_MAX {
             return Err(ConversionError(format!(
-                "nests more than {DEPTH_MAX} levels deep, or has more than {KEYS_MAX} keys of 64 bytes; return apoc.convert.toJson() of it"
+                "nests more than {DEPTH_MAX} levels deep, or has more than {KEYS_MAX} keys of 64 bytes; \
+                 convert it with apoc.convert.toJson()"
             )));
         }
         match (&mut *self, value) {
@@ -116,7 +117,7 @@ impl ColumnType {
             (own, _) if *own == Self::outermost(value)? => {}
             (own, _) => {
                 return Err(ConversionError(format!(
-                    "has no single Arrow type: it holds a {} and values of the type {}; convert them, for example with toString()",
+                    "has no single Arrow type: it contains a {} and values of type {}; convert them, for example with toString()",
                     value.type_name(),
                     own.name()
                 )));
@@ -129,7 +130,7 @@ impl ColumnType {
     pub fn outermost(value: &Value) -> Result<Self, ConversionError> {
         let refused = |what: &str, instead: &str| {
             Err(ConversionError(format!(
-                "holds a {what}, which Arrow has no type for; return {instead} instead"
+                "contains a {what}, which has no Arrow type; return {instead} instead"
             )))
         };
         Ok(match value {
@@ -147,7 +148,7 @@ impl ColumnType {
             Value::Point(_) => Self::Point,
             Value::List(_) | Value::Vector(_) => Self::List(Box::new(Self::Null)),
             Value::Map(_) => Self::Map(BTreeMap::new()),
-            Value::Time(_) => return refused("time with an offset", "toString() of it"),
+            Value::Time(_) => return refused("time with an offset", "its toString() value"),
             Value::Node(_)
             | Value::Relationship(_)
             | Value::VirtualRelationship(_)

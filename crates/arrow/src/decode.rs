@@ -35,7 +35,7 @@ fn maps(array: &StructArray) -> Decoded {
     let mut next_map = || {
         let pairs =
             columns.iter_mut().map(|(key, values)| (Arc::clone(key), values.next().unwrap_or_default()));
-        let twice = |key| ConversionError(format!("a table has two columns with the name `{key}`"));
+        let twice = |key| ConversionError(format!("a table has two columns named `{key}`"));
         Map::from_distinct(pairs.collect()).map(Value::from).map_err(twice)
     };
     (0..array.len()).map(|_| next_map()).collect()

@@ -43,7 +43,7 @@ impl From<ArrowError> for ConversionError {
 
 impl From<OutOfMemory> for ConversionError {
     fn from(_: OutOfMemory) -> Self {
-        Self("does not fit into memory".into())
+        Self("does not fit in memory".into())
     }
 }
 
@@ -91,7 +91,8 @@ impl ArrowEncoder {
         let mut columns: Vec<_> = names.iter().cloned().map(column).collect();
         let positions: HashMap<&str, usize> = names.iter().map(|name| &**name).zip(0..).collect();
         for (name, type_name) in declared {
-            let missing = || ConversionError(format!("a type is declared for `{name}`, which is no column"));
+            let missing =
+                || ConversionError(format!("a type is declared for `{name}`, which is not a column"));
             let column = &mut columns[*positions.get(name.as_str()).ok_or_else(missing)?];
             column.column_type = ColumnType::named(type_name).map_err(|why| column.error(why))?;
             column.is_fixed = true;

@@ -83,7 +83,7 @@ fn strike(place: Place) {
         if place == Place::StackOverflow {
             recurse(u64::MAX);
         }
-        panic!("planted by a test: {place:?}");
+        panic!("injected by a test: {place:?}");
     }
 }
 
@@ -101,7 +101,7 @@ pub fn arm_from_environment() {
     let names = std::env::var(VARIABLE).unwrap_or_default();
     for name in names.split(',').filter(|name| !name.is_empty()) {
         if !arm(name) {
-            tracing::warn!("{VARIABLE} names `{name}`, which is no place for a planted panic");
+            tracing::warn!("{VARIABLE}: unknown failpoint `{name}`");
         }
     }
 }

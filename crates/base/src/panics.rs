@@ -93,9 +93,9 @@ pub fn last() -> PanicId {
 fn note(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
     // This fails only while the thread ends, and then nobody asks for the value.
     let _ = LAST.try_with(|last| last.set(id));
-    let thread = std::thread::current().name().unwrap_or("without a name").to_owned();
-    let place = info.location().map_or_else(|| "an unknown place".into(), ToString::to_string);
-    let what = info.payload_as_str().unwrap_or("it left no message");
+    let thread = std::thread::current().name().unwrap_or("<unnamed>").to_owned();
+    let place = info.location().map_or_else(|| "an unknown location".into(), ToString::to_string);
+    let what = info.payload_as_str().unwrap_or("no message");
     write_down(&format!("{id}: thread {thread} panicked at {place}: {what}"));
     let traced = write_trace(id);
     if let Some(end_node) = ends {
@@ -112,7 +112,7 @@ fn note(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
 fn write_trace(id: PanicId) -> mpsc::Receiver<()> {
     let (done, traced) = mpsc::channel();
     if IS_TRACING.swap(true, Ordering::AcqRel) {
-        write_down(&format!("{id}: without a backtrace, since that of another panic is being written"));
+        write_down(&format!("{id}: backtrace omitted while another panic's backtrace is being written"));
         return traced;
     }
     let trace = Backtrace::force_capture();

@@ -20,7 +20,7 @@ struct WatchState<T> {
 
 /// The sender is gone, so the value cannot change any more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the value's owner is gone")]
+#[error("the sender was dropped")]
 pub struct Closed;
 
 /// The end that changes the value.

@@ -135,7 +135,7 @@ pub fn framing_bytes(length: usize) -> usize {
 /// Ends the message that began at `start`: writes the chunk headers and the end mark.
 pub fn end_message(out: &mut Vec<u8>, start: usize) {
     let length = out.len() - start - 2;
-    debug_assert!(length > 0, "a message has at least its two bytes of header");
+    debug_assert!(length > 0, "a message has at least a two-byte header");
     if let Ok(short) = u16::try_from(length) {
         out[start..start + 2].copy_from_slice(&short.to_be_bytes());
     } else {

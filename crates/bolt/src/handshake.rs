@@ -95,7 +95,7 @@ impl Varint {
     /// Adds one byte. Returns the number once it is complete, and an error if it is too long.
     pub fn push(&mut self, byte: u8) -> Result<Option<u64>, String> {
         if self.bytes == VARINT_BYTES_MAX {
-            return Err(format!("a number of the handshake is longer than {VARINT_BYTES_MAX} bytes"));
+            return Err(format!("a varint in the handshake is longer than {VARINT_BYTES_MAX} bytes"));
         }
         self.value |= u64::from(byte & 0x7F) << (7 * self.bytes);
         self.bytes += 1;

@@ -145,7 +145,7 @@ pub fn check_notification_filter(options: &TransactionOptions) -> Result<(), Str
     let mut names = options.notifications_disabled.iter().chain(&options.notifications_minimum_severity);
     if names.any(|name| name.len() > NOTIFICATION_NAME_BYTES_MAX) {
         return Err(format!(
-            "A notification category or severity has at most {NOTIFICATION_NAME_BYTES_MAX} bytes."
+            "A notification category or severity is limited to {NOTIFICATION_NAME_BYTES_MAX} bytes."
         ));
     }
     Ok(())

@@ -30,7 +30,7 @@ pub fn read_block<T: BorshDeserialize>(
     }
     let mut content = Vec::new();
     if input.take(length.into()).read_to_end(&mut content)? < length as usize {
-        return Err(damaged("is cut short"));
+        return Err(damaged("is truncated"));
     }
     if crc32c::crc32c(&content) != crc {
         return Err(damaged("has the wrong checksum"));

@@ -87,7 +87,7 @@ pub trait ReadBytes<'a> {
                 return Ok(value);
             }
         }
-        malformed("a number of more than 64 bits")
+        malformed("varint exceeds 64 bits")
     }
 
     /// Takes a number that [`put_int`](crate::WriteBytes::put_int) has written.
@@ -102,7 +102,7 @@ pub trait ReadBytes<'a> {
     #[inline]
     fn take_small<T: TryFrom<u64>>(&mut self) -> Result<T, FormatError> {
         let value = self.take_uint()?;
-        T::try_from(value).or_else(|_| malformed(format!("{value} is too large here")))
+        T::try_from(value).or_else(|_| malformed(format!("{value} is out of range")))
     }
 
     /// Takes the number of items that follow. Each item takes at least one byte, so a number larger than the
@@ -111,7 +111,7 @@ pub trait ReadBytes<'a> {
     fn take_count(&mut self) -> Result<usize, FormatError> {
         let count = self.take_uint()?;
         if count > self.left() as u64 {
-            return malformed(format!("{count} items announced, {} bytes left", self.left()));
+            return malformed(format!("{count} items declared, {} bytes left", self.left()));
         }
         Ok(count as usize)
     }
@@ -126,8 +126,7 @@ pub trait ReadBytes<'a> {
     /// Takes a text that [`put_text`](crate::WriteBytes::put_text) has written.
     #[inline]
     fn take_text(&mut self) -> Result<&'a str, FormatError> {
-        std::str::from_utf8(self.take_bytes()?)
-            .or_else(|error| malformed(format!("text that is not UTF-8: {error}")))
+        std::str::from_utf8(self.take_bytes()?).or_else(|error| malformed(format!("invalid UTF-8: {error}")))
     }
 }
 
@@ -139,7 +138,7 @@ impl<'a> ReadBytes<'a> for &'a [u8] {
                 *self = rest;
                 Ok(first)
             }
-            None => malformed("cut short"),
+            None => malformed("truncated"),
         }
     }
 

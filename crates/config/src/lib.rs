@@ -350,7 +350,7 @@ impl Config {
                 http: member.http.clone(),
             };
             if members.insert(member.id, address).is_some() {
-                return Err(ConfigError(format!("cluster.members: id {} stands twice", member.id)));
+                return Err(ConfigError(format!("cluster.members: duplicate node id {}", member.id)));
             }
         }
         if members.is_empty() || self.joins() {
@@ -359,8 +359,8 @@ impl Config {
         }
         if !members.contains_key(&self.node.id) {
             return Err(ConfigError(format!(
-                "cluster.members does not contain this node's id {}: a node that comes later is started with cluster.join \
-                 (samyama server --join)",
+                "cluster.members does not contain this node's id {}: to join an existing cluster, use \
+                 cluster.join (samyama server --join)",
                 self.node.id
             )));
         }
@@ -379,7 +379,7 @@ impl Config {
         let directory = &self.node.data_directory;
         if directory.is_empty() && (members.len() > 1 || self.joins()) {
             return Err(ConfigError(
-                "node.data_directory is empty: only a lone node may keep nothing on disk".into(),
+                "node.data_directory is empty: only a standalone node can run in memory".into(),
             ));
         }
         Ok(samyama_raft::NodeConfig {

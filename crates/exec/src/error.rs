@@ -88,8 +88,8 @@ impl ExecError {
     /// A statement on a composite database gives a node, relationship or path to another graph.
     pub fn import_of_entity(name: &str, graph: &str) -> Self {
         let message = format!(
-            "Importing entity values to a graph with a USE clause is not supported. Attempted to import {name} to {graph}. \
-             Import a property that both graphs know."
+            "Importing entity values to a graph with a USE clause is not supported. Attempted to import \
+             {name} to {graph}. Import a property that both graphs share."
         );
         Self::query(
             "TypeError",
@@ -102,8 +102,7 @@ impl ExecError {
 
     /// USE or a function names a graph that the composite database does not have.
     pub fn graph_not_found(name: &str) -> Self {
-        let message =
-            format!("Graph not found: {name}. `RETURN graph.names()` lists those of this database.");
+        let message = format!("Graph not found: {name}. `RETURN graph.names()` lists the available graphs.");
         let code = "Neo.ClientError.Database.DatabaseNotFound";
         Self::query("EntityNotFound", "", code, "42N01", message)
     }
@@ -130,8 +129,8 @@ impl ExecError {
     /// A transaction on a composite database writes to a second graph.
     pub fn second_write(attempt: &str, current: &str) -> Self {
         let message = format!(
-            "Writing to more than one database per transaction is not allowed. Attempted write to {attempt}, currently \
-             writing to {current}. Write to {attempt} in a transaction of its own."
+            "Writing to more than one database per transaction is not allowed. Attempted write to \
+             {attempt}, currently writing to {current}. Write to {attempt} in a separate transaction."
         );
         Self::query("SemanticError", "", "Neo.ClientError.Statement.AccessMode", "42N03", message)
     }
@@ -139,8 +138,8 @@ impl ExecError {
     /// A transaction on a composite database writes to a graph in which it has read too much before.
     pub fn too_much_read(graph: &str) -> Self {
         Self::memory_limit(format!(
-            "The transaction has read too much in {graph} before it writes there. Write first, or read in a transaction of \
-             its own."
+            "The transaction read too much data in {graph} before its first write there. Write first, or \
+             read in a separate transaction."
         ))
     }
 
@@ -152,8 +151,8 @@ impl ExecError {
 
     /// A statement on a composite database used its graph, but it has none of its own.
     pub fn no_graph_here() -> Self {
-        let message = "Graph access operations are not supported on composite databases. Put them behind USE, which names \
-                       the graph.";
+        let message = "Graph access operations are not supported on composite databases. Select a graph with USE \
+             first.";
         let code = "Neo.ClientError.Statement.UnsupportedOperationError";
         Self::query("SemanticError", "", code, "42NA1", message)
     }
@@ -246,8 +245,8 @@ impl ExecError {
     /// All statements together need more memory than the process has left. Running it again later can help.
     pub fn shared_memory_used(bytes_max: u64) -> Self {
         let message = format!(
-            "All statements of this node together need more memory than is left of limits.memory_bytes_max ({bytes_max} \
-             bytes) beside the graph. Nothing of this one was done: run it again when fewer run, or raise the limit."
+            "The graph and the running statements together need more memory than limits.memory_bytes_max \
+             ({bytes_max} bytes). This statement had no effect. Retry under lower load, or raise the limit."
         );
         let code = "Neo.TransientError.General.MemoryPoolOutOfMemoryError";
         ExecError { code, error_type: "MemoryPoolOutOfMemoryError", ..Self::memory_limit(message) }
@@ -256,13 +255,13 @@ impl ExecError {
     /// The process has so little memory left that the graph may not grow.
     pub fn graph_may_not_grow(bytes_max: u64, bytes: usize) -> Self {
         let used = match bytes >> 20 {
-            0 => "are used".into(),
-            mebibytes => format!("would be used with the {mebibytes} MiB that it needs next"),
+            0 => "is in use".into(),
+            mebibytes => format!("would be in use after allocating another {mebibytes} MiB"),
         };
         let message = format!(
-            "The graph may not grow: nine tenths of limits.memory_bytes_max ({bytes_max} bytes) {used}, and the rest is \
-             kept for reads and deletes. Nothing of this statement was done. Delete what is not needed, or raise the limit \
-             on a machine that has the memory."
+            "The graph cannot grow: 90% of limits.memory_bytes_max ({bytes_max} bytes) {used}, and the rest \
+             is reserved for reads and deletes. The statement had no effect. Delete data, or raise the \
+             limit if the machine has enough memory."
         );
         let code = "Neo.TransientError.General.OutOfMemoryError";
         ExecError { code, error_type: "OutOfMemoryError", ..Self::memory_limit(message) }
@@ -277,13 +276,13 @@ impl ExecError {
     /// The database has reached one of its fixed limits, which no setting can change.
     pub fn database_full(limit: &str, value: u64) -> Self {
         let (code, what) = match limit {
-            "labels_max" => ("Neo.DatabaseError.Schema.TokenLimitReached", "names of labels"),
+            "labels_max" => ("Neo.DatabaseError.Schema.TokenLimitReached", "label names"),
             "relationship_types_max" => {
-                ("Neo.DatabaseError.Schema.TokenLimitReached", "names of relationship types")
+                ("Neo.DatabaseError.Schema.TokenLimitReached", "relationship type names")
             }
-            "property_keys_max" => ("Neo.DatabaseError.Schema.TokenLimitReached", "names of properties"),
-            "nodes_max" => ("Neo.DatabaseError.Statement.ExecutionFailed", "ids of nodes"),
-            _ => ("Neo.DatabaseError.Statement.ExecutionFailed", "ids of relationships"),
+            "property_keys_max" => ("Neo.DatabaseError.Schema.TokenLimitReached", "property names"),
+            "nodes_max" => ("Neo.DatabaseError.Statement.ExecutionFailed", "node ids"),
+            _ => ("Neo.DatabaseError.Statement.ExecutionFailed", "relationship ids"),
         };
         ExecError {
             kind: ErrorKind::Query,
@@ -292,8 +291,8 @@ impl ExecError {
             error_type: "",
             detail: "",
             message: format!(
-                "All {value} {what} that a database has are used ({limit}); what is deleted does not give them back. Put what \
-                 varies into the values of properties, or begin a new database from an export."
+                "The database has used all {value} {what} ({limit}), and deleting data does not free them. \
+                 Store variable data in property values, or export and import into a new database."
             ),
         }
     }
@@ -329,7 +328,7 @@ impl ExecError {
             gql_status: "50N42",
             error_type: "BudgetSpent",
             detail: "",
-            message: "the statement's time on the writer is used up".to_owned(),
+            message: "the statement exhausted its time slice on the writer".to_owned(),
         }
     }
 

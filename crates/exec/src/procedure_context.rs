@@ -47,18 +47,18 @@ impl<'a> CallContext<'_, 'a> {
         if self.declaration.mode.may_write() && !self.declaration.commits {
             Ok(self.context)
         } else {
-            Err(self.failed("it may only read in the transaction of its caller"))
+            Err(self.failed("it has read-only access to the caller's transaction"))
         }
     }
 
     /// Returns why the procedure may not run a plan. Its caller was planned by the procedure's mode, and may run on a follower.
     fn objection_to(&self, plan: &Plan) -> Option<&'static str> {
         if plan.kind() != PlanKind::Read && !self.declaration.mode.may_write() {
-            Some("its query may only read: write with a clause of the query around it")
+            Some("its query may only read: move the write to the outer query")
         } else if plan.is_batched() {
-            Some("its query cannot commit transactions of its own")
+            Some("its query cannot commit its own transactions")
         } else if plan.database().is_some() || !plan.graphs().is_empty() {
-            Some("its query cannot have USE: put that into the query around it")
+            Some("its query cannot contain USE: move it to the outer query")
         } else if plan.administration().is_some() {
             Some("its query cannot change users, roles or databases")
         } else if plan.kind() == PlanKind::Schema && self.declaration.mode != ProcedureMode::Schema {
@@ -183,7 +183,7 @@ impl ProcedureContext for CallContext<'_, '_> {
         let callee = procedure.declaration();
         if callee.mode.may_write() || callee.arguments.len() != arguments.len() {
             return Err(
-                self.failed(&format!("`{}` writes, or takes another number of arguments", callee.name))
+                self.failed(&format!("`{}` writes, or takes a different number of arguments", callee.name))
             );
         }
         let mut call = CallContext::new(self.context, callee);
@@ -192,7 +192,7 @@ impl ProcedureContext for CallContext<'_, '_> {
 
     fn compile(&self, text: &Arc<str>, parameters: &Arc<Map>) -> Result<CompiledText, ExecError> {
         let Caller { resources, security, waits } = self.context.caller;
-        let compiler = resources.compiler.as_ref().ok_or_else(|| self.failed("there is no compiler here"))?;
+        let compiler = resources.compiler.as_ref().ok_or_else(|| self.failed("no compiler is available"))?;
         let compile = || compiler.compile(&self.declaration.name, text, parameters, &self.wait_limits());
         let query =
             if self.context.may_run_again() { waits.plan(text, parameters, compile) } else { compile() }?;
@@ -205,7 +205,7 @@ impl ProcedureContext for CallContext<'_, '_> {
 
     fn query(&mut self, query: &CompiledText) -> Result<Box<dyn RowCursor>, ExecError> {
         if self.context.statement.depth >= DEPTH_MAX {
-            return Err(self.failed(&format!("queries run queries more than {DEPTH_MAX} levels deep")));
+            return Err(self.failed(&format!("queries are nested more than {DEPTH_MAX} levels deep")));
         }
         if query.plan.mode() == PlanMode::Explain {
             return Ok(Box::new(ProcedureRows::new()));
@@ -228,7 +228,7 @@ impl ProcedureContext for CallContext<'_, '_> {
         is_closing: bool,
     ) -> Result<Option<ProcedureRows>, ExecError> {
         let Some(QueryCursor(open)) = query.downcast_mut() else {
-            return Err(ExecError::internal("this is no query"));
+            return Err(ExecError::internal("the statement is not a query"));
         };
         let row = match open {
             Some(query) if !is_closing => query.next(self.context)?,

@@ -116,7 +116,7 @@ fn visit_copied(copied: &Copied, levels: usize, parts_left: &mut usize) -> Resul
 
 fn count(parts: usize, parts_left: &mut usize) -> Result<(), ExecError> {
     *parts_left = parts_left.checked_sub(parts).ok_or_else(|| {
-        ExecError::memory_limit(format!("A list or map has more than {LIST_LENGTH_MAX} parts in all."))
+        ExecError::memory_limit(format!("A list or map has more than {LIST_LENGTH_MAX} elements in total."))
     })?;
     Ok(())
 }

@@ -219,5 +219,5 @@ fn a_broken_constraint_does_not_show_the_hidden_node() {
         .find(|(text, _)| text.starts_with("CREATE (n:Person {name: 'Eve'})"))
         .expect("it is there");
     let error = run(&create, Access::Write(&mut draft)).expect_err("the name is in use");
-    assert_eq!(error.message, "Constraint `unique` allows these values only once, and they are in use");
+    assert_eq!(error.message, "Constraint `unique` requires unique values, and these are already in use");
 }

@@ -92,7 +92,7 @@ pub enum ApplyError {
     UniquenessViolated { constraint: Arc<str>, existing: u64, refused: u64 },
     /// An entity violates a constraint that is being created. Other effects never cause this error: see
     /// `graph/constraints.rs`.
-    #[error("constraint `{}` does not hold: an entity with id {} breaks it", .0.constraint, .0.entity)]
+    #[error("constraint `{}` is violated by the entity with id {}", .0.constraint, .0.entity)]
     RuleViolated(crate::Violation),
     #[error("`{0}` already exists")]
     NameTaken(Arc<str>),
@@ -111,6 +111,6 @@ pub enum ApplyError {
     )]
     EntityTooLarge { bytes: u64 },
     /// The effect does not belong to this graph. The cause is a bug or damage, never a mistake of the user.
-    #[error("effect does not fit the graph: {0}")]
+    #[error("effect does not apply to the graph: {0}")]
     Inconsistent(String),
 }

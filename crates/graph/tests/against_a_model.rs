@@ -475,9 +475,9 @@ fn a_large_snapshot_is_loaded_whole_or_refused_by_either_thread() {
         let mut flipped = bytes.clone();
         flipped[at] ^= 1;
         assert!(error_of(&flipped).ends_with("has the wrong checksum"));
-        assert!(error_of(&bytes[..at]).ends_with("it is cut short"));
+        assert!(error_of(&bytes[..at]).ends_with("it is truncated"));
     }
-    assert!(error_of(&large_snapshot(1 << 20).0).ends_with("no node has the position 1048576"));
+    assert!(error_of(&large_snapshot(1 << 20).0).ends_with("no node at position 1048576"));
 }
 
 #[test]

@@ -75,7 +75,7 @@ impl<'a> Column<'a> {
                 },
                 cell => Ok(Some(ImportKey::of_text(cell))),
             },
-            _ => Err(format!("{}: a key must be an integer or a text", self.name)),
+            _ => Err(format!("{}: a key must be an integer or a string", self.name)),
         }
     }
 
@@ -90,10 +90,7 @@ impl<'a> Column<'a> {
                 let values: Vec<_> =
                     range(offsets, row).map(|item| items.value(item)).collect::<Result<_, _>>()?;
                 if let Some(dimensions) = dimensions.filter(|dimensions| *dimensions != values.len()) {
-                    return Err(format!(
-                        "the vector has {} dimensions, and needs {dimensions}",
-                        values.len()
-                    ));
+                    return Err(format!("the vector has {} dimensions, expected {dimensions}", values.len()));
                 }
                 if values.iter().any(Value::is_null) {
                     return Err("a list in a property cannot contain null".into());
@@ -121,9 +118,9 @@ impl<'a> Column<'a> {
             ColumnType::Float => Ok(Value::Float(f64::from_bits(number.cast_unsigned()))),
             ColumnType::Boolean => Ok(Value::Boolean(number != 0)),
             ColumnType::Date => Ok(Value::Date(Date { days: number })),
-            kind => self
-                .of_ticks(number)
-                .ok_or_else(|| format!("{number} is out of the range of a {}", kind.name())),
+            kind => {
+                self.of_ticks(number).ok_or_else(|| format!("{number} is out of range for {}", kind.name()))
+            }
         }
     }
 
@@ -155,6 +152,6 @@ impl<'a> Column<'a> {
 fn byte(value: &Value) -> Result<u8, String> {
     match value {
         Value::Integer(number @ -128..=255) => Ok(*number as u8),
-        _ => Err("a byte is a number from -128 to 255".into()),
+        _ => Err("a byte must be from -128 to 255".into()),
     }
 }

@@ -80,7 +80,7 @@ impl Encoder {
             for KeyColumn { space, is_id, column } in &rows.keys {
                 match column.key(row)? {
                     Some(key) if *is_id && self.spaces[*space].get(key) != keys::MISSING => {
-                        let message = format!("{}: an earlier node has the id {key}", column.name);
+                        let message = format!("{}: duplicate node id {key}", column.name);
                         return Err(RejectReason::DuplicateNode(message));
                     }
                     Some(key) => keys.push((*space, key)),
@@ -132,7 +132,7 @@ fn check_room(count: u64) -> Result<u32, &'static str> {
     if count < keys::SEVERAL.into() {
         Ok(count as u32)
     } else {
-        Err("an import takes at most 4.29 billion nodes, and as many relationships")
+        Err("an import is limited to 4.29 billion nodes, and as many relationships")
     }
 }
 

@@ -21,7 +21,7 @@ pub fn digits(cell: &[u8]) -> Option<i64> {
 #[inline]
 pub fn integer(cell: &[u8]) -> Result<i64, String> {
     let number = digits(cell).or_else(|| str::from_utf8(cell).ok()?.trim().parse().ok());
-    number.ok_or_else(|| unreadable(cell, "an integer of 64 bits"))
+    number.ok_or_else(|| unreadable(cell, "a 64-bit integer"))
 }
 
 #[cold]

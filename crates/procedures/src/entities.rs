@@ -13,14 +13,14 @@ const ITEM_BYTES: usize = 256;
 pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.nodes.get(nodes :: ANY) :: (node :: NODE)",
-        description: "The nodes that are given as such, by their ids or by their element ids.",
+        description: "Look up nodes given as nodes, ids or element ids.",
         ..Native::read(|arguments, context| {
             rows(nodes_in(&arguments[0], context)?.into_iter().map(|id| vec![Value::Node(id)]).collect())
         })
     },
     Native {
         signature: "apoc.nodes.rels(rels :: ANY) :: (rel :: RELATIONSHIP)",
-        description: "The same for relationships.",
+        description: "Look up relationships given as relationships, ids or element ids.",
         ..Native::read(|arguments, context| {
             let find = |id| {
                 let id = RelationshipId(id);
@@ -64,7 +64,7 @@ fn found(
             _ => None,
         };
         entity.ok_or_else(|| {
-            failed(context, &format!("{} is no {kind} of the graph, nor the id of one", excerpt(given)))
+            failed(context, &format!("{} is not a {kind} in the graph or the id of one", excerpt(given)))
         })
     };
     match given {

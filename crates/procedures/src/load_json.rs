@@ -12,21 +12,22 @@ use crate::native::{Native, Opened, failed, rows};
 pub const PROCEDURES: &[Native] = &[Native {
     signature: "apoc.load.json(urlOrKeyOrBinary :: STRING, path = '' :: STRING, config = \
             {} :: MAP) :: (value :: MAP)",
-    description: "The documents of a JSON file, or the maps of the list in it. Files and addresses are those that \
-            LOAD CSV may read; a path is refused.",
+    description: "Load the documents in a JSON file, or the maps in its top-level list. The LOAD CSV access rules \
+         apply. JSON paths are not supported.",
     privileges: &[Action::Load],
     ..Native::read(load)
 }];
 
 fn load(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::String(url), path, _] = arguments else {
-        let what = "apoc.load.json takes the address of a file as a String";
+        let what = "apoc.load.json takes a URL as a String";
         return Err(ExecError::type_error("InvalidArgumentValue", what));
     };
     if !matches!(path, Value::Null)
         && !matches!(path, Value::String(path) if path.is_empty() || **path == *"$")
     {
-        let what = "apoc.load.json takes no path here: choose the part behind YIELD, as in UNWIND value.items AS item";
+        let what = "apoc.load.json does not support JSON paths: select the data after YIELD, as in UNWIND \
+             value.items AS item";
         return Err(ExecError::argument_error("InvalidArgumentValue", what));
     }
     let text = read_all(context.open_file(url), context)?;

@@ -19,18 +19,18 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.merge.node(labels :: LIST<STRING>, identProps :: MAP, onCreateProps = {} :: MAP, \
             onMatchProps = {} :: MAP) :: (node :: NODE)",
-        description: "MERGE of a node whose labels are values.",
+        description: "Merge a node with dynamic labels.",
         ..Native::write(merge_node)
     },
     Native {
         signature: "apoc.merge.relationship(startNode :: NODE, relType :: STRING, identProps :: MAP, \
             onCreateProps :: MAP, endNode :: NODE, onMatchProps = {} :: MAP) :: (rel :: RELATIONSHIP)",
-        description: "MERGE of a relationship whose type is a value.",
+        description: "Merge a relationship with a dynamic type.",
         ..Native::write(merge_relationship)
     },
     Native {
         signature: "apoc.create.addLabels(nodes :: ANY, labels :: LIST<STRING>) :: (node :: NODE)",
-        description: "Add labels that are values.",
+        description: "Add dynamic labels.",
         ..Native::write(create_labels)
     },
     Native {
@@ -74,7 +74,7 @@ fn with(ident: &Map, more: &Map) -> Map {
 }
 
 fn miscounted() -> ExecError {
-    ExecError::internal("a procedure was called with another number of arguments than it has")
+    ExecError::internal("a procedure was called with the wrong number of arguments")
 }
 
 /// `apoc.merge.node`: returns the nodes that match, or creates one.
@@ -180,7 +180,10 @@ fn merge_relationship(arguments: &[Value], context: &mut dyn ProcedureContext) -
     let (start, end, ident) = (node(start)?, node(end)?, identifying(ident)?);
     let kind = names_in(kind)?;
     let [kind] = &kind[..] else {
-        return Err(ExecError::type_error("InvalidArgumentValue", "a relationship has exactly one type"));
+        return Err(ExecError::type_error(
+            "InvalidArgumentValue",
+            "a relationship must have exactly one type",
+        ));
     };
     let mut found = find_relationships(start, end, kind, &ident, context)?;
     if found.is_empty() {
@@ -240,7 +243,7 @@ fn create_labels(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
 /// `db.create.setNodeVectorProperty` and `setRelationshipVectorProperty`, which round the numbers to 32 bits.
 fn set_vector(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [entity, key, vector] = arguments else { return Err(miscounted()) };
-    let Value::String(key) = key else { return Err(wrong("the name of a property", key)) };
+    let Value::String(key) = key else { return Err(wrong("a property name", key)) };
     if entity.is_null() {
         return rows(Vec::new());
     }

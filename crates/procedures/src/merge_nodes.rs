@@ -13,8 +13,8 @@ use crate::native::{Native, Opened, failed, rows};
 
 pub const PROCEDURES: &[Native] = &[Native {
     signature: "apoc.refactor.mergeNodes(nodes :: LIST<NODE>, config = {} :: MAP) :: (node :: NODE)",
-    description: "Merge nodes into the first of them, with labels, properties (`properties`: 'overwrite', \
-        'discard' or 'combine') and relationships (`mergeRels`: those that become the same are one).",
+    description: "Merge nodes into the first of them, with labels, properties (`properties`: 'overwrite', 'discard' \
+         or 'combine') and relationships (`mergeRels`: merge the resulting duplicates).",
     ..Native::write(merge_nodes)
 }];
 
@@ -75,11 +75,11 @@ impl MergeOptions {
                 }
                 ("properties", other) => {
                     let given = excerpt(other);
-                    return Err(format!("`properties` is discard, overwrite or combine, not {given}"));
+                    return Err(format!("`properties` must be discard, overwrite or combine, got {given}"));
                 }
                 ("mergeRels", Value::Boolean(merges)) => options.merges_relationships = *merges,
-                ("mergeRels", _) => return Err("`mergeRels` is true or false".into()),
-                _ => return Err(format!("it takes `properties` and `mergeRels`; not supported: {key}")),
+                ("mergeRels", _) => return Err("`mergeRels` must be true or false".into()),
+                _ => return Err(format!("unsupported option {key}; expected `properties` or `mergeRels`")),
             }
         }
         Ok(options)
@@ -107,7 +107,10 @@ fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opene
     let options =
         options.map_err(|why| ExecError::call_failed("procedure", &context.declaration().name, &why))?;
     if context.graph_for(Read::Names).is_restricted() {
-        return Err(failed(context, "the user may not see everything, so hidden properties would be lost"));
+        return Err(failed(
+            context,
+            "the user cannot read the whole graph, so hidden properties would be lost",
+        ));
     }
     let (mut seen, mut nodes) = (BTreeSet::new(), Vec::new());
     for node in as_list(&arguments[0]) {
@@ -171,6 +174,6 @@ fn merge(entities: &[Value], policy: Policy, context: &mut dyn ProcedureContext)
 fn properties(entity: &Value, context: &mut dyn ProcedureContext) -> Result<Arc<Map>, ExecError> {
     match context.call_function("properties", std::slice::from_ref(entity))? {
         Value::Map(properties) => Ok(properties),
-        _ => Err(ExecError::internal("the properties of an entity are no map")),
+        _ => Err(ExecError::internal("the properties of an entity are not a map")),
     }
 }

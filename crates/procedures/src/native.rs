@@ -64,7 +64,9 @@ impl Native {
                 Some((name, fields(arguments)?, fields(columns)?))
             },
         );
-        let Some((name, arguments, columns)) = parsed else { panic!("`{}` is no signature", self.signature) };
+        let Some((name, arguments, columns)) = parsed else {
+            panic!("invalid signature `{}`", self.signature)
+        };
         let declaration = Declaration {
             name: name.into(),
             arguments,

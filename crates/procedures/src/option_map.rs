@@ -33,7 +33,7 @@ impl OptionMap {
     ) -> Result<Option<T>, ExecError> {
         self.known.push(key);
         let Some(value) = self.unread.remove(key).filter(|value| !value.is_null()) else { return Ok(None) };
-        let wrong = || self.refuse(&format!("`{key}` must be {expected}, and is {:.100}", excerpt(&value)));
+        let wrong = || self.refuse(&format!("`{key}` must be {expected}, got {:.100}", excerpt(&value)));
         convert(&value).map(Some).ok_or_else(wrong)
     }
 
@@ -48,7 +48,7 @@ impl OptionMap {
     }
 
     pub fn string(&mut self, key: &'static str) -> Result<Option<Arc<str>>, ExecError> {
-        self.read(key, "a string that is not empty", |value| string_of(value).filter(|text| !text.is_empty()))
+        self.read(key, "a non-empty string", |value| string_of(value).filter(|text| !text.is_empty()))
     }
 
     pub fn map(&mut self, key: &'static str) -> Result<Value, ExecError> {
@@ -63,7 +63,9 @@ impl OptionMap {
             [byte] => Some(*byte),
             _ => None,
         };
-        Ok(self.read(key, "one ASCII character, and no quote or line break", convert)?.unwrap_or(default))
+        Ok(self
+            .read(key, "one ASCII character other than a quote or line break", convert)?
+            .unwrap_or(default))
     }
 
     pub fn count(&mut self, key: &'static str, default: usize) -> Result<usize, ExecError> {
@@ -90,7 +92,7 @@ impl OptionMap {
     pub fn finish(self) -> Result<(), ExecError> {
         match self.unread.iter().next() {
             Some((key, _)) => Err(self.refuse(&format!(
-                "`{key:.100}` is not supported here. The keys are {}",
+                "`{key:.100}` is not supported here. Valid keys are {}",
                 self.known.join(", ")
             ))),
             None => Ok(()),

@@ -13,14 +13,14 @@ use crate::native::{Native, OpenFn, Opened, failed, rows};
 pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.cypher.run(statement :: STRING, params :: MAP) :: (value :: MAP)",
-        description: "Run a query whose text is a value; each of its rows is a map. The parameters \
-            are also its variables. It may only read.",
+        description: "Run a dynamic read-only query and return each row as a map. Parameters are also available as \
+             variables.",
         ..runs(ProcedureMode::Read, run)
     },
     Native {
         signature: "apoc.cypher.doIt(statement :: STRING, params :: MAP) :: (value :: MAP)",
-        description: "Run a query whose text is a value; each of its rows is a map. The parameters \
-            are also its variables. It may write. A query without RETURN gives no row.",
+        description: "Run a dynamic query that may write, and return each row as a map. Parameters are also \
+             available as variables. A query without RETURN yields no rows.",
         ..runs(ProcedureMode::Write, run)
     },
     Native {
@@ -31,7 +31,7 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.when(condition :: BOOLEAN, ifQuery :: STRING, elseQuery = '' :: STRING, params = {} :: MAP) \
             :: (value :: MAP)",
-        description: "Run one of two queries as apoc.cypher.run does. An empty query gives one empty map.",
+        description: "Run one of two queries as apoc.cypher.run does. An empty query returns one empty map.",
         ..runs(ProcedureMode::Read, when)
     },
     Native {

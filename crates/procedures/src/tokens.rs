@@ -26,7 +26,7 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: "db.schema.visualization() :: (nodes :: LIST<NODE>, relationships :: LIST<RELATIONSHIP>)",
-        description: "A node for each label, and a relationship for each type between labels that have it.",
+        description: "Return the schema as a graph of labels and the relationship types that connect them.",
         ..Native::read(visualization)
     },
     Native {

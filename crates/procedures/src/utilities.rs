@@ -13,17 +13,18 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.create.vRelationship(from :: NODE, relType :: STRING, props :: MAP, \
             to :: NODE) :: (rel :: RELATIONSHIP)",
-        description: "A relationship that is only in the result, not in the graph.",
+        description: "Create a virtual relationship, which is not stored in the graph.",
         ..Native::read(virtual_relationship)
     },
     Native {
         signature: "apoc.util.sleep(duration :: INTEGER)",
-        description: "Wait so many milliseconds. Time limits and the end of the transaction end it.",
+        description: "Sleep for the given number of milliseconds, or until the transaction times out or is \
+             terminated.",
         ..Native::read(sleep)
     },
     Native {
         signature: "apoc.util.validate(predicate :: BOOLEAN, message :: STRING, params :: LIST<ANY>)",
-        description: "An error with that message if the predicate holds (or is null).",
+        description: "Raise an error with the given message if the predicate is true or null.",
         ..Native::read(fail_if)
     },
     Native {
@@ -32,12 +33,12 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: "db.ping() :: (success :: BOOLEAN)",
-        description: "Whether the database answers.",
+        description: "Check that the database responds.",
         ..Native::dbms(|_, _| rows(vec![vec![true.into()]]))
     },
     Native {
         signature: "samyama.seesEverything() :: (everything :: BOOLEAN, readScope :: STRING)",
-        description: "Whether the user's privileges hide no node, relationship or property of this database, and hid none from earlier statements of this read transaction. `readScope` identifies the privileges to read, and is null if they have changed during the transaction.",
+        description: "Whether the user's privileges hide no node, relationship or property of this database, and hid none from earlier statements of this read transaction. `readScope` identifies the read privileges, and is null if they have changed during the transaction.",
         ..Native::read(sees_everything)
     },
 ];

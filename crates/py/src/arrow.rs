@@ -56,7 +56,7 @@ impl RecordSink for &ArrowEncoder {
     }
 
     fn raw(&mut self, _record: &[u8]) {
-        unreachable!("an embedded database is one node: nothing is forwarded to it");
+        unreachable!("an embedded database does not receive forwarded requests");
     }
 
     async fn flush_if_full(&mut self) -> io::Result<()> {

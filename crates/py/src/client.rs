@@ -89,13 +89,13 @@ impl Failed {
         match self {
             Failed::Server(failure) => of_failure(py, &failure),
             Failed::Connection(error) => {
-                PyConnectionError::new_err(format!("the connection to the server is lost: {error}"))
+                PyConnectionError::new_err(format!("the connection to the server was lost: {error}"))
             }
-            Failed::Ignored => PyRuntimeError::new_err(
-                "the server ignores requests after a failure until it is told to reset",
-            ),
+            Failed::Ignored => {
+                PyRuntimeError::new_err("the server ignores requests after a failure until it is reset")
+            }
             Failed::TimedOut(timeout) => {
-                PyTimeoutError::new_err(format!("the server did not answer within {timeout:?}"))
+                PyTimeoutError::new_err(format!("the server did not respond within {timeout:?}"))
             }
             Failed::Interrupted => PyRuntimeError::new_err("the call was interrupted from another thread"),
             Failed::Raised(raised) => raised,
@@ -129,7 +129,7 @@ impl Connection {
 
     async fn send(&mut self) -> Result<(), Failed> {
         if self.sending {
-            return Err(io::Error::other("a request was broken off while it was sent").into());
+            return Err(io::Error::other("a request was interrupted while being sent").into());
         }
         self.unanswered += 1;
         self.sending = true;
@@ -276,7 +276,7 @@ impl Client {
             }
             Ok(Err(ClientError::Refused(failure))) => Err(of_failure(py, &failure)),
             Ok(Err(error)) => Err(PyConnectionError::new_err(format!("{address}: {error}"))),
-            Err(_) => Err(PyTimeoutError::new_err(format!("{address}: no answer within {timeout:?}"))),
+            Err(_) => Err(PyTimeoutError::new_err(format!("{address}: no response within {timeout:?}"))),
         }
     }
 

@@ -114,12 +114,11 @@ pub fn from_procedure(value: &Bound<'_, PyAny>) -> PyResult<Value> {
 fn map_at(dict: &Bound<'_, PyDict>, depth: usize, other: OtherToRust) -> PyResult<Map> {
     let mut pairs = Vec::with_capacity(dict.len());
     for (key, value) in dict {
-        let key =
-            key.cast::<PyString>().map_err(|_| PyTypeError::new_err("the keys of a map are strings"))?;
+        let key = key.cast::<PyString>().map_err(|_| PyTypeError::new_err("map keys must be strings"))?;
         let key = key.to_str()?;
         pairs.push((KEYS.with_borrow_mut(|keys| keys.key(key)), to_rust(&value, depth + 1, other)?));
     }
-    Map::from_distinct(pairs).map_err(|key| PyValueError::new_err(format!("a map has the key `{key}` twice")))
+    Map::from_distinct(pairs).map_err(|key| PyValueError::new_err(format!("duplicate map key `{key}`")))
 }
 
 fn to_rust(value: &Bound<'_, PyAny>, depth: usize, other: OtherToRust) -> PyResult<Value> {
@@ -134,7 +133,7 @@ fn to_rust(value: &Bound<'_, PyAny>, depth: usize, other: OtherToRust) -> PyResu
         let integer = value.extract::<i64>();
         integer
             .map(Value::Integer)
-            .map_err(|_| PyOverflowError::new_err("an integer does not fit into 64 bits"))
+            .map_err(|_| PyOverflowError::new_err("an integer does not fit in 64 bits"))
     } else if let Ok(float) = value.cast::<PyFloat>() {
         Ok(Value::Float(float.value()))
     } else if let Ok(text) = value.cast::<PyString>() {
@@ -187,7 +186,7 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             let (months, days, seconds, nanoseconds) = parts.extract()?;
             let duration = Some(Duration { months, days, seconds, nanoseconds }).filter(Duration::has_length);
             let too_long =
-                || PyValueError::new_err("a duration is too long: its seconds do not fit into 64 bits");
+                || PyValueError::new_err("a duration is too long: its seconds do not fit in 64 bits");
             Ok(Value::Duration(Arc::new(duration.ok_or_else(too_long)?)))
         }
         "point" => {
@@ -200,7 +199,7 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             let (Some(coordinate_type), Value::List(numbers)) =
                 (CoordinateType::from_name(&name), to_rust(&numbers, 0, other_to_rust)?)
             else {
-                return Err(PyValueError::new_err(format!("`{name}` is no type of coordinates")));
+                return Err(PyValueError::new_err(format!("unknown coordinate type `{name}`")));
             };
             let vector = TypedVector::from_numbers(coordinate_type, &numbers);
             vector.map(Value::from).map_err(|why| PyValueError::new_err(why.to_string()))
@@ -210,7 +209,7 @@ fn other_to_rust(value: &Bound<'_, PyAny>) -> PyResult<Value> {
             rows.map(Value::from).map_err(|why| PyTypeError::new_err(why.to_string()))
         }
         "uuid" => Ok(Value::Uuid(parts.get_item(0)?.extract::<u128>()?.to_be_bytes())),
-        other => Err(PyTypeError::new_err(format!("samyama.types.to_parts gave the unknown tag `{other}`"))),
+        other => Err(PyTypeError::new_err(format!("samyama.types.to_parts returned unknown tag `{other}`"))),
     }
 }
 
@@ -441,7 +440,7 @@ impl RecordSink for Collected {
     }
 
     fn raw(&mut self, _record: &[u8]) {
-        unreachable!("an embedded database is one node: nothing is forwarded to it");
+        unreachable!("an embedded database does not receive forwarded requests");
     }
 
     async fn flush_if_full(&mut self) -> io::Result<()> {

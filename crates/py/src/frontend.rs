@@ -12,7 +12,7 @@ use samyama_session::compile::frontend::{CompileError, CompileRequest, Frontend}
 
 use crate::interpreter;
 
-pyo3::create_exception!(samyama._core, Interrupted, PyBaseException, "This compilation has to end.");
+pyo3::create_exception!(samyama._core, Interrupted, PyBaseException, "The compilation was cancelled.");
 
 pub struct PythonFrontend {
     /// The function `samyama._cypher.compile.compile`.

@@ -27,7 +27,7 @@ struct Buffers {
 
 impl Buffers {
     fn column(&self, py: Python<'_>) -> PyResult<Column<'_>> {
-        let no_type = |name: &str| PyValueError::new_err(format!("no type {name}"));
+        let no_type = |name: &str| PyValueError::new_err(format!("unknown type {name}"));
         let cells = match (self.offsets.as_ref().map(|offsets| offsets.as_chunks().0), self.items.first()) {
             _ if !self.values.is_empty() => Cells::Values(values_to_rust(py, &self.values)?),
             (None, _) => Cells::Numbers(self.data.as_chunks().0),

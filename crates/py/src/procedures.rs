@@ -69,7 +69,7 @@ fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn Procedure>>> {
 }
 
 fn too_many_calls() -> ExecError {
-    let why = "Too many calls of Python procedures are open on this node. Read their results, or try again.";
+    let why = "Too many Python procedure calls are open on this node. Read their results, or try again.";
     ExecError::database_error("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why)
 }
 
@@ -376,7 +376,7 @@ impl RowCursor for PythonCall {
                     )?
                 }
                 HostRequest::Stream(_) if self.stream.is_some() => {
-                    return Err(failed(context, "it has not read its last stream to the end"));
+                    return Err(failed(context, "it did not consume its previous stream"));
                 }
                 HostRequest::Stream(query) => {
                     let query = query.compile(context)?;

@@ -90,7 +90,7 @@ impl Identity {
                 .map_err(|what| refuse(format!("{}: {what}", disk.describe("IDENTITY"))))?;
             if identity.node != config.node_id {
                 return Err(refuse(format!(
-                    "{} belongs to node {}, and this is node {} (node.id): give the node its own directory",
+                    "{} belongs to node {}, but this is node {} (node.id): give the node its own directory",
                     disk.describe(""),
                     identity.node,
                     config.node_id
@@ -109,7 +109,8 @@ impl Identity {
             }
             if config.joins.is_some_and(|joins| joins != identity.cluster) {
                 return Err(refuse(format!(
-                    "{} belongs to cluster {}, and this node is to join another: give it an empty directory",
+                    "{} belongs to cluster {}, but this node is configured to join another: give it an \
+                     empty directory",
                     disk.describe(""),
                     identity.cluster_text()
                 )));
@@ -121,8 +122,8 @@ impl Identity {
         }
         if has_log || had_log {
             return Err(refuse(format!(
-                "{} is missing, and a log or snapshots are there: the directory was copied or removed in part. Restore the \
-                 file, or use an empty directory and a new id",
+                "{} is missing, but a log or snapshots exist: the directory was partially copied or \
+                 removed. Restore the file, or use an empty directory and a new id",
                 disk.describe("IDENTITY")
             )));
         }
@@ -145,15 +146,16 @@ impl Identity {
 
     fn decode(bytes: &[u8]) -> Result<Identity, String> {
         const NONE: &str =
-            "it is no identity file, or damaged: restore it from a copy, or use an empty directory";
+            "invalid or corrupt identity file: restore it from a copy, or use an empty directory";
         let content = open_sealed(IDENTITY_MAGIC, VERSION, bytes).map_err(|error| match error {
             SealError::Magic => NONE.into(),
             SealError::Checksum => {
-                "its checksum is wrong: restore it from a copy, or use an empty directory and a new id".into()
+                "checksum mismatch: restore it from a copy, or use an empty directory and a new id".into()
             }
             SealError::Version(version) => format!(
-                "the directory is of format version {version}, and this program reads {VERSION}: start the version of Samyama \
-                 that wrote it, take a backup (samyama backup), and restore that into a new directory"
+                "the directory has format version {version}, but this program reads {VERSION}: start the \
+                 version of Samyama that wrote it, take a backup (samyama backup), and restore that into a \
+                 new directory"
             ),
         })?;
         borsh::from_slice(content).map_err(|_| NONE.into())
@@ -185,8 +187,8 @@ pub(crate) fn mark_refused(disk: &dyn Disk, node: MemberId) -> String {
 
 fn why_refused(disk: &dyn Disk, node: MemberId) -> String {
     format!(
-        "{}: a member of a cluster with the same secret says that {}. What clients have written to this directory is not in \
-         that cluster",
+        "{}: a member of a cluster with the same secret reports that {}. Data written to this directory is \
+         not in that cluster",
         disk.describe(REFUSED),
         KnownPeers::another_disk(node)
     )
@@ -200,8 +202,9 @@ pub(crate) fn has_log(disks: &Disks) -> io::Result<bool> {
 /// Returns the error for a node that has had a log, and has none.
 pub(crate) fn log_lost(disks: &Disks) -> io::Error {
     refuse(format!(
-        "{} holds no log any more: the node has forgotten its vote and may not go on under its id. Restore the \
-         directory, or remove the node from the cluster and add a new one with a new id and an empty directory",
+        "{} no longer contains a log: the node has lost its vote and cannot continue under its id. Restore \
+         the directory, or remove the node from the cluster and add a new one with a new id and an empty \
+         directory",
         disks.log.describe("")
     ))
 }
@@ -213,7 +216,7 @@ pub(crate) fn log_lost(disks: &Disks) -> io::Error {
 pub fn parse_cluster_id(text: &str) -> Result<ClusterId, String> {
     match Uuid::try_parse(&text.replace('-', "")) {
         Ok(uuid) => Ok(uuid.into_bytes()),
-        Err(_) => Err(format!("`{text}` is no cluster's id")),
+        Err(_) => Err(format!("`{text}` is not a valid cluster id")),
     }
 }
 
@@ -248,9 +251,9 @@ impl DirectoryLock {
         let named = |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display()));
         let opened = Directory::create(directory).map_err(|error| {
             let why = if directory.symlink_metadata().is_ok() && !directory.is_dir() {
-                "there is something that is no directory".to_owned()
+                "the path exists but is not a directory".to_owned()
             } else {
-                format!("the directory cannot be made: {error}")
+                format!("could not create the directory: {error}")
             };
             io::Error::new(error.kind(), format!("{}: {why}", directory.display()))
         })?;
@@ -259,7 +262,8 @@ impl DirectoryLock {
             io::Error::new(
                 io::ErrorKind::AlreadyExists,
                 format!(
-                    "{} is held by another process, or by a database that is still open in this one: close that first",
+                    "{} is locked by another process, or by a database that is still open in this one: \
+                     close that first",
                     path.display()
                 ),
             )
@@ -285,7 +289,7 @@ impl KnownPeers {
             && disk.list()?.iter().any(|name| name == "PEERS")
         {
             let bytes = read_whole(&**disk, "PEERS")?;
-            let damaged = || Self::unusable(&**disk, "damaged");
+            let damaged = || Self::unusable(&**disk, "corrupt");
             let content = open_sealed(PEERS_MAGIC, VERSION, &bytes).map_err(|_| damaged())?;
             known = borsh::from_slice(content).map_err(|_| damaged())?;
         }
@@ -328,8 +332,9 @@ impl KnownPeers {
     /// Returns the message for a node that comes back with another incarnation.
     pub(crate) fn another_disk(node: MemberId) -> String {
         format!(
-            "node {node} was here before with another disk. A node that lost its disk has forgotten its vote and may not come \
-             back under its id: start it with an empty directory and a new id, and have that replace the old one"
+            "node {node} previously connected with a different disk. A node that lost its disk has also \
+             lost its vote and cannot rejoin under the same id: start it with an empty directory and a new \
+             id, and replace the old member"
         )
     }
 
@@ -386,7 +391,7 @@ mod tests {
             Identity::decode(&bent).unwrap_err();
         }
         let longer = with_checksum([&whole[..whole.len() - 4], &[0]].concat());
-        assert!(Identity::decode(&longer).unwrap_err().contains("no identity file"));
+        assert!(Identity::decode(&longer).unwrap_err().contains("corrupt identity file"));
     }
 
     #[test]
@@ -395,7 +400,7 @@ mod tests {
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;
         let why = Identity::decode(&with_checksum(earlier)).unwrap_err();
-        assert!(why.contains("of format version 1, and this program reads 6"), "{why}");
+        assert!(why.contains("has format version 1, but this program reads 6"), "{why}");
         assert!(why.contains("samyama backup"), "{why}");
     }
 }

@@ -260,8 +260,8 @@ impl ClusterMembership {
             let state = self.state.lock();
             if !self.may_come_back && state.was_removed(id) {
                 return Err(PeerRejection::Removed(format!(
-                    "node {id} was removed from this cluster, and an id is used once. Stop it; to have it back, start it with an \
-                     empty directory and a new id ({} or higher), and add that",
+                    "node {id} was removed from this cluster, and ids cannot be reused. Stop it; to rejoin, \
+                     start it with an empty directory and a new id ({} or higher), and add it again",
                     state.ids_max + 1
                 )));
             }
@@ -294,7 +294,7 @@ impl ClusterMembership {
         }
         if !self.may_come_back && state.was_removed(self.me.node) {
             return MembershipState::Removed(format!(
-                "node {} was removed from its cluster: stop it; its id is not used again",
+                "node {} was removed from its cluster: stop it; its id cannot be reused",
                 self.me.node
             ));
         }
@@ -397,7 +397,7 @@ mod tests {
         assert_eq!(cluster_membership.incarnation(2), Some(6));
         assert_eq!(cluster_membership.check(2, 6), Ok(()));
         assert!(
-            matches!(cluster_membership.check(2, 5), Err(PeerRejection::Other(why)) if why.contains("another disk"))
+            matches!(cluster_membership.check(2, 5), Err(PeerRejection::Other(why)) if why.contains("a different disk"))
         );
         assert_eq!(cluster_membership.incarnation(1), Some(9), "its own");
     }

@@ -133,7 +133,7 @@ fn open_disks(directory: &Arc<Directory>, meters: &Meters) -> io::Result<Disks> 
     if !data.join("IDENTITY").exists()
         && let Err(error) = make_private(data)
     {
-        tracing::warn!("{}: its permissions stay as they are: {error}", data.display());
+        tracing::warn!("{}: could not restrict permissions: {error}", data.display());
     }
     let log: Arc<dyn Disk> = Arc::new(MeasuredDisk::new(open_disk(directory, "log")?, meters.clone()));
     // The histogram is about the log alone, so the syncs of snapshots go to one that nobody reads.
@@ -170,7 +170,7 @@ async fn bind(config: &NodeConfig) -> io::Result<TcpListener> {
 
 async fn start(config: NodeConfig, streams: Arc<dyn StreamHandler>) -> io::Result<RaftProcess> {
     if config.directory.is_none() && config.members.len() > 1 {
-        return Err(io::Error::other("only a lone node may keep nothing on disk: give it a data directory"));
+        return Err(io::Error::other("only a standalone node can run in memory: set a data directory"));
     }
     let lock = config.directory.as_deref().map(DirectoryLock::take).transpose()?;
     let meters = Meters::default();

@@ -66,14 +66,14 @@ impl RecordFile {
         let mut file = RecordFile { disk: Some(Arc::clone(&disks.root)), ..Self::in_memory() };
         let refusal = |what| {
             let why = format!(
-                "{}: {what}. It has the votes of deleted replicas: replace the node, or use `samyama log salvage` if \
-                 it is the only one",
+                "{}: {what}. It stores the votes of deleted replicas: replace the node, or use `samyama log \
+                 salvage` if it is the only one",
                 disks.root.describe(NAME)
             );
             io::Error::new(io::ErrorKind::InvalidData, why)
         };
         if disks.root.list()?.iter().any(|name| name == NAME) {
-            file.at_start = decode(&read_whole(&*disks.root, NAME)?).ok_or_else(|| refusal("damaged"))?;
+            file.at_start = decode(&read_whole(&*disks.root, NAME)?).ok_or_else(|| refusal("corrupt"))?;
             // The node has learned of these groups from a log.
             if file.at_start.last_group > 0 && !has_log(disks)? {
                 return Err(log_lost(disks));

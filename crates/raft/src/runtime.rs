@@ -54,8 +54,8 @@ pub(crate) async fn offloaded<T: Runtime, R: Send + 'static>(
     T::offload(Box::new(move || drop(sender.send(panics::contained(work)))));
     match receiver.await {
         Ok(Ok(done)) => Ok(done),
-        Ok(Err(id)) => Err(io::Error::other(format!("a bug of Samyama, in the node's log under {id}"))),
-        Err(_) => Err(io::Error::other("there was no thread for something long")),
+        Ok(Err(id)) => Err(io::Error::other(format!("internal error; see {id} in the server log"))),
+        Err(_) => Err(io::Error::other("could not start a thread for a blocking task")),
     }
 }
 
@@ -68,7 +68,7 @@ pub(crate) async fn pooled<T: Runtime, R: Send + 'static>(
 ) -> io::Result<R> {
     let (sender, receiver) = oneshot::channel();
     T::run_on_pool(Box::new(move || drop(sender.send(work()))));
-    receiver.await.map_err(|_| io::Error::other("work on another thread has ended without a result"))
+    receiver.await.map_err(|_| io::Error::other("a background task ended without a result"))
 }
 
 /// The niceness of threads that run offloaded work, so that building a snapshot does not slow down writes.
@@ -103,7 +103,7 @@ impl Runtime for Tokio {
             if let Err(error) =
                 rustix::process::setpriority_process(Some(rustix::thread::gettid()), OFFLOADED_NICENESS)
             {
-                tracing::debug!("a thread keeps its priority: {error}");
+                tracing::debug!("could not lower thread priority: {error}");
             }
             work();
         });
@@ -130,9 +130,7 @@ impl Runtime for Tokio {
             let Some(mut writer) = writer.run_as_task::<Self::Rt, _>(goes_on).await else { return };
             let mut batches = writer.hand_over_callbacks();
             if let Err(error) = panics::spawn_thread("samyama-log", move || writer.run()) {
-                panics::end_node(Fatal::Broken(format!(
-                    "no thread can be started to write the log: {error}"
-                )));
+                panics::end_node(Fatal::Broken(format!("could not start the log writer thread: {error}")));
             }
             while let Some(flushed) = batches.recv().await {
                 flushed.tell();

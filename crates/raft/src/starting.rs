@@ -78,7 +78,7 @@ impl StartProgress {
         self.unguarded_bytes.store(0, Ordering::Relaxed);
         match &*self.guard.lock() {
             Some(may_go_on) if !may_go_on(self.state(), bytes) => {
-                Err(io::Error::new(io::ErrorKind::OutOfMemory, "the start was given up"))
+                Err(io::Error::new(io::ErrorKind::OutOfMemory, "startup was aborted"))
             }
             _ => Ok(()),
         }

@@ -275,7 +275,7 @@ fn strangers_are_refused() {
     let victim = (1..=3).find(|id| *id != leader).unwrap();
     // Two processes cannot use one directory.
     let second = start(&cluster.configs[&victim]).err().expect("the directory is in use");
-    assert!(second.to_string().contains("held by another process"), "{second}");
+    assert!(second.to_string().contains("locked by another process"), "{second}");
     // A node cannot use the directory of another node.
     cluster.crash(victim);
     let mut stolen = cluster.configs[&victim].clone();

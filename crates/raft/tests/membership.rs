@@ -167,7 +167,7 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
     assert_eq!(cluster.wait_equal().len(), 301);
     assert_eq!(cluster.members[&leader].node.status().term, term, "nobody was disturbed");
     let why = change(&cluster, &Change::Add { id: lost, address: NodeAddress::default() }).unwrap_err();
-    assert!(why.contains("ids are used once") && why.contains("5 or higher"), "{why}");
+    assert!(why.contains("node ids cannot be reused") && why.contains("5 or higher"), "{why}");
 }
 
 #[test]
@@ -363,23 +363,23 @@ fn what_would_lose_the_majority_is_refused_and_changes_nothing() {
     assert!(why.contains("add it first"), "{why}");
     let nobody = NodeAddress { peer: address(), ..NodeAddress::default() };
     let why = change(&cluster, &Change::Add { id: 4, address: nobody }).unwrap_err();
-    assert!(why.contains("does not let this one in"), "{why}");
+    assert!(why.contains("could not connect to node"), "{why}");
     for (peer, way_out) in [
         ("0.0.0.0:7688", "start it with advertise.peer"),
         ("[::]:7688", "start it with advertise.peer"),
-        ("10.0.0.4:7688", "Start that member again with a listen.peer"),
-        ("db4.example:7688", "Start that member again with a listen.peer"),
+        ("10.0.0.4:7688", "Restart that member with a listen.peer"),
+        ("db4.example:7688", "Restart that member with a listen.peer"),
     ] {
         let there = NodeAddress { peer: peer.into(), ..NodeAddress::default() };
         let why = change(&cluster, &Change::Add { id: 4, address: there }).unwrap_err();
         assert!(why.contains(peer) && why.contains(way_out), "{why}");
     }
     let why = change(&cluster, &Change::Add { id: 2, address: NodeAddress::default() }).unwrap_err();
-    assert!(why.contains("is a member already, and votes"), "{why}");
+    assert!(why.contains("is already a voting member"), "{why}");
     cluster.crash(others[0]);
     // This works at once, because the leader asks the nodes whether they answer.
     let why = change(&cluster, &Change::Remove { id: others[1] }).unwrap_err();
-    assert!(why.contains(&format!("node {} does not answer: bring it back first", others[0])), "{why}");
+    assert!(why.contains(&format!("node {} does not respond: bring it back first", others[0])), "{why}");
     assert_eq!(members(&cluster, leader), (vec![1, 2, 3], vec![]));
     // A node of another cluster cannot be added.
     let stranger = Cluster::new(1, |_| {});
@@ -413,12 +413,12 @@ fn a_node_that_waits_does_nothing_by_itself() {
     change(&cluster, &Change::Add { id: 2, address }).unwrap();
     change(&cluster, &Change::Promote { id: 2, instead_of: None }).unwrap();
     assert_eq!(cluster.wait_equal(), ["x"]);
-    // A node that is to join another cluster cannot use the directory.
+    // A node that is configured to join another cluster cannot use the directory.
     cluster.crash(2);
     let mut config = cluster.configs[&2].clone();
     config.joins = Some([9; 16]);
     let error = restart(&config).err().expect("the directory belongs to another cluster");
-    assert!(error.to_string().contains("is to join another"), "{error}");
+    assert!(error.to_string().contains("is configured to join another"), "{error}");
 }
 
 #[test]

@@ -142,12 +142,12 @@ fn take_answered(bytes: &mut &[u8]) -> Result<StoredResult, FormatError> {
             // Every value takes at least one byte, so a count that is larger than the number of bytes is
             // damaged. It must not lead to an allocation.
             let Some(count) = width.checked_mul(rows).filter(|count| *count <= bytes.len()) else {
-                return malformed(format!("{rows} rows of {width} columns announced"));
+                return malformed(format!("{rows} rows of {width} columns declared"));
             };
             let values = (0..count).map(|_| decode_value(bytes)).collect::<Result<Vec<_>, _>>()?;
             (Some(Batch { width, values, rows, ..Batch::default() }), bytes.take_borsh()?)
         }
-        tag => return malformed(format!("unknown tag of rows {tag}")),
+        tag => return malformed(format!("unknown row tag {tag}")),
     };
     Ok(StoredResult {
         digest,

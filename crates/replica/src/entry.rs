@@ -57,10 +57,11 @@ impl EntryHeader {
 /// Why a payload cannot be read as an entry.
 #[derive(Debug, thiserror::Error)]
 pub enum EntryError {
-    #[error("it is damaged: {0}")]
+    #[error("it is corrupt: {0}")]
     Damaged(String),
     #[error(
-        "it has version {0}, this program knows {VERSION}: it was written by a newer one, or before the first release"
+        "it has version {0}, this program reads {VERSION}: it was written by a newer release, or before the \
+         first release"
     )]
     Version(u8),
 }
@@ -217,12 +218,12 @@ impl Entry {
         if payload[4] != VERSION {
             return Err(EntryError::Version(payload[4]));
         }
-        let content = checked(payload).ok_or_else(|| damaged("its CRC does not fit"))?;
+        let content = checked(payload).ok_or_else(|| damaged("CRC mismatch"))?;
         let mut fields = &content[MAGIC.len() + 1..];
         let [flags, _, _] = fields.take_array()?;
         let (epoch, first, [count, length, part, parts]): (_, u64, [u32; 4]) = fields.take_borsh()?;
         if length as usize != fields.len() {
-            return Err(damaged("its length does not fit"));
+            return Err(damaged("length mismatch"));
         }
         let body = payload.slice_ref(fields);
         let header = EntryHeader { epoch, first, count, has_keys: flags & HAS_KEYS != 0, parts };
@@ -233,7 +234,7 @@ impl Entry {
             return Err(damaged("its transaction numbers are out of range"));
         }
         if part >= header.parts {
-            return Err(damaged("there are fewer parts than its number says"));
+            return Err(damaged("its part number exceeds the part count"));
         }
         Ok(Self { header, part, body })
     }
@@ -308,10 +309,10 @@ impl BodyReader {
     /// Checks that the bytes fed so far are exactly the whole body.
     pub fn finish(self) -> Result<(), EntryError> {
         if !self.rest.is_empty() {
-            return Err(damaged("bytes are left behind the last transaction"));
+            return Err(damaged("trailing bytes after the last transaction"));
         }
         if self.next != self.last + 1 {
-            return Err(damaged("a transaction is cut off"));
+            return Err(damaged("a transaction is truncated"));
         }
         Ok(())
     }
@@ -321,7 +322,7 @@ impl BodyReader {
         let Some(open) = &mut self.open else { return self.begin(bytes) };
         if open.bytes_left == 0 {
             if open.effects_left != 0 && !self.skips_effects {
-                return Err(damaged("a transaction has fewer effects than it says"));
+                return Err(damaged("a transaction has fewer effects than declared"));
             }
             let skipped = open.description_left.min(bytes.len());
             *bytes = &bytes[skipped..];
@@ -342,7 +343,7 @@ impl BodyReader {
             return Ok(skipped > 0);
         }
         if open.effects_left == 0 {
-            return Err(damaged("bytes are left behind a transaction's effects"));
+            return Err(damaged("trailing bytes after a transaction's effects"));
         }
         let (mut encoded, is_whole) = match bytes.split_at_checked(open.bytes_left) {
             Some((encoded, _)) => (encoded, true),
@@ -374,7 +375,7 @@ impl BodyReader {
         };
         let [effects_left, bytes_left, keys, description_left] = transaction_head(head)?;
         if effects_left > bytes_left || bytes_left > TRANSACTION_BYTES_MAX {
-            return Err(damaged("a transaction's length does not fit"));
+            return Err(damaged("transaction length mismatch"));
         }
         let Some((keys, rest)) = rest.split_at_checked(keys) else { return Ok(false) };
         let keyed = if keys.is_empty() {
@@ -437,7 +438,7 @@ impl JoinedBodies<'_> {
     fn take(&mut self, mut count: usize, mut out: Option<&mut Vec<u8>>) -> Result<(), EntryError> {
         while count > 0 {
             if self.current.is_empty() {
-                self.current = self.others.next().ok_or_else(|| damaged("a transaction is cut off"))?;
+                self.current = self.others.next().ok_or_else(|| damaged("a transaction is truncated"))?;
             }
             let piece = self.current.take_slice(count.min(self.current.len()))?;
             out.iter_mut().for_each(|out| out.extend_from_slice(piece));

@@ -91,7 +91,7 @@ impl Host for Tokio {
             work();
         });
         if let Err(error) = spawned {
-            tracing::warn!(%error, "background work got no thread; it is retried after the next write");
+            tracing::warn!(%error, "could not start a background thread; retrying after the next write");
         }
     }
 
@@ -121,7 +121,7 @@ fn lower_priority() {
         let lowered = getpriority_process(Some(getpid()))
             .and_then(|normal| setpriority_process(None, normal + BACKGROUND_NICENESS));
         if let Err(error) = lowered {
-            tracing::debug!(%error, "a background thread keeps its priority");
+            tracing::debug!(%error, "could not lower the priority of a background thread");
         }
     }
 }

@@ -120,13 +120,14 @@ impl Encryption {
             match accepting.await {
                 Ok(encrypted) => Ok(AcceptedStream::Encrypted(Box::new(encrypted.into()))),
                 Err(error) if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) => {
-                    Err(Unopened::Refused(format!("a client and this node found no way to use TLS: {error}")))
+                    Err(Unopened::Refused(format!("TLS handshake with a client failed: {error}")))
                 }
                 Err(error) => Err(error.into()),
             }
         };
         tokio::time::timeout(limit, opening).await.unwrap_or_else(|_| {
-            let what = format!("the client did not begin within {} seconds", limit.as_secs());
+            let what =
+                format!("the client did not complete the handshake within {} seconds", limit.as_secs());
             Err(io::Error::new(io::ErrorKind::TimedOut, what).into())
         })
     }
@@ -148,10 +149,10 @@ impl Encryption {
                     say_when_it_expires(certificates);
                 }
                 Ok(Some(Err(error))) => {
-                    tracing::error!(%error, "the new certificate cannot be used, so the old one stays in use");
+                    tracing::error!(%error, "could not load the new certificate; keeping the old one");
                 }
                 Ok(None) => {}
-                Err(error) => tracing::error!(%error, "the certificate was not looked at"),
+                Err(error) => tracing::error!(%error, "could not check the certificate"),
             }
         }
     }

@@ -15,7 +15,7 @@ pub fn raise_limit() -> u64 {
     if unlimited(current) < unlimited(maximum) {
         match setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
             Ok(()) => return unlimited(maximum),
-            Err(error) => tracing::warn!(%error, "the limit of open files could not be raised"),
+            Err(error) => tracing::warn!(%error, "could not raise the open file limit"),
         }
     }
     unlimited(current)
@@ -32,8 +32,9 @@ pub fn connections_max(config: &Config, files_max: u64) -> usize {
         return wanted;
     }
     tracing::warn!(
-        "at most {possible} Bolt connections are accepted, not {wanted} (limits.connections_max): this process may open only \
-         {files_max} files and sockets. Raise its hard limit (`ulimit -Hn`, LimitNOFILE of systemd)"
+        "at most {possible} Bolt connections are accepted, not {wanted} (limits.connections_max): this \
+         process may open only {files_max} files and sockets. Raise its hard limit (`ulimit -Hn`, or \
+         LimitNOFILE in systemd)"
     );
     possible as usize
 }

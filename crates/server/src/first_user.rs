@@ -43,14 +43,16 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
                 Err(error) if error.to_string() == last_error => {}
                 Err(error) => {
                     last_error = error.to_string();
-                    tracing::error!("nobody can log on, because there is no first user: {last_error}");
+                    tracing::error!(
+                        "login is impossible because the initial user was not created: {last_error}"
+                    );
                 }
             }
         }
         if let Some(FirstPassword { hash, drawn }) = prepared.as_ref().filter(|_| leads) {
             let arguments = vec![NAME.into(), Value::String(Arc::clone(hash)), drawn.is_some().into()];
             if let Err(why) = run_command(&node_context, "admin.createFirstUser", arguments).await {
-                tracing::debug!("the first user could not be created yet: {why}");
+                tracing::debug!("the initial user could not be created yet: {why}");
             }
         }
         drop(tokio::time::timeout(POLL_INTERVAL, changes.changed()).await);
@@ -63,10 +65,14 @@ pub async fn ensure_first_user(node_context: Arc<NodeContext>, file: String) {
     match drawn {
         None => tracing::info!("user `{NAME}` was created with the given password"),
         // It must be seen whatever the log's level is, and it is written nowhere else.
-        Some(password) => write_stderr(format!(
-            "Samyama has created the user `{NAME}` with the password {password}\nIt is not shown again, and has to be changed at \
-             the first logon: ALTER CURRENT USER SET PASSWORD FROM '...' TO '...'\n"
-        ).as_bytes()),
+        Some(password) => write_stderr(
+            format!(
+                "Samyama has created the user `{NAME}` with the password {password}\nIt will not be shown \
+             again, and must be changed at first login: ALTER CURRENT USER SET PASSWORD FROM '...' TO \
+             '...'\n"
+            )
+            .as_bytes(),
+        ),
     }
 }
 
@@ -87,12 +93,12 @@ fn given_password(file: &str, variable: Option<String>) -> io::Result<Option<Str
     } else {
         let origin = format!("security.initial_password_file = {file}");
         let text = std::fs::read_to_string(file)
-            .map_err(|error| io::Error::new(error.kind(), format!("{origin}: it cannot be read: {error}")))?;
+            .map_err(|error| io::Error::new(error.kind(), format!("{origin}: could not be read: {error}")))?;
         (text, origin)
     };
     let password = text.trim_end_matches(['\r', '\n']);
     if password.chars().count() < PASSWORD_CHARACTERS_MIN {
-        let what = format!("{origin}: the password has less than {PASSWORD_CHARACTERS_MIN} characters");
+        let what = format!("{origin}: the password must have at least {PASSWORD_CHARACTERS_MIN} characters");
         return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
     }
     Ok(Some(password.to_owned()))

@@ -10,6 +10,6 @@ use crate::limits::{KEEPALIVE_AFTER, KEEPALIVE_INTERVAL};
 pub fn notice_lost_peers(stream: &TcpStream) {
     let asking = TcpKeepalive::new().with_time(KEEPALIVE_AFTER).with_interval(KEEPALIVE_INTERVAL);
     if let Err(error) = SockRef::from(stream).set_tcp_keepalive(&asking) {
-        tracing::debug!(%error, "a connection has no keep-alive");
+        tracing::debug!(%error, "could not enable TCP keepalive");
     }
 }

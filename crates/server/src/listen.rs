@@ -105,15 +105,15 @@ impl BoltListener {
             // when it is dropped, as if its client had gone away.
             match panics::contained_future(serving).await {
                 Err(id) => {
-                    tracing::warn!(client = peer, "a connection was closed: a bug of Samyama, see {id}")
+                    tracing::warn!(client = peer, "a connection was closed after an internal error; see {id}")
                 }
                 Ok(Ok(())) => {}
                 Ok(Err(ConnectionError::NeverLoggedOn)) => {
                     throttle.note(address);
-                    tracing::debug!("a client left before it had logged on");
+                    tracing::debug!("a client disconnected before login");
                 }
                 // It is normal that clients break off connections.
-                Ok(Err(ConnectionError::Io(error))) => tracing::debug!(%error, "a connection broke off"),
+                Ok(Err(ConnectionError::Io(error))) => tracing::debug!(%error, "connection lost"),
                 Ok(Err(error)) => {
                     throttle.note(address);
                     if let ConnectionError::Page(why) = &error {
@@ -121,9 +121,9 @@ impl BoltListener {
                     }
                     match bolt_listener.endings.due() {
                         Some(suppressed) => {
-                            tracing::info!(client = peer, suppressed, %error, "a connection was ended")
+                            tracing::info!(client = peer, suppressed, %error, "connection terminated")
                         }
-                        None => tracing::debug!(%error, "a connection was ended"),
+                        None => tracing::debug!(%error, "connection terminated"),
                     }
                 }
             }
@@ -168,7 +168,7 @@ impl BoltListener {
                 // The connection ends before the client can send a password.
                 end_with(stream, &[]).await?;
                 Err(ConnectionError::NotBolt(
-                    "a client came without TLS, which this node requires; use bolt+s:// or neo4j+s://",
+                    "a client connected without TLS, which this node requires; use bolt+s:// or neo4j+s://",
                 ))
             }
         }
@@ -176,11 +176,7 @@ impl BoltListener {
 }
 
 fn why_full(is_short_of_files: bool) -> &'static str {
-    if is_short_of_files {
-        "as many are open as the limit of open files allows"
-    } else {
-        "limits.connections_max is reached"
-    }
+    if is_short_of_files { "the open file limit is reached" } else { "limits.connections_max is reached" }
 }
 
 /// Serves clients until the runtime ends.
@@ -208,7 +204,7 @@ pub async fn members(
         // The stream was accepted by the runtime of consensus.
         match stream.move_here() {
             Ok(stream) => bolt_listener.serve(stream, Some(from)).await,
-            Err(error) => tracing::warn!(from, %error, "a forwarded connection could not be taken over"),
+            Err(error) => tracing::warn!(from, %error, "could not accept a forwarded connection"),
         }
     }
 }

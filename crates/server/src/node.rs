@@ -188,12 +188,12 @@ impl Node {
         let addresses = Addresses { bolt, http };
         // Without listeners the node is embedded in another program, which knows what it has opened.
         if let (Some(bolt), Some(http)) = (addresses.bolt, addresses.http) {
-            tracing::info!(node = config.node.id, %bolt, peer, %http, "the node runs");
+            tracing::info!(node = config.node.id, %bolt, peer, %http, "node started");
             let scheme = if http_state.encryption.is_off() { "http" } else { "https" };
             tracing::info!("the console is at {scheme}://{http}");
             if !node_context.security.requires_logon() {
                 tracing::info!(
-                    "authentication is off: everybody who reaches the node may do everything (security.authentication)"
+                    "authentication is off: anyone who can reach the node has full access (security.authentication)"
                 );
             }
         }
@@ -298,8 +298,8 @@ async fn hand_over(database: &Database) {
     let leads = status.leader == Some(status.id);
     if leads && status.members.iter().filter(|member| member.voter).count() > 1 {
         match raft.transfer_leadership(None, TRANSFER_TIMEOUT).await {
-            Ok(node) => tracing::info!(database, node, "leadership handed over"),
-            Err(error) => tracing::warn!(database, %error, "leadership could not be handed over"),
+            Ok(node) => tracing::info!(database, node, "leadership transferred"),
+            Err(error) => tracing::warn!(database, %error, "leadership transfer failed"),
         }
     }
 }
@@ -507,7 +507,7 @@ fn wait_for_member(
 }
 
 fn raft_thread_ended() -> io::Error {
-    io::Error::other("the raft thread ended while it started")
+    io::Error::other("the raft thread exited during startup")
 }
 
 /// Adds the name of the data directory to an error of the operating system, which does not name it.
@@ -571,7 +571,7 @@ impl StreamHandler for Inbound {
     fn accept(&self, from: u64, stream: PeerStream) {
         match self.sender.get() {
             Some(sender) => drop(sender.send((from, stream))),
-            None => tracing::info!(from, "a member opened a stream before this node serves"),
+            None => tracing::info!(from, "a member opened a stream before this node was ready"),
         }
     }
 }

@@ -95,7 +95,7 @@ impl Starting {
     pub fn tell(&self) {
         if self.began.elapsed() >= LINE_EVERY * (self.lines.load(Ordering::Relaxed) + 1) {
             self.lines.fetch_add(1, Ordering::Relaxed);
-            tracing::info!("the node starts: {}", self.describe());
+            tracing::info!("the node is starting: {}", self.describe());
         }
     }
 }
@@ -117,11 +117,11 @@ fn describe(state: StartState) -> String {
     let percent = percent(state);
     let in_mib = |what| format!("{what}, {percent} % ({} of {} MiB)", done / MIB, all / MIB);
     match step {
-        StartStep::Opens => "it opens its data directory".into(),
-        StartStep::ReadsLog => in_mib("step 1 of 3, it reads its log"),
-        StartStep::ReadsSnapshot => in_mib("step 2 of 3, it reads its snapshot"),
+        StartStep::Opens => "opening the data directory".into(),
+        StartStep::ReadsLog => in_mib("step 1 of 3, reading the log"),
+        StartStep::ReadsSnapshot => in_mib("step 2 of 3, reading the snapshot"),
         StartStep::AppliesLog => {
-            format!("step 3 of 3, it applies its log, {percent} % ({done} of {all} entries)")
+            format!("step 3 of 3, applying the log, {percent} % ({done} of {all} entries)")
         }
     }
 }
@@ -140,8 +140,8 @@ fn too_large(state: StartState, room: &MemoryLimit, used_bytes: u64, began_with_
         _ => format!("more than {} MiB", (room.bytes + state.snapshot_bytes_left) / MIB),
     };
     format!(
-        "the graph does not fit into memory. {} has {} MiB, of which {} MiB are left; this process used {} MiB when the start \
-         was given up ({}). Give it {needed}, and start the node again. No data were lost",
+        "the graph does not fit in memory. {} has {} MiB, of which {} MiB are left; this process used {} \
+         MiB when startup was aborted ({}). Give it {needed}, and restart the node. No data was lost",
         room.name,
         room.bytes / MIB,
         room.left_bytes / MIB,

@@ -56,7 +56,7 @@ impl PagePolicy for WebPages {
             return None;
         }
         // The name comes from a stranger and may be long.
-        Some(format!("pages of {origin:.200} may not connect: add it to security.web_origins if they should"))
+        Some(format!("origin {origin:.200} is not allowed: add it to security.web_origins to allow it"))
     }
 }
 

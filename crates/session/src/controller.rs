@@ -40,7 +40,7 @@ pub async fn keep_placement(node_context: Arc<NodeContext>, seed: Option<String>
             if let Err(why) = done
                 && let Some(suppressed) = warnings.due()
             {
-                tracing::info!(suppressed, "the databases are not placed on the present members yet: {why}");
+                tracing::info!(suppressed, "could not place databases on the current members yet: {why}");
             }
         }
         if let Ok(Err(_)) = tokio::time::timeout(POLL_INTERVAL, leader.changed()).await {

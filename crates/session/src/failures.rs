@@ -55,8 +55,8 @@ pub fn list_behind() -> Failure {
 /// Returns the failure for a statement that belongs to another database than those before it in its transaction.
 pub fn another_database(open: &str, wanted: &str) -> Failure {
     let message = format!(
-        "Accessing more than one database per transaction is not allowed. Attempted access to {wanted}, currently using \
-         {open}. Run the statement in a transaction of its own."
+        "Accessing more than one database per transaction is not allowed. Attempted access to {wanted}, \
+         currently using {open}. Run the statement in a separate transaction."
     );
     Failure::new("Neo.ClientError.Statement.AccessMode", "42NA5", message)
 }

@@ -34,8 +34,8 @@ impl SpillSpace for Space {
 
 fn refusal(reason: impl std::fmt::Display) -> ExecError {
     ExecError::memory_limit(format!(
-        "The query needs more memory than limits.query_memory_bytes_max, and cannot use the disk instead: {reason}. \
-         Sort or group fewer rows at a time."
+        "The query needs more memory than limits.query_memory_bytes_max, and cannot spill to disk: \
+         {reason}. Sort or group fewer rows at a time."
     ))
 }
 
@@ -54,7 +54,8 @@ impl SpillFile for Blocks {
         self.bytes += length;
         let Space { quota, tenant, .. } = &self.space;
         self.permits.push(quota.try_acquire(tenant, length).ok_or_else(|| {
-            let mut error = refusal(format!("limits.spill_bytes_max ({} bytes) is used up", quota.capacity));
+            let mut error =
+                refusal(format!("limits.spill_bytes_max ({} bytes) is exhausted", quota.capacity));
             error.message.extend(tenant.describe_shares());
             error
         })?);
@@ -72,7 +73,7 @@ impl SpillFile for Blocks {
         if crc32c::crc32c(&bytes) == checksum {
             Ok(bytes)
         } else {
-            Err(refusal("the disk returned damaged data"))
+            Err(refusal("the disk returned corrupt data"))
         }
     }
 }

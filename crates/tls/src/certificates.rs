@@ -47,7 +47,7 @@ impl Files {
             });
         let configuration = configuration.map_err(|error| match error {
             Error::InconsistentKeys(_) => {
-                wrong(format!("does not belong to the private key in {}", self.key.display()))
+                wrong(format!("does not match the private key in {}", self.key.display()))
             }
             other => wrong(format!("cannot be used with the private key in {}: {other}", self.key.display())),
         })?;

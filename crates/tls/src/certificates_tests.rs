@@ -132,7 +132,7 @@ fn the_old_certificate_stays_while_the_new_files_are_wrong() {
     let look_twice = || certificates.look().or_else(|| certificates.look());
     place.write("node.pem", &place.issue(200).certificate);
     let error = look_twice().unwrap().unwrap_err().to_string();
-    assert!(error.contains("node.pem: does not belong to the private key in"), "{error}");
+    assert!(error.contains("node.pem: does not match the private key in"), "{error}");
     assert!(about_days(&certificates, 90));
     assert!(look_twice().is_none(), "it is said once");
     fs::remove_file(place.path("node.key")).unwrap();
@@ -154,7 +154,7 @@ fn errors_name_the_file_and_what_is_wrong() {
     place.load().unwrap();
     let key = fs::read_to_string(place.path("node.key")).unwrap();
     place.write("node.key", &place.authority.certificate);
-    assert!(error(&place).contains("node.key: contains no private key"));
+    assert!(error(&place).contains("node.key: contains no readable private key"));
     place.write("node.key", &key);
     place.write("node.pem", &key);
     assert!(error(&place).contains("node.pem: contains no certificate"));

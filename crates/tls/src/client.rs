@@ -49,13 +49,13 @@ pub fn explain(error: &io::Error) -> String {
     let cause = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
     let advice = match cause {
         Some(Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
-            "no authority that is trusted here has signed the server's certificate; name its authority (--ca FILE)"
+            "the server's certificate is not signed by a trusted CA; specify the CA (--ca FILE)"
         }
         Some(Error::InvalidCertificate(
             CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-        )) => "the server's certificate is for other names; connect with one of those",
+        )) => "the server's certificate does not match the host name; connect with a name that it lists",
         Some(Error::AlertReceived(AlertDescription::HandshakeFailure)) => {
-            "the server refuses TLS; if it has none, use bolt:// or neo4j://"
+            "the server rejected TLS; if TLS is disabled, use bolt:// or neo4j://"
         }
         _ => return format!("TLS: {error}"),
     };

@@ -33,9 +33,10 @@ impl TlsError {
 pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let (text, _) = read(path)?;
     let certificates: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
-    let certificates = certificates.map_err(|error| TlsError::new(path, format!("is no PEM: {error}")))?;
+    let certificates =
+        certificates.map_err(|error| TlsError::new(path, format!("is not valid PEM: {error}")))?;
     if certificates.is_empty() {
-        let what = "contains no certificate: it needs a part that begins with -----BEGIN CERTIFICATE-----";
+        let what = "contains no certificate: expected a block that begins with -----BEGIN CERTIFICATE-----";
         return Err(TlsError::new(path, what));
     }
     Ok(certificates)
@@ -56,11 +57,11 @@ pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> 
     PrivateKeyDer::from_pem_slice(&text).map_err(|error| {
         let what = match error {
             pem::Error::NoItemsFound => {
-                "contains no private key that can be read: it needs a part that begins with -----BEGIN PRIVATE \
-                 KEY-----, without a password"
+                "contains no readable private key: expected an unencrypted block that begins with \
+                 -----BEGIN PRIVATE KEY-----"
                     .into()
             }
-            other => format!("is no PEM: {other}"),
+            other => format!("is not valid PEM: {other}"),
         };
         TlsError::new(path, what)
     })

@@ -27,7 +27,7 @@ pub struct Issued {
 pub enum IssueError {
     #[error(transparent)]
     Parameters(#[from] rcgen::Error),
-    #[error("the authority's certificate {0}")]
+    #[error("the CA certificate {0}")]
     Authority(String),
 }
 
@@ -52,11 +52,11 @@ pub fn make_certificate(
     days: u32,
 ) -> Result<Issued, IssueError> {
     let of_authority = CertificateDer::from_pem_slice(authority.certificate.as_bytes())
-        .map_err(|error| IssueError::Authority(format!("is no PEM: {error}")))?;
+        .map_err(|error| IssueError::Authority(format!("is not valid PEM: {error}")))?;
     let authority_ends = expiry(&of_authority).map_err(IssueError::Authority)?;
     let authority_ends = Duration::from_secs(authority_ends.try_into().unwrap_or_default());
     if authority_ends <= now() {
-        return Err(IssueError::Authority("has expired: make a new authority".into()));
+        return Err(IssueError::Authority("has expired: create a new CA".into()));
     }
     let parameters = CertificateParams::new(hosts)?;
     let mut parameters = valid_for(parameters, authority_ends.min(now() + DAY * days));

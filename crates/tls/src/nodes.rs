@@ -90,7 +90,7 @@ impl NodeTls {
     ) -> Result<(), Error> {
         if intermediates.len() > INTERMEDIATES_MAX {
             return Err(Error::General(format!(
-                "a node's chain has at most {INTERMEDIATES_MAX} intermediate certificates"
+                "a node's chain can have at most {INTERMEDIATES_MAX} intermediate certificates"
             )));
         }
         verify_server_cert_signed_by_trust_anchor(

@@ -194,10 +194,10 @@ def _refuse(tokens: Tokens, _: str, start: int, __: int) -> None:
 
 def _unreadable(text: str, at: int) -> CypherError:
     if text.startswith("/*", at):
-        return CypherError(text, at, "A comment is opened and not closed", e.UNCLOSED_COMMENT)
+        return CypherError(text, at, "Unterminated comment", e.UNCLOSED_COMMENT)
     if text[at] in "'\"`":
         return CypherError(
-            text, at, f"A text is opened with {text[at]} and not closed", e.UNCLOSED_STRING
+            text, at, f"Unterminated string or name: missing closing {text[at]}", e.UNCLOSED_STRING
         )
     code = ord(text[at])
     if code > 127:

@@ -22,7 +22,7 @@ _INSTEAD = {
     "apoc.cypher.runfirstcolumn": "apoc.cypher.runFirstColumnSingle or runFirstColumnMany",
     "apoc.cypher.runfile*": "`samyama shell` with the file as its input",
     "apoc.cypher.runmany*": "one statement for each query",
-    "apoc.cypher.runschema": "the command as a statement of its own",
+    "apoc.cypher.runschema": "the command as a separate statement",
     "apoc.cypher.runtimeboxed": "apoc.cypher.run in a transaction with a timeout",
     "apoc.export.*": "apoc.export.json, csv, graphml or cypher, or `samyama backup --logical`",
     "apoc.hashing.*": "apoc.util.md5([apoc.convert.toJson(properties(n))])",

@@ -333,7 +333,7 @@ ERROR_CODES = (
     ErrorCode(
         "ClientError.ChangeDataCapture.InvalidIdentifier",
         "52N26",
-        "The change identifier is malformed, of another database, or from before a restore.",
+        "The change identifier is malformed, from another database, or from before a restore.",
         "Take a new initial snapshot, or begin with `db.cdc.earliest()`.",
     ),
     ErrorCode(
@@ -345,7 +345,7 @@ ERROR_CODES = (
     ErrorCode(
         "DatabaseError.ChangeDataCapture.ScanFailure",
         "52N29",
-        "Changes after the identifier are not kept: they are too old or too large, or the feed was off.",
+        "Changes after the identifier are not retained: they are too old or too large, or the feed was off.",
         "Take a new initial snapshot. Raise `history.bytes_max` and `history.retention_ms`.",
     ),
     ErrorCode(

@@ -90,7 +90,7 @@ def is_unchanged(failure: BoltFailure) -> bool:
     """Whether the client was told so; it is told where to look, too."""
     if failure.code != UNKNOWN_ERROR:
         return False
-    assert re.search(r"the graph is unchanged.* under panic-[0-9a-f]+-\d+", str(failure)), failure
+    assert re.search(r"It had no effect.* entry panic-[0-9a-f]+-\d+", str(failure)), failure
     return True
 
 
@@ -240,7 +240,7 @@ def measure(place: Place, case: PanicCase) -> Measured:
         assert node.exit_code == Exit.BUG, f"{node.exit_code}: {node.log_tail()}"
     wait_until("the panic in the log", lambda: panics(node) > before)
     assert panics(node) == before + 1, f"{case.kind}: {node.log_tail()}"
-    assert "planted by a test" in node.log_text()
+    assert "injected by a test" in node.log_text()
     if not case.ends:
         assert node.alive, node.log_tail()
         assert node.metrics()["samyama_panics_total"] > 0

@@ -40,7 +40,7 @@ def test_a_panic_while_one_database_applies_does_not_end_the_node() -> None:
         with BoltConnection(node.bolt, timeout_s=120) as connection, pytest.raises(BoltFailure):
             connection.run("CREATE (:Film)", db="films")
         driver.execute_query("CREATE (:Other)")
-        wait_until("the quarantine", lambda: "this copy is quarantined" in node.log_text(), 120)
+        wait_until("the quarantine", lambda: "this replica is quarantined" in node.log_text(), 120)
         # The entry is committed, and the planted panic happens only once.
         assert (
             driver.execute_query("MATCH (n) RETURN count(n)", database_="films").records[0][0] == 1

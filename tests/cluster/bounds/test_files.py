@@ -58,7 +58,7 @@ def test_idle_clients_leave_the_log_its_files() -> None:
         )
         assert open_files(node) < 300, "a reserve is left"
         wait_for_logs(node)
-        assert "as many are open as the limit of open files allows" in node.log_text()
+        assert "the open file limit is reached" in node.log_text()
         for client in idle:
             client.close()
         with BoltConnection(node.bolt) as connection:
@@ -78,7 +78,7 @@ def test_a_log_without_files_waits_for_one() -> None:
             resource.prlimit(node.pid, FILES, (3, limits[1]))
             refused = next(filter(None, (write(connection, 2_000) for _ in range(200))))
             assert "too many files and sockets are open" in refused.message
-            assert "The disk is well" in refused.message
+            assert "not a disk failure" in refused.message
             written = connection.run(COUNT).value
             resource.prlimit(node.pid, FILES, limits)
             wait_until("writes to come back", lambda: write(connection, 0) is None, 10)

@@ -102,7 +102,7 @@ def test_a_container_that_is_too_small_is_told_and_survived(group: MemoryGroup) 
             node.start()
         wait_until("the start to be given up", lambda: not node.alive, 30)
         assert node.exit_code == Exit.REJECTED, node.log_tail()
-        assert "the graph does not fit into memory" in node.log_tail()
+        assert "the graph does not fit in memory" in node.log_tail()
         assert "has 150 MiB" in node.log_tail()
 
         # With more memory it starts, and HTTP answers from the first moment.

@@ -191,8 +191,8 @@ def test_bad_rows_are_listed_and_only_left_out_if_that_is_allowed(
     run(f"{arguments} 8")
     assert rejects() == [
         ("n.csv", 3, "expected 3 fields, got 1; --short-rows allows that"),
-        ("n.csv", 4, "id:ID: an earlier node has the id 'a'"),
-        ("n.csv", 5, "age:int: 'old' is not an integer of 64 bits"),
+        ("n.csv", 4, "id:ID: duplicate node id 'a'"),
+        ("n.csv", 5, "age:int: 'old' is not a 64-bit integer"),
         ("n.csv", 6, "id:ID: the id is missing"),
         ("n.csv", 7, "name: '\ufffd' is not UTF-8"),
         ("r.csv", 3, ":START_ID: no node has the key 'b'"),
@@ -211,7 +211,7 @@ def test_duplicate_nodes_and_bad_relationships_are_skipped_each_by_its_own_optio
     contents = {"n": "id:ID,n:int\na,1\na,2\nb,3\n", "r": ":START_ID,:END_ID\na,c\na,b\n"}
     assert "no node has the key 'c'" in run(f"--skip-duplicate-nodes {arguments}", 1, **contents)
     only_relationships = "--skip-duplicate-nodes=false --skip-bad-relationships=true"
-    assert "has the id 'a'" in run(f"{arguments} {only_relationships}", 1)
+    assert "duplicate node id 'a'" in run(f"{arguments} {only_relationships}", 1)
     both = f"{arguments} --skip-duplicate-nodes --skip-bad-relationships"
     assert "'x' is not an integer" in run(f"{both} --nodes m.csv", 1, m="n:int\nx\n")
     assert "Rejected rows: 2" in run(both)
@@ -261,7 +261,7 @@ def test_several_columns_form_one_id_and_give_labels() -> None:
     run(arguments, n=nodes, p=by_parts, c=concatenated)
     assert rejects() == [
         ("c.csv", 3, ":END_ID: several nodes have the key 'x11'"),
-        ("n.csv", 5, "a:ID,b:ID{id-type:int}: an earlier node has the id 'y\x1f2'"),
+        ("n.csv", 5, "a:ID,b:ID{id-type:int}: duplicate node id 'y\x1f2'"),
         ("n.csv", 6, "a:ID,b:ID{id-type:int}: the id is missing"),
     ]
     assert ask(
@@ -276,7 +276,7 @@ def test_a_vector_must_have_its_dimensions_and_its_type() -> None:
     header = '"v:vector{coordinateType:float,dimensions:2}"'
     run("--nodes n.csv --bad-tolerance 2", n=f"{header},k\n1;2.5,a\n1;2;3,b\n,c\n1;1e39,d\n")
     assert [reason.split(": ")[-1] for _, _, reason in rejects()] == [
-        "the vector has 3 dimensions, and needs 2",
+        "the vector has 3 dimensions, expected 2",
         "the coordinates of a vector must be finite",
     ]
     stored = ask("MATCH (n) RETURN n.v ORDER BY n.k")
@@ -302,7 +302,7 @@ def test_values_that_no_property_can_have_are_rejected() -> None:
         writer.write_table(table)
     run("--nodes n.arrow", 1)
     assert [reason for _, _, reason in rejects()] == [
-        f"at: {2**62} is out of the range of a localdatetime",
+        f"at: {2**62} is out of range for localdatetime",
         "list: a list in a property cannot contain null",
     ]
 
@@ -325,8 +325,16 @@ def test_values_that_no_property_can_have_are_rejected() -> None:
         ("--nodes f.csv", 'a,b\n1,"open', "f.csv: line 2: a field has a line break"),
         ("--nodes f.csv", 'a,b\r1,"x\ry"\r', "f.csv: line 2: a field has a line break"),
         ("--nodes f.csv --multiline-fields", 'a,b\n1,"open\n2,x\n', "f.csv: line 2: unterm"),
-        ("--nodes f.csv --multiline-fields", 'a\n"x\ny"\n"open\n"z"\n', "f.csv: line 4: a field"),
-        ("--nodes f.csv --bad-tolerance 9", 'a,b\r\n1,2\r\n"a"b,3\r\n', "f.csv: line 3: a field"),
+        (
+            "--nodes f.csv --multiline-fields",
+            'a\n"x\ny"\n"open\n"z"\n',
+            "f.csv: line 4: unexpected data",
+        ),
+        (
+            "--nodes f.csv --bad-tolerance 9",
+            'a,b\r\n1,2\r\n"a"b,3\r\n',
+            "f.csv: line 3: unexpected data",
+        ),
         ("--nodes f.csv", 'a\n"a\\"b"\n', "f.csv: line 2: a field continues"),
         ("--nodes f.csv", '"a"b,c\n1,2\n', "f.csv: line 1: invalid quoting"),
         ("--nodes f.csv,f.csv", "a,b\n1,2\n", "f.csv: line 1 repeats the header"),

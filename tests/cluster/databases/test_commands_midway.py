@@ -191,7 +191,7 @@ def test_use_is_obeyed_or_refused(admin: BoltConnection) -> None:
         "CALL apoc.cypher.run('USE one MATCH (n) RETURN count(n)', {})",
         "USE one CREATE () RETURN 1 AS x UNION ALL CREATE () RETURN 1 AS x",
     ):
-        with pytest.raises(BoltFailure, match=r"cannot have USE|Multiple graphs"):
+        with pytest.raises(BoltFailure, match=r"cannot contain USE|Multiple graphs"):
             admin.run(query)
         admin.reset()
     assert count(admin, "one") == 0

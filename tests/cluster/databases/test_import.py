@@ -138,10 +138,10 @@ def test_damaged_seeds_and_other_uses_of_the_option_are_refused(
 ) -> None:
     whole = b"".join(seed.pieces())
     for bad in (whole[:-1], whole[:-10] + b"\x7f" + whole[-9:], bytes(20 << 20)):
-        with pytest.raises(Rejected, match="the seed is refused"):
+        with pytest.raises(Rejected, match="the seed was rejected"):
             Admin(three.node(1).http).send_seed([bad], len(bad), 60)
     for statement, message in (
-        ("CREATE DATABASE bad OPTIONS {seed: 'x'}", "is a UUID"),
+        ("CREATE DATABASE bad OPTIONS {seed: 'x'}", "must be a UUID"),
         ("CREATE OR REPLACE DATABASE bad OPTIONS {seed: 'x'}", "Only a plain"),
         ("CREATE DATABASE bad OPTIONS {seedURI: 'x'}", "not supported"),
     ):
@@ -183,5 +183,5 @@ def test_a_seed_never_replaces_a_database(seed: EncodedSeed, tmp_path: Path) -> 
     with samyama.open(tmp_path / "db") as database:
         database.execute("CREATE ()")
     (tmp_path / "db" / "SEED").write_bytes(b"".join(seed.pieces()))
-    with pytest.raises(OSError, match="only a new node"):
+    with pytest.raises(OSError, match="only a new standalone node"):
         samyama.open(tmp_path / "db")

@@ -195,7 +195,7 @@ def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuil
 
     wait_until("its other databases", lambda: ready("?database=sound")[0] == 200, TIMEOUT_S)
     wait_until(
-        "not ready", lambda: "database damaged: the copy here is quar" in ready()[1], TIMEOUT_S
+        "not ready", lambda: "database damaged: the local replica is quar" in ready()[1], TIMEOUT_S
     )
     assert shown(cluster, "differs") == {"1": "online", "2": "quarantined", "3": "online"}
     for verdict in (tool(cluster, "status"), tool(cluster, "verify")):
@@ -276,7 +276,7 @@ def test_a_bookmark_of_a_new_database_is_not_answered_from_the_one_that_it_has_r
         metadata = {"samyama.read": "bookmark"}
         with (
             BoltConnection(far.bolt) as reader,
-            pytest.raises(BoltFailure, match="a later database"),
+            pytest.raises(BoltFailure, match="a newer incarnation of database"),
         ):
             reader.run("RETURN 1", db="films", mode="r", bookmarks=[bookmark], tx_metadata=metadata)
 
@@ -309,4 +309,4 @@ def test_a_leader_replaces_its_snapshot_when_a_peer_finds_it_damaged() -> None:
                 damaged.write(b"damage")
         added = tool(cluster, "add", cluster.start_spare().http, "--timeout-s", str(TIMEOUT_S))
         assert added.exit_code == 0, added.output
-        assert "a peer has found this node's snapshot damaged" in node.log_text()
+        assert "a peer reported this node's snapshot as corrupt" in node.log_text()

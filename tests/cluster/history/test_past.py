@@ -116,13 +116,13 @@ def test_transactions_are_listed_with_their_counts_and_metadata(db: samyama.Data
     ("moment", "query", "message"),
     [
         (9, "RETURN 1", "There is no transaction 9: the last one is 1"),
-        (-1, "RETURN 1", "is a transaction number, or a date-time"),
-        ("2026-12-29T14:02:00", "RETURN 1", "with its offset"),
+        (-1, "RETURN 1", "must be a transaction number, or a date-time"),
+        ("2026-12-29T14:02:00", "RETURN 1", "with an offset"),
         ("9999-01-01T00:00Z", "RETURN 1", "is in the future"),
         ("2001-01-01T00:00Z", "RETURN 1", "The database was created later"),
-        (1, "CREATE ()", "only reads"),
-        (1, "CALL { RETURN 1 AS x } IN TRANSACTIONS RETURN x", "only reads"),
-        (1, "SHOW USERS", "one standard database"),
+        (1, "CREATE ()", "read-only statement"),
+        (1, "CALL { RETURN 1 AS x } IN TRANSACTIONS RETURN x", "read-only statement"),
+        (1, "SHOW USERS", "a single standard database"),
     ],
 )
 def test_a_moment_is_obeyed_or_refused(

@@ -47,7 +47,7 @@ ATTACKS: dict[str, tuple[str, dict[str, Any], str]] = {
         "SyntaxError",
     ),
     # Its compilation reserves 120 MB, which fits regardless of what earlier attacks have not yet returned.
-    "unclosed comments": ("RETURN 1 " + "/* " * 100_000, {}, "comment is opened and not closed"),
+    "unclosed comments": ("RETURN 1 " + "/* " * 100_000, {}, "Unterminated comment"),
     "many literals": (f"RETURN [{'1,' * 4_000_000}1]", {}, NO_MEMORY),
     "large plan": (LARGE_PLAN, {}, f"{NO_MEMORY}|TimedOut"),
     "product of privileges": (GRANT, {}, "216000000 combinations"),

@@ -55,7 +55,7 @@ def test_a_node_alone_stops_with_a_message_and_has_everything_when_it_is_back(ca
         story = node.log_tail(60)
         assert "writing or flushing the log failed: Input/output error" in story
         assert f"{node.directory}/data/log/" in story, "the file is named"
-        assert "Free space or replace the disk, then start it again" in story, "and what to do"
+        assert "Free space or replace the disk, then restart the node" in story, "and what to do"
         disk.remove()
         cluster.start()
         found = numbers(node)

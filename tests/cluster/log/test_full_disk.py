@@ -58,12 +58,12 @@ def test_a_node_alone_refuses_writes_serves_reads_and_comes_back_by_itself() -> 
                 acknowledged += refused is None
                 assert acknowledged < 2_000, "a full disk went unnoticed"
             assert refused.code == "Neo.TransientError.General.DatabaseUnavailable"
-            assert "no room for the log" in refused.message, refused.message
+            assert "no space for the log" in refused.message, refused.message
             assert str(node.directory / "data/log") in refused.message, "it says where"
             assert "until space is freed" in refused.message, "and what to do"
             # Reads go on, linearizable ones too; the node is ready and says what is the matter.
             assert connection.run("MATCH (n:N) RETURN count(n)").value == acknowledged
-            assert "no room" in (node.status().shortage or "")
+            assert "no space" in (node.status().shortage or "")
             assert node.metrics()["samyama_log_has_room"] == 0
         assert node.alive, "a full disk is no reason to end"
         # With nothing free it can be killed and starts again.
@@ -103,10 +103,10 @@ def test_with_three_full_disks_writes_are_refused_and_reads_survive_an_election(
             refused = write(connection, 0)
             assert refused is not None
             assert refused.code == "Neo.TransientError.General.DatabaseUnavailable"
-            assert "no room for the log" in refused.message, refused.message
+            assert "no space for the log" in refused.message, refused.message
             connection.begin()
             connection.run("CREATE (:N)")
-            with pytest.raises(BoltFailure, match="no room for the log"):
+            with pytest.raises(BoltFailure, match="no space for the log"):
                 connection.commit()
         leader.kill()
         assert count(follower) == 1, "the first entry of the next leader is committed"
@@ -145,7 +145,7 @@ def test_of_three_nodes_one_with_a_full_disk_stops_nobody_and_catches_up(who: st
         if who == "the leader":
             assert cluster.leader() is not node, "it has handed leadership over"
         assert node.alive
-        assert "no room" in (node.status().shortage or ""), "its disk was full all the time"
+        assert "no space" in (node.status().shortage or ""), "its disk was full all the time"
         disks[node.id].free()
         cluster.wait_equal()
         assert count(node) == acknowledged

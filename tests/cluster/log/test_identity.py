@@ -50,7 +50,7 @@ def test_two_processes_on_one_directory(tmp_path: Path) -> None:
             text.replace(str(other.nodes[0].directory / "data"), there), "utf-8"
         )
         said = refusal(other.nodes[0])
-        assert f"{there}/LOCK is held by another process" in said
+        assert f"{there}/LOCK is locked by another process" in said
         assert "still open in this one: close that first" in said
         with cluster.driver() as driver:
             driver.execute_query("CREATE (:N)")
@@ -65,7 +65,7 @@ def test_another_nodes_directory(tmp_path: Path) -> None:
         shutil.copytree(second.directory / "data", first.directory / "data")
         said = refusal(first)
         assert (
-            "belongs to node 2, and this is node 1 (node.id): give the node its own directory"
+            "belongs to node 2, but this is node 1 (node.id): give the node its own directory"
             in said
         )
 
@@ -92,7 +92,11 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_met(tmp_path: 
         late.kill()
         late.start()
         wiped.start()
-        wait_until("a refusal", lambda: "was here before with another disk" in wiped.log_text(), 60)
+        wait_until(
+            "a refusal",
+            lambda: "previously connected with a different disk" in wiped.log_text(),
+            60,
+        )
         # A node can be refused before it has started.
         assert wait_until("its status", lambda: wiped.try_status("system"), 60).applied_index == 0
         late.kill()
@@ -114,7 +118,7 @@ def test_the_first_node_of_a_grown_cluster_does_not_begin_anew() -> None:
         del first.environment["SAMYAMA_CLUSTER__JOIN"]
         first.start()
         wait_until("it to stop", lambda: not first.alive, 60)
-        assert "was here before with another disk" in first.log_text()
+        assert "previously connected with a different disk" in first.log_text()
         second.kill()
         assert "data/REFUSED: a member of a cluster" in refusal(first)
         (first.directory / "data/REFUSED").unlink()
@@ -146,7 +150,7 @@ def test_only_a_caller_with_the_secret_can_tell_a_node_that_it_was_wiped() -> No
 def test_a_password_is_not_called_wrong_before_the_cluster_has_users() -> None:
     with closing(Cluster(3, settings={"security": {"authentication": "on"}})) as cluster:
         (node := cluster.nodes[0]).start()
-        wait_until("it to listen", lambda: "the node runs" in node.log_text(), 60)
+        wait_until("it to listen", lambda: "node started" in node.log_text(), 60)
         auth = {"scheme": "basic", "principal": "neo4j", "credentials": "a long password"}
         with pytest.raises(BoltFailure, match="not initialized yet"):
             BoltConnection(node.bolt, auth=auth, timeout_s=60)
@@ -165,13 +169,12 @@ def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:
         node.start()
         wait_until(
             "the others to refuse it",
-            lambda: f"node {node.id} was here before with another disk" in node.log_tail(200),
+            lambda: (
+                f"node {node.id} previously connected with a different disk" in node.log_tail(200)
+            ),
             20,
         )
-        assert (
-            "an empty directory and a new id, and have that replace the old one"
-            in node.log_tail(200)
-        )
+        assert "an empty directory and a new id, and replace the old member" in node.log_tail(200)
         after = read_identity(node.directory / "data")
         assert (after.node, after.cluster) == (before.node, before.cluster)
         assert after.incarnation != before.incarnation
@@ -236,7 +239,7 @@ def test_a_directory_that_is_there_in_part(tmp_path: Path, missing: str) -> None
         assert str(there) in said
         # The refused start has made an empty directory for the log.
         assert there in [damage.file for damage in verify(there.parent).damages]
-        assert {"IDENTITY": "copied or removed in part", "log": "has forgotten its vote"}[
+        assert {"IDENTITY": "partially copied or removed", "log": "has lost its vote"}[
             missing
         ] in said
         if there.is_dir():
@@ -255,7 +258,7 @@ def test_a_damaged_identity_is_named(tmp_path: Path) -> None:
         file.write_bytes(whole[:20] + bytes([whole[20] ^ 4]) + whole[21:])
         said = refusal(node)
         assert str(file) in said
-        assert "checksum is wrong" in said
+        assert "checksum mismatch" in said
         file.write_bytes(whole)
         cluster.start()
 

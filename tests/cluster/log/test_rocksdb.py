@@ -89,7 +89,7 @@ def test_a_full_disk_refuses_writes_until_there_is_room_and_loses_nothing() -> N
         # The log itself fills the disk.
         disk.fill(leave_bytes=70 << 20)
         refused = next(filter(None, map(write, range(1_000))))
-        assert "no room for the log" in refused.message
+        assert "no space for the log" in refused.message
         assert numbers(cluster) == acknowledged
         disk.free()
         wait_until("writes to come back", lambda: write(1_000) is None, 60)

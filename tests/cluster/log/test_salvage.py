@@ -300,7 +300,7 @@ def test_a_node_without_peers_and_snapshots_notices_that_its_log_is_gone(
     segment.rename(segment.with_suffix(".other"))
     assert "has had a log" in str(verify(data).damages[0])
     (data / also_lost).rename(tmp_path / also_lost)
-    with pytest.raises(OSError, match="holds no log any more"):
+    with pytest.raises(OSError, match="no longer contains a log"):
         samyama.open(data).close()
 
 

@@ -62,7 +62,7 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
         write(first, 0, 300)
         for count in range(2, 6):
             node = cluster.start_spare()
-            serves_nobody(node, "waits to be added")
+            serves_nobody(node, "is waiting to be added")
             added = cluster_command("add", node.http, first.http)
             assert added.returncode == 0, added.stderr
             assert f"node {node.id} is a voting member" in added.stdout
@@ -93,7 +93,7 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             serves_nobody(leader, "was removed")
             again = cluster_command("remove", str(leader.id), cluster.nodes[0].http)
             assert again.returncode == 4
-            assert "is no member any more" in again.stderr
+            assert "is no longer a member" in again.stderr
         (last,) = cluster.nodes
         refused = cluster_command("remove", str(last.id), last.http)
         assert refused.returncode == 4
@@ -125,7 +125,8 @@ def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() 
         shutil.rmtree(lost.directory / "data")
         lost.start()
         wait_until(
-            "it to be refused", lambda: "was here before with another disk" in lost.log_text()
+            "it to be refused",
+            lambda: "previously connected with a different disk" in lost.log_text(),
         )
         status = wait_until("its status", lambda: lost.try_status("system"))
         assert (status.applied_index, status.databases) == (0, []), "it was given nothing"
@@ -167,7 +168,7 @@ def test_what_would_lose_the_majority_or_makes_no_sense_is_refused() -> None:
         down.kill()
         refused = cluster_command("remove", str(up.id), leader.http)
         assert refused.returncode == 4
-        assert f"node {down.id} does not answer: bring it back first" in refused.stderr
+        assert f"node {down.id} does not respond: bring it back first" in refused.stderr
         assert {member.id for member in leader.status("system").members} == {1, 2, 3}
         # A page in a browser cannot do it.
         code, _ = Admin(leader.http).get("/members/remove")
@@ -190,7 +191,7 @@ def test_a_leader_that_is_cut_off_changes_nothing_and_the_majority_does() -> Non
             # The step is refused for now, or its outcome is not known; never is it said to be done.
             with pytest.raises((Unavailable, Rejected)) as why:
                 told.result()
-            assert "does not answer" in str(why.value) or "do not answer" in str(why.value)
+            assert "does not respond" in str(why.value) or "do not respond" in str(why.value)
         cluster.heal()
         cluster.note_members()
         cluster.wait_equal()

@@ -57,7 +57,7 @@ def test_every_member_says_how_it_is_and_why_the_leader_changed() -> None:
         first.kill()
         second = cluster.leader()
         (*_, last) = wait_until("the new leader to note it", lambda: led_by(second))
-        assert last["reason"] in ("process of the leader ended", "leader was silent")
+        assert last["reason"] in ("leader process exited", "leader timed out")
         second.kill()
         # The last of three cannot be elected, and still says how it is.
         (left,) = [node for node in cluster if node not in (first, second)]

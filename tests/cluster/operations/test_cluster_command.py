@@ -90,7 +90,7 @@ def test_leadership_goes_where_it_is_sent() -> None:
         assert data("status", asked)["leader"] == anybody["leader"]
         assert cluster.leader(database="system") is target
         stranger = cluster_command("transfer-leader", "9", asked)
-        assert (stranger.returncode, "no voting member" in stranger.stderr) == (4, True)
+        assert (stranger.returncode, "not a voting member" in stranger.stderr) == (4, True)
         assert cluster_command("transfer-leader", "two", asked).returncode == 2
         assert leader.alive
 
@@ -99,7 +99,7 @@ def test_a_single_node_has_nobody_to_hand_over_to() -> None:
     with Cluster(1) as cluster:
         refused = cluster_command("transfer-leader", cluster.nodes[0].http)
         assert refused.returncode == 4
-        assert "nobody to hand over to" in refused.stderr
+        assert "no other voter" in refused.stderr
 
 
 def test_the_commands_need_no_neo4j() -> None:

@@ -52,7 +52,7 @@ def test_nothing_is_said_of_a_cluster_that_is_well() -> None:
 
 
 def test_a_full_disk_is_said() -> None:
-    why = "data/log/: no room for the log"
+    why = "data/log/: no space for the log"
     assert said(survey(node(1, shortage=why), node(2), node(3))) == [
         f"critical: node 1, a leader, rejects writes: {why}"
     ]

@@ -30,31 +30,36 @@ def test_members_and_leaders_are_told_in_words() -> None:
         followers = cluster.followers()
         for follower in followers:
             wait_until(
-                "the line", lambda f=follower: bool(of_neo4j(f, f"node {leader.id} leads in term"))
+                "the line",
+                lambda f=follower: bool(of_neo4j(f, f"node {leader.id} is the leader in term")),
             )
-        led = of_neo4j(leader, "this node leads in term")
+        led = of_neo4j(leader, "this node is the leader in term")
         assert led[-1].endswith(f" {leader.status().term}")
         assert len({line.split()[-1] for line in led}) == len(led), "a term is told once"
         for node in cluster:
             (members,) = of_neo4j(node, "members: ")
             assert len(lines(node, "members: ")) == 2, "those of system are told once, too"
             assert re.search(r"members: (node \d \(peer 127\.0\.0\.1:\d+\)(, )?){3}$", members)
-            (runs,) = lines(node, "the node runs")
+            (runs,) = lines(node, "node started")
             assert f"bolt={node.bolt}" in runs
             # With these timeouts, the first election can take so long that a node rightly warns of it.
-            starting, _, running = node.log_text().partition(of_neo4j(node, " leads in term ")[0])
+            starting, _, running = node.log_text().partition(
+                of_neo4j(node, " is the leader in term ")[0]
+            )
             early = [line for line in starting.splitlines() if " WARN " in line]
-            assert all("nobody leads" in line for line in early)
+            assert all("no leader: a quorum" in line for line in early)
             assert " WARN " not in running, "it is well"
 
         # A warning from the first election does not show that the leader has stepped down.
-        warned = len(of_neo4j(leader, "nobody leads"))
+        warned = len(of_neo4j(leader, "no leader: a quorum"))
         for follower in followers:
             follower.kill()
-        wait_until("the line", lambda: len(of_neo4j(leader, "nobody leads")) > warned)
+        wait_until("the line", lambda: len(of_neo4j(leader, "no leader: a quorum")) > warned)
         followers[0].start()
-        wait_until("the next leader", lambda: len(of_neo4j(leader, " leads in term")) > len(led))
-        assert len(of_neo4j(leader, "nobody leads")) == warned + 1
+        wait_until(
+            "the next leader", lambda: len(of_neo4j(leader, " is the leader in term")) > len(led)
+        )
+        assert len(of_neo4j(leader, "no leader: a quorum")) == warned + 1
 
 
 def test_a_thousand_refusals_are_a_line() -> None:
@@ -81,7 +86,7 @@ def test_strangers_are_a_line() -> None:
             with socket.create_connection((host, int(port))) as stranger:
                 stranger.sendall(b"GET / HTTP/1.1\r\n\r\n")
                 assert stranger.recv(16).startswith(b"HTTP/1.1 400")
-        said = lines(node, "a connection was ended")
+        said = lines(node, "connection terminated")
         assert 1 <= len(said) <= 3
-        assert "an HTTP client called the Bolt port" in said[0]
+        assert "an HTTP client connected to the Bolt port" in said[0]
         assert 'client="127.0.0.1:' in said[0]

@@ -34,7 +34,7 @@ def test_a_leader_hands_over_and_says_nothing_of_a_failure() -> None:
             leader = cluster.leader()
             assert leader.stop() == 0
             log = leader.log_text()
-            assert "leadership handed over" in log
+            assert "leadership transferred" in log
             assert " ERROR " not in log
             leader.start()
             leader.wait_ready()
@@ -74,7 +74,7 @@ def test_a_node_under_nohup_outlives_its_terminal(tmp_path: Path) -> None:
     ) as process:
         assert process.stderr is not None, "it is a pipe"
         try:
-            while "the node runs" not in process.stderr.readline():
+            while "node started" not in process.stderr.readline():
                 assert process.poll() is None, "it ended"
             process.send_signal(signal.SIGHUP)
             process.send_signal(signal.SIGTERM)

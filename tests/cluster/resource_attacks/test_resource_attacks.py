@@ -219,14 +219,20 @@ def test_deep_plans_inside_each_other_do_not_overflow_the_stack(
 def test_a_list_that_would_take_minutes_to_hash_is_rejected(
     cluster: Cluster, expression: str
 ) -> None:
-    with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="parts in all"):
+    with (
+        connect(cluster.nodes[0]) as connection,
+        pytest.raises(BoltFailure, match="elements in total"),
+    ):
         connection.run(f"MATCH (n:Blob) WITH n.blob AS s RETURN {expression} IS NULL")
 
 
 def test_the_properties_of_a_copied_node_count_as_parts(cluster: Cluster) -> None:
     query = """CALL () { USE everything.part MATCH (n:Blob) RETURN n }
         RETURN [i IN range(1, 100000) | n] IS NULL"""
-    with connect(cluster.nodes[0]) as connection, pytest.raises(BoltFailure, match="parts in all"):
+    with (
+        connect(cluster.nodes[0]) as connection,
+        pytest.raises(BoltFailure, match="elements in total"),
+    ):
         connection.run(query, db="everything")
 
 

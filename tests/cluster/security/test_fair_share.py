@@ -65,7 +65,7 @@ def test_a_guess_counts_if_the_guesser_does_not_wait_for_the_answer(node: Node) 
 def test_what_a_stranger_sends_is_bounded_in_bytes(node: Node) -> None:
     assert http_status(node, "n" * 40_000) == 401
     assert max(len(line["user"]) for line in audit(node)) == 256
-    with pytest.raises(BoltFailure, match="more values"):
+    with pytest.raises(BoltFailure, match="not enough memory to decode"):
         BoltConnection(
             node.bolt, auth={**logon("neo4j"), "padding": [None] * 30_000}, source="127.0.0.5"
         )
@@ -149,5 +149,5 @@ def test_a_client_that_sends_too_much_ahead_is_told_so(tmp_path: Path) -> None:
         connect(cluster.nodes[0]) as connection,
     ):
         connection.send(*[(RUN, "CALL apoc.util.sleep(600000)", {}, {}), (PULL, {"n": -1})] * 1_000)
-        with pytest.raises(BoltFailure, match="sent ahead"):
+        with pytest.raises(BoltFailure, match="were pipelined"):
             connection.summary(), connection.summary()

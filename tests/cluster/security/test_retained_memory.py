@@ -182,7 +182,9 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
             wait_until("room", lambda: memory_bytes(node.pid, "VmRSS") < limit_bytes * 0.8, 120)
             with connect(node, "rewriter") as reader:
                 rewrite_beside(reader, 3)
-                wait_until("the termination", lambda: "are terminated" in node.log_text(), 120)
+                wait_until(
+                    "the termination", lambda: "terminating transactions" in node.log_text(), 120
+                )
                 with pytest.raises(BoltFailure, match=r"Terminated.*memory"):
                     reader.commit()
 
@@ -200,7 +202,7 @@ def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> 
             with pytest.raises(BoltFailure, match="OutOfMemory"):
                 [writer.run(create, {"text": "x" * 128}) for _ in range(100)]
             firsts = range(0, writer.run("MATCH (n) RETURN count(n)").value, 200)
-            with pytest.raises(BoltFailure, match="graph may not grow"):
+            with pytest.raises(BoltFailure, match="graph cannot grow"):
                 [writer.run(overwrite, {"first": one, "text": "y" * 128}) for one in firsts]
         administer(node, "UNWIND range(1, 1000) AS i CREATE (:Small)", db="theirs")
 

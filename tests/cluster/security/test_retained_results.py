@@ -115,7 +115,7 @@ def test_the_initial_snapshot_of_a_feed_is_complete_despite_a_denial(
     changes = iter(interrupted)
     seen = [next(changes) for _ in range(delivered)]
     ada.db.execute(f"DENY {denied} TO staff")
-    with pytest.raises(SamyamaError, match="may read the whole graph"):
+    with pytest.raises(SamyamaError, match="read access to the whole graph"):
         seen.extend(changes)
     ada.db.execute(f"REVOKE {denied} FROM staff")
     seen.extend(samyama.ChangeFeed(ada, after=interrupted.position, follow=False))

@@ -329,7 +329,7 @@ def test_a_member_that_is_cut_off_is_named_and_refuses_users(
         assert (http_status(cut, "neo4j"), http_status(cut, "neo4j", "/fingerprints")) == (200, 503)
         cut.kill()
         cut.start()
-        wait_until("the start", lambda: cut.log_text().count("the node runs") == 2)
+        wait_until("the start", lambda: cut.log_text().count("node started") == 2)
         with pytest.raises(BoltFailure, match="DatabaseUnavailable"):
             connect(cut, "ada")
         cluster.heal()

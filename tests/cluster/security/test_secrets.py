@@ -35,7 +35,7 @@ def test_a_secret_is_introduced_node_by_node_and_replaced_without_a_restart() ->
         cluster.secret_file.write_text("a new secret" * 5)
         wait_until(
             "the new secret to be known to all",
-            lambda: all("was read again" in each.log_text() for each in cluster),
+            lambda: all("was reloaded" in each.log_text() for each in cluster),
         )
         with PeerClient(target, 99) as peer, pytest.raises(Refused):
             peer.hello(old)

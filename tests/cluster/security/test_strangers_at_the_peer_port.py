@@ -159,4 +159,4 @@ def test_a_node_that_is_told_of_no_others_opens_no_port_for_them() -> None:
             target_of(alone).connect()
         refused = cluster_command("add", cluster.start_spare().http, alone.http)
         assert refused.returncode == 4
-        assert "start it again with a cluster.secret_file" in refused.stderr
+        assert "restart it with a cluster.secret_file" in refused.stderr

@@ -51,7 +51,7 @@ def test_every_scheme_works_and_strangers_are_told(
 
         with pytest.raises(ServiceUnavailable):
             ask(f"bolt://{node.bolt}")
-        wait_until("the reason in the log", lambda: "came without TLS" in node.log_text())
+        wait_until("the reason in the log", lambda: "connected without TLS" in node.log_text())
         with pytest.raises(Unreachable, match=f"use https://{node.http}"):
             Admin(node.http).get("/health/live")
 
@@ -71,7 +71,7 @@ def test_our_own_commands_speak_tls(files: Files, monkeypatch: pytest.MonkeyPatc
             done = samyama_command("shell", uri, *options, *question)
             assert (done.returncode, done.stdout) == (0, "n\n7\n"), done.stderr
         for uri, said in (
-            (f"bolt+s://{node.bolt}", "name its authority (--ca FILE)"),
+            (f"bolt+s://{node.bolt}", "specify the CA (--ca FILE)"),
             (f"bolt://{node.bolt}", "use bolt+s://"),
         ):
             done = samyama_command("shell", uri, *question)
@@ -100,8 +100,8 @@ def test_tls_towards_a_node_without_it_fails_with_a_reason(files: Files) -> None
         with pytest.raises(Unreachable, match=r"(?i)handshake.failure"):
             Admin(f"https://{node.http}").status()
         done = samyama_command("shell", f"bolt+s://{node.bolt}", "-c", "RETURN 1")
-        assert "if it has none, use bolt://" in done.stderr
-        wait_until("both lines", lambda: node.log_text().count("a client began TLS") >= 2)
+        assert "if TLS is disabled, use bolt://" in done.stderr
+        wait_until("both lines", lambda: node.log_text().count("a client attempted TLS") >= 2)
 
 
 def certificate_of(node: Node) -> str:
@@ -131,7 +131,7 @@ def test_a_certificate_is_renewed_under_open_connections(files: Files) -> None:
             files.write(files.key, trustme.CA().issue_cert("a").private_key_pem.bytes())
             wait_until(
                 "the reason in the log",
-                lambda: "does not belong to the private key" in node.log_text(),
+                lambda: "does not match the private key" in node.log_text(),
             )
             assert certificate_of(node) == good
             files.write(files.key, key)

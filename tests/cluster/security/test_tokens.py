@@ -167,13 +167,13 @@ def test_other_tokens_are_refused(node: Node, provider: Provider) -> None:
     }.items():
         assert refusal(node, bearer(token)) == "Unauthorized", name
     told = {
-        "has another issuer": provider.token("mallory", iss="https://evil.example/", **admins),
-        "`iss` is no string": provider.token("mallory", iss=["another", ISSUER], **admins),
-        "for another audience": provider.token("mallory", aud="another service", **admins),
+        "issuer does not match": provider.token("mallory", iss="https://evil.example/", **admins),
+        "`iss` is not a string": provider.token("mallory", iss=["another", ISSUER], **admins),
+        "audience does not match": provider.token("mallory", aud="another service", **admins),
         "no claim `aud`": provider.token("mallory", aud=None, **admins),
         "no claim `exp`": provider.token("mallory", exp=None, **admins),
         "not valid yet": provider.token("mallory", nbf=int(time.time()) + 600, **admins),
-        "no name of a user": provider.token("", **admins),
+        "not a valid user name": provider.token("", **admins),
     }
     for why, token in told.items():
         assert refusal(node, bearer(token)) == "Unauthorized", why
@@ -241,7 +241,7 @@ def test_new_keys_in_the_file_are_noticed(tmp_path: Path) -> None:
         node = cluster.nodes[0]
         assert ask(node, WHO, old) == ["zoe"]
         keys_file.write_text("half a fi", "utf-8")
-        wait_until("the warning", lambda: "no new keys for tokens" in node.log_text())
+        wait_until("the warning", lambda: "could not refresh token signing keys" in node.log_text())
         assert ask(node, WHO, old) == ["zoe"], "the old keys stay in use"
         provider.keys.clear()
         provider.make_key("second")

@@ -105,7 +105,7 @@ def test_long_texts_and_large_rows_pass(connection: BoltConnection) -> None:
 
 def test_a_text_that_is_too_long_is_told_so(connection: BoltConnection) -> None:
     with pytest.raises(
-        BoltFailure, match=r"the query's text has 9000\d+ bytes; at most 8388608"
+        BoltFailure, match=r"the query text has 9000\d+ bytes; at most 8388608"
     ) as caught:
         connection.run(f"RETURN size('{'x' * 9_000_000}')")
     assert caught.value.code == "Neo.ClientError.Request.Invalid"

@@ -103,7 +103,7 @@ def test_without_a_logon_pages_of_other_sites_get_nowhere(
 ) -> None:
     said = refusal(node, origin, host)
     assert said.startswith("HTTP/1.1 403 "), said
-    assert f"pages of {origin} may not connect" in said
+    assert f"origin {origin} is not allowed" in said
     assert "security.web_origins" in said
     assert not refusal(node, f"http://{node.http}"), "the page of the node itself"
     assert not refusal(node, "http://localhost:3000"), "what a developer runs on the same machine"
@@ -126,7 +126,7 @@ def test_with_a_logon_pages_of_all_sites_may_ask_for_it_unless_some_are_named(
             with WebConnection(node.bolt, origin=welcome, auth=auth) as page:
                 assert page.run("RETURN 1").value == 1
             if origins:
-                assert "may not connect" in refusal(node, FOREIGN)
+                assert "is not allowed" in refusal(node, FOREIGN)
 
 
 def test_a_page_can_use_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

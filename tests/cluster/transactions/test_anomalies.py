@@ -152,7 +152,7 @@ def test_an_old_snapshot_cannot_break_an_invariant(name: str) -> None:
 
 
 def test_an_unknown_level_is_rejected() -> None:
-    play("a: RETURN 1 -> !is `serializable` or `snapshot`", "read committed")
+    play("a: RETURN 1 -> !must be `serializable` or `snapshot`", "read committed")
     play("auto: ALTER DATABASE neo4j SET OPTION defaultIsolation 'x' -> !'serializable' or")
 
 

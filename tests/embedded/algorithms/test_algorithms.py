@@ -317,7 +317,7 @@ def test_a_write_skips_deleted_nodes() -> None:
         (
             "RETURN gds.graph.project('h', 1, 2, {sourceNodeProperties: {x: 9007199254740993},"
             " targetNodeProperties: {x: 0.5}})",
-            "no float can hold",
+            "a float cannot represent",
         ),
         ("RETURN gds.graph.project('h', 'text')", "must be a node"),
         (

@@ -52,15 +52,15 @@ def test_each_type_comes_out_and_goes_in_again(db: samyama.Database, fetch_size:
         ("1, 'a'", "has no single Arrow type"),
         ("[1], [[1]]", "has no single Arrow type"),
         ("datetime(), localdatetime()", "has no single Arrow type"),
-        ("9007199254740993, 0.5", "cannot hold exactly"),
-        ("datetime('1500-01-01T00:00:00.000000001Z')", "cannot hold exactly"),
-        ("date('+999999999-01-01')", "cannot hold exactly"),
-        ("duration('P300Y') + duration({seconds: 10000000000})", "cannot hold exactly"),
+        ("9007199254740993, 0.5", "cannot represent exactly"),
+        ("datetime('1500-01-01T00:00:00.000000001Z')", "cannot represent exactly"),
+        ("date('+999999999-01-01')", "cannot represent exactly"),
+        ("duration('P300Y') + duration({seconds: 10000000000})", "cannot represent exactly"),
         ("time()", "time with an offset"),
         ("{n: n}", "holds a node"),
         ("p", "holds a path"),
         ("reduce(x = 1, i IN range(1, 40) | [x])", "levels deep"),
-        ("[i IN range(1, 4000) | apoc.map.fromPairs([[toString(i), 1]])]", "different keys"),
+        ("[i IN range(1, 4000) | apoc.map.fromPairs([[toString(i), 1]])]", "distinct keys"),
     ],
 )
 def test_a_value_that_does_not_fit_is_refused(
@@ -81,7 +81,7 @@ def test_a_table_takes_its_types_from_all_rows_and_a_stream_from_the_first(
     with pytest.raises(TypeError, match=r"column `late` .* declare the type"):
         db.execute(query).to_arrow_reader().read_all()
     for wrong in ({"other": "STRING"}, {"late": "TEXT"}):
-        with pytest.raises(ValueError, match=r"no column|unknown type"):
+        with pytest.raises(ValueError, match=r"not a column|unknown type"):
             db.execute(query).to_arrow(wrong)
     empty = db.execute("UNWIND [] AS x RETURN x, x AS y").to_arrow({"x": "LIST<FLOAT>"})
     assert empty.schema.types == [pa.list_(pa.float64()), pa.null()]

@@ -30,7 +30,7 @@ def test_a_write_that_panics_changes_nothing_and_the_next_one_works(
 
 def test_a_read_that_panics_ends_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     with broken("read", None, monkeypatch) as db:
-        with pytest.raises(DatabaseError, match="the graph is unchanged"):
+        with pytest.raises(DatabaseError, match=r"internal error\. It had no effect"):
             db.execute("RETURN 1")
         assert db.execute("RETURN 1").value() == [1]
 

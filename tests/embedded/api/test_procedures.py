@@ -21,7 +21,7 @@ def test_a_table_answers_by_its_arguments() -> None:
         assert [row[0] for row in db.execute("CALL codes(1)")] == ["one", "it's"]
         assert db.execute("CALL codes(null)").single(strict=True)[0] == "none"
         assert db.execute("CALL codes($in)", {"in": 3}).single(strict=True)[0] is None
-        with pytest.raises(QueryError, match="codes takes INTEGER as `in` and got Float") as error:
+        with pytest.raises(QueryError, match="codes expected INTEGER for `in`, got Float") as error:
             db.execute("CALL codes($in)", {"in": 1.0})
         assert (error.value.error_type, error.value.phase) == ("TypeError", "runtime")
 
@@ -91,7 +91,7 @@ def test_a_body_may_call_an_earlier_procedure_and_write() -> None:
 @pytest.mark.parametrize(
     ("signature", "body", "why"),
     [
-        ("no signature", "RETURN 1 AS a", "is no signature"),
+        ("no signature", "RETURN 1 AS a", "is not a valid signature"),
         ("p(a) :: (b :: ANY)", "RETURN 1 AS b", "not a list of name :: TYPE"),
         ("p(a :: ANY, a :: ANY) :: (b :: ANY)", "RETURN 1 AS b", "a name twice"),
         ("p() :: (b :: ANY)", "RETURN 1 AS c", "does not return its column `b`"),
@@ -99,11 +99,11 @@ def test_a_body_may_call_an_earlier_procedure_and_write() -> None:
         (
             "p() :: (b :: ANY)",
             "CREATE (n) RETURN n AS b",
-            "whose mode is READ, cannot contain clauses that write",
+            "whose mode is READ, cannot contain updating clauses",
         ),
         ("p() :: (b :: ANY)", "CALL p() YIELD b RETURN b", "no procedure with the name `p`"),
         ("db.LABELS() :: (b :: ANY)", "RETURN 1 AS b", "already a procedure"),
-        ("p() :: VOID", "DROP USER x", "no command"),
+        ("p() :: VOID", "DROP USER x", "not a command"),
     ],
 )
 def test_what_is_wrong_is_said_when_it_is_defined(signature: str, body: str, why: str) -> None:
@@ -118,7 +118,7 @@ def test_rows_fit_their_signature() -> None:
     with samyama.open() as db:
         with pytest.raises(ValueError, match="a row of 1 values where the signature has 2"):
             db.define_procedure(CODES, rows=[[1]])
-        with pytest.raises(ValueError, match="cannot stand in the table"):
+        with pytest.raises(ValueError, match="cannot be used in the table"):
             db.define_procedure(CODES, rows=[[1, object()]])
         with pytest.raises(ValueError, match="either a body or rows"):
             db.define_procedure(CODES)
@@ -143,7 +143,7 @@ def test_a_file_defines_procedures_and_its_mistakes_name_it(tmp_path: Path) -> N
     with samyama.open(settings=Settings(procedures=Procedures(file=str(path)))) as db:
         assert db.execute("CALL one()").single(strict=True)[0] == 1
     for text, why in [
-        ("[[procedure]]\nsignature = 'x'\nbody = ''", "is no signature"),
+        ("[[procedure]]\nsignature = 'x'\nbody = ''", "is not a valid signature"),
         ("[[procedure]]\nsignature = 'x() :: VOID'", "body"),
         ("[procedures]", "only \\[\\[procedure\\]\\]"),
         ("oops", "mine.toml"),

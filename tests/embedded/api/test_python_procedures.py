@@ -98,7 +98,7 @@ def test_queries_are_part_of_the_calling_statement(db: samyama.Database) -> None
         ("sample.write(['UNWIND [1, 0] AS i CREATE ({k: 1 / i})', 'CREATE ()'])", "by zero"),
         ("sample.write(['CREATE ()', 'CREATE INDEX FOR (n:N) ON (n.k)'])", "cannot change indexes"),
         ("sample.write(['CREATE ()', 'CREATE ROLE x'])", "cannot change users"),
-        ("sample.write(['USE neo4j CREATE ()'])", "cannot have USE"),
+        ("sample.write(['USE neo4j CREATE ()'])", "cannot contain USE"),
         ("sample.write(['CALL () { CREATE () } IN TRANSACTIONS'])", "cannot commit"),
         ("sample.write(null)", "`queries` must not be null"),
         ("sample.read('CREATE (n) RETURN n AS value')", "may only read"),
@@ -162,7 +162,7 @@ def test_memory_counts_as_long_as_a_procedure_holds_it() -> None:
     with samyama.open(settings=Settings(limits=Limits(query_memory_bytes_max=8 << 20))) as db:
         assert db.execute(iterate, {"rows": rows, "config": {"batchSize": 1}}).value() == [200]
         # No column with the failed rows is returned, so only the procedure holds them.
-        with pytest.raises(SamyamaError, match="bytes of memory it is allowed"):
+        with pytest.raises(SamyamaError, match="more than its memory limit"):
             db.execute(
                 iterate, {"rows": rows, "config": {"batchSize": 1, "failedParams": 0}}
             ).consume()

@@ -52,10 +52,10 @@ def test_a_filter_finds_what_where_finds(line: samyama.Database) -> None:
 def test_wrong_options_are_refused(line: samyama.Database) -> None:
     for options, words in [
         ({"filters": {}}, "`filters` is unknown"),
-        ({"filter": None}, "`filter` is unknown or has a wrong value"),
+        ({"filter": None}, "`filter` is unknown or has an invalid value"),
         ({"candidates": 0}, "a positive Integer"),
         ({"among": [1]}, "a list of nodes, got Integer"),
-        ({"filter": {"i": {"in": 1}}}, "cannot compare by `in`"),
+        ({"filter": {"i": {"in": 1}}}, "operator or operand for `in`"),
     ]:
         with pytest.raises(ClientError, match=words):
             line.execute(SEARCH, options=options).consume()

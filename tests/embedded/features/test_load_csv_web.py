@@ -119,12 +119,12 @@ def test_redirects_lead_only_to_what_is_allowed(database: samyama.Database, serv
 @pytest.mark.parametrize(
     ("path", "said"),
     [
-        ("/data/nothing.csv", "the server answered 404 Not Found"),
-        ("/data/large.csv", f"more than load.csv_web_bytes_max ({BYTES_MAX}) bytes"),
-        ("/data/endless.csv", f"more than load.csv_web_bytes_max ({BYTES_MAX}) bytes"),
+        ("/data/nothing.csv", "the server returned 404 Not Found"),
+        ("/data/large.csv", f"exceeds load.csv_web_bytes_max ({BYTES_MAX} bytes)"),
+        ("/data/endless.csv", f"exceeds load.csv_web_bytes_max ({BYTES_MAX} bytes)"),
         ("/data/cut.csv", "cannot be read"),
-        ("/data/slow.csv", f"longer than load.csv_web_timeout_ms ({TIMEOUT_MS})"),
-        ("/data/packed.csv", "it comes as gzip, which was not asked for"),
+        ("/data/slow.csv", f"exceeded load.csv_web_timeout_ms ({TIMEOUT_MS})"),
+        ("/data/packed.csv", "unsupported content encoding gzip"),
     ],
 )
 @pytest.mark.parametrize("writes", [False, True], ids=["read", "write"])

@@ -56,7 +56,7 @@ def test_an_idle_transaction_is_ended_and_its_session_can_go_on() -> None:
         transaction.run("CREATE (:Doomed)").consume()
         number = _id_of(db, "CREATE (:Doomed)")
         db.execute("TERMINATE TRANSACTIONS [$id]", id=number).consume()
-        with pytest.raises(SamyamaError, match="ended before it was done"):
+        with pytest.raises(SamyamaError, match="was terminated: the client"):
             transaction.run("CREATE (:Doomed)").consume()
         assert db.execute("MATCH (n:Doomed) RETURN count(n)").value() == [0], (
             "nothing of it was committed"

@@ -96,7 +96,7 @@ def test_a_directory_that_cannot_be_is_named(tmp_path: Path) -> None:
     in_the_way.write_text("not a directory")
     done = samyama("server", "--data", str(in_the_way), *ports())
     assert done.returncode == Exit.REJECTED
-    assert f"samyama server: {in_the_way}: there is something that is no directory" in done.stderr
+    assert f"samyama server: {in_the_way}: the path exists but is not a directory" in done.stderr
 
 
 @pytest.mark.parametrize(

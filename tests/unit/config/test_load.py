@@ -51,7 +51,7 @@ def test_texts_of_variables_become_values_of_their_keys() -> None:
     [
         ("[raft]\nheartbeat_intervall_ms = 1", "did you mean `raft.heartbeat_interval_ms`?"),
         ("[rafd]\nx = 1", "no section `rafd`; did you mean `raft`?"),
-        ("[zzz]\nx = 1", "no section `zzz`; there are node, listen"),
+        ("[zzz]\nx = 1", "no section `zzz`; valid sections are node, listen"),
         ("id = 1", "`id` is outside a section"),
         ("[node]\nid = 'one'", "node.id: Expected `int`, got `str` (set by "),
         ("[node]\nid = 0", "node.id: Expected `int` >= 1"),

@@ -11,5 +11,5 @@ def test_a_span_that_is_no_token_is_noticed() -> None:
     text = "RETURN 1_0.25"
     compile_plan(text, [(7, 13)])
     for span in [(7, 8), (10, 13), (0, 13)]:
-        with pytest.raises(AssertionError, match="what is stripped is a token"):
+        with pytest.raises(AssertionError, match="only tokens are stripped"):
             compile_plan(text, [span])

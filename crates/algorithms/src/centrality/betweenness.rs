@@ -26,9 +26,7 @@ input! {
 pub fn betweenness(input: Betweenness<'_>, job: &Computation<'_>) -> Result<Vec<f64>, ExecError> {
     let graph = input.graph.require_plain_weights(job)?;
     if graph.weights.is_some_and(|weights| weights.contains(&0.0)) {
-        return Err(
-            job.failed("a relationship has the weight 0, with which shortest paths cannot be counted")
-        );
+        return Err(job.failed("cannot count shortest paths through a relationship with weight 0"));
     }
     let mut sources: Vec<_> =
         (0..graph.node_count()).filter(|node| graph.adjacency.degree(*node) > 0).collect();
@@ -44,7 +42,7 @@ pub fn betweenness(input: Betweenness<'_>, job: &Computation<'_>) -> Result<Vec<
     let searches =
         job.in_parallel(&mut sources, 1, new_search, |search, _, source| search.add(graph, source[0]))?;
     if searches.iter().any(|search| search.has_overflowed) {
-        return Err(job.failed("two nodes have more shortest paths than a float can count"));
+        return Err(job.failed("the number of shortest paths between two nodes overflows a float"));
     }
     let unit = UNITS_PER_PATH * if graph.adjacency.is_undirected { 2.0 } else { 1.0 };
     let score = |node: usize| searches.iter().map(|search| search.sums[node]).sum::<u128>() as f64 / unit;

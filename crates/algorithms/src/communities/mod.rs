@@ -25,7 +25,7 @@ impl<'a> Seeds<'a> {
     fn of(seeds: Option<&'a [i64]>, job: &Computation<'_>) -> Result<Option<Self>, ExecError> {
         let Some(values) = seeds else { return Ok(None) };
         if let Some(seed) = values.iter().find(|seed| **seed != NO_INTEGER && !(0..1 << 62).contains(*seed)) {
-            return Err(job.failed(&format!("a seed must be from 0 to 2^62, and one is {seed}")));
+            return Err(job.failed(&format!("a seed must be from 0 to 2^62, got {seed}")));
         }
         Ok(Some(Self { values, first_free: values.iter().copied().fold(-1, i64::max) + 1 }))
     }

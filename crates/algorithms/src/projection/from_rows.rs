@@ -74,13 +74,13 @@ pub fn of_aggregation(input: ReadRows<'_>, job: &Computation<'_>) -> Result<Proj
             [source, target, Value::Null] => (source, target, &empty),
             _ => {
                 return Err(
-                    job.failed("a row has a source, a target and a `dataConfig`, which is a map or null")
+                    job.failed("expected a source, a target and a `dataConfig` (a map or null) in each row")
                 );
             }
         };
         if let Some((key, _)) = data.iter().find(|(key, _)| !KEYS.contains(&&***key)) {
             return Err(
-                job.failed(&format!("`dataConfig` has no key `{key}`. Its keys are {}", KEYS.join(", ")))
+                job.failed(&format!("`dataConfig` has no key `{key}`. Valid keys are {}", KEYS.join(", ")))
             );
         }
         let [source_labels, source_properties, target_labels, target_properties, type_name, properties] =
@@ -117,7 +117,8 @@ pub fn of_queries(input: ReadQueries<'_>, job: &mut Computation<'_>) -> Result<P
         match [ends.0, ends.1].into_iter().find(|id| !projection.nodes.contains_key(id)) {
             None => projection.add_relationship(ends, &take(&mut row, "type"), Some(&row), job),
             Some(id) if validates => Err(job.failed(&format!(
-                "a relationship has the node {id}, which is not projected. `validateRelationships: false` skips it"
+                "a relationship references node {id}, which is not projected. `validateRelationships: \
+                 false` skips it"
             ))),
             Some(_) => Ok(()),
         }
@@ -151,17 +152,15 @@ fn map_of<'v>(value: &'v Value, job: &Computation<'_>) -> Result<Option<&'v Map>
     match value {
         Value::Map(map) => Ok(Some(map)),
         Value::Null => Ok(None),
-        other => Err(job.failed(&format!("properties must be a map, and are {:.60}", excerpt(other)))),
+        other => Err(job.failed(&format!("properties must be a map, got {:.60}", excerpt(other)))),
     }
 }
 
 fn id_of(value: &Value, job: &Computation<'_>) -> Result<i64, ExecError> {
     match value {
         Value::Integer(id @ 0..) => Ok(*id),
-        other => Err(job.failed(&format!(
-            "a node must be a node or an integer from 0 up, and is {:.60}",
-            excerpt(other)
-        ))),
+        other => Err(job
+            .failed(&format!("a node must be a node or a non-negative integer, got {:.60}", excerpt(other)))),
     }
 }
 
@@ -181,7 +180,8 @@ fn entry_of<'t, T: Default>(
 ) -> Result<&'t mut T, ExecError> {
     if name.len() > NAME_BYTES_MAX || (table.len() >= NAMES_MAX && !table.contains_key(name)) {
         let why = format!(
-            "a projection has at most {NAMES_MAX} labels, types and keys, each of at most {NAME_BYTES_MAX} bytes"
+            "a projection can have at most {NAMES_MAX} labels, types and keys, each of at most \
+             {NAME_BYTES_MAX} bytes"
         );
         return Err(job.failed(&why));
     }

@@ -15,7 +15,7 @@ const NODES_MAX: usize = u32::MAX as usize - 1;
 
 fn check_node_count(count: usize, job: &Computation<'_>) -> Result<(), ExecError> {
     if count > NODES_MAX {
-        Err(job.failed(&format!("a projection has at most {NODES_MAX} nodes")))
+        Err(job.failed(&format!("a projection can have at most {NODES_MAX} nodes")))
     } else {
         Ok(())
     }
@@ -29,12 +29,12 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
     {
         let integer = excerpt(integer);
         return Err(job.failed(&format!(
-            "the node property `{key}` has floats, and {integer}, which no float can hold"
+            "node property `{key}` mixes floats with {integer}, which a float cannot represent exactly"
         )));
     }
     Array::of_property(values).map_err(|value| {
         job.failed(&format!(
-            "the node property `{key}` must have only numbers, or only lists of numbers, and has {:.60}",
+            "the node property `{key}` must contain only numbers, or only lists of numbers, got {:.60}",
             excerpt(&value)
         ))
     })
@@ -42,7 +42,6 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
 
 /// Returns the message if the value is neither a number nor null.
 fn relationship_weight(key: &str, value: &Value, default: f64) -> Result<f64, String> {
-    let wrong =
-        || format!("the relationship property `{key}` must be a number, and is {:.60}", excerpt(value));
+    let wrong = || format!("the relationship property `{key}` must be a number, got {:.60}", excerpt(value));
     if value.is_null() { Ok(default) } else { number_of(value).ok_or_else(wrong) }
 }

@@ -183,7 +183,7 @@ impl ProjectedType<'_> {
                         Some(target) => found.push((target, entry.relationship())),
                         None if self.validates => {
                             return Err(format!(
-                                "a relationship has the node {}, which is not projected",
+                                "a relationship references node {}, which is not projected",
                                 entry.neighbour().0
                             ));
                         }

@@ -29,13 +29,13 @@ use crate::version::{Dialect, Version};
 pub enum ClientError {
     #[error(transparent)]
     Io(#[from] io::Error),
-    #[error("the server's answer cannot be read: {0}")]
+    #[error("could not decode the server's response: {0}")]
     Decode(#[from] DecodeError),
-    #[error("the request cannot be written: {0}")]
+    #[error("could not encode the request: {0}")]
     Encode(#[from] EncodeError),
     #[error("{0}")]
     Protocol(String),
-    #[error("no memory is left for the server's answer")]
+    #[error("out of memory for the server's response")]
     NoMemory,
     /// The server has refused the greeting, for example because the password is wrong.
     #[error("{}: {}", .0.code, .0.message)]
@@ -95,7 +95,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         let mut answer = [0; 4];
         stream.read_exact(&mut answer).await.map_err(|error| match error.kind() {
             io::ErrorKind::UnexpectedEof => ClientError::Protocol(
-                "the server closed the connection without an answer; if it requires TLS, use bolt+s:// or \
+                "the server closed the connection without responding; if it requires TLS, use bolt+s:// or \
                  neo4j+s://"
                     .into(),
             ),
@@ -103,7 +103,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         })?;
         if answer == *b"HTTP" {
             return Err(ClientError::Protocol(
-                "this is an HTTP port; Bolt is another one (listen.bolt)".into(),
+                "this is an HTTP port; use the Bolt port (listen.bolt)".into(),
             ));
         }
         let Some(version) = handshake::chosen(answer).filter(|one| introduction.versions.contains(one))
@@ -312,7 +312,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
             tag::SUCCESS => Ok(Response::Success(decoder.dictionary()?)),
             tag::FAILURE => Ok(Response::Failure(read_failure(decoder.dictionary()?))),
             tag::IGNORED => Ok(Response::Ignored),
-            other => Err(ClientError::Protocol(format!("0x{other:02X} is no answer"))),
+            other => Err(ClientError::Protocol(format!("unknown response tag 0x{other:02X}"))),
         }
     }
 
@@ -324,7 +324,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         match self.response().await? {
             Response::Success(map) => Ok(map),
             Response::Failure(failure) => Err(ClientError::Refused(failure)),
-            other => Err(ClientError::Protocol(format!("{other:?} where SUCCESS was expected"))),
+            other => Err(ClientError::Protocol(format!("expected SUCCESS, got {other:?}"))),
         }
     }
 }
@@ -334,7 +334,7 @@ async fn unless_silent<T>(
     io: impl Future<Output = io::Result<T>>,
 ) -> io::Result<T> {
     let Some(silence_max) = silence_max else { return io.await };
-    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the server has gone silent");
+    let silent = |_| io::Error::new(io::ErrorKind::TimedOut, "the server stopped responding");
     tokio::time::timeout(silence_max, io).await.map_err(silent)?
 }
 
@@ -373,5 +373,5 @@ impl RecordReader {
 }
 
 fn too_long() -> ClientError {
-    ClientError::Protocol(format!("an answer is longer than {ANSWER_BYTES_MAX} bytes"))
+    ClientError::Protocol(format!("a response is longer than {ANSWER_BYTES_MAX} bytes"))
 }

@@ -100,7 +100,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
             let message = match self.dechunker.next_message(MESSAGE_BYTES_MAX) {
                 Ok(Some(message)) => message,
                 Ok(None) => return Ok(()),
-                Err(_) => return Err(io::Error::other("an answer is too long")),
+                Err(_) => return Err(io::Error::other("response too long")),
             };
             match (message.get(1).copied(), self.awaited) {
                 (Some(tag::RECORD), _) => tally.rows += 1,
@@ -125,7 +125,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
                     Encoder::new(&mut self.out).structure(tag::RESET, 0);
                     end_message(&mut self.out, reset);
                 }
-                _ => return Err(io::Error::other("the server sent an answer that fits nothing")),
+                _ => return Err(io::Error::other("unexpected response from the server")),
             }
         }
     }

@@ -44,7 +44,7 @@ pub use self::tally::{Latency, Report};
 /// The reason why a load gives no report.
 #[derive(Debug, Error)]
 pub enum LoadError {
-    #[error("the description of the load cannot be used: {0}")]
+    #[error("invalid workload specification: {0}")]
     Spec(String),
     #[error("{address}: {error}")]
     Connect { address: String, error: ClientError },

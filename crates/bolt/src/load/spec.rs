@@ -91,26 +91,27 @@ impl Spec {
     pub(super) fn check(&self) -> Result<(), String> {
         let within = |name: &str, value: usize, most: usize| match value {
             value if (1..=most).contains(&value) => Ok(()),
-            value => Err(format!("{name} is {value}; from 1 to {most} are allowed")),
+            value => Err(format!("{name} must be from 1 to {most}, got {value}")),
         };
         if self.addresses.is_empty() {
-            return Err("addresses is empty: name at least one host:port".into());
+            return Err("addresses is empty: specify at least one host:port".into());
         }
         within("connections", self.connections, LOAD_CONNECTIONS_MAX)?;
         within("depth", self.depth, LOAD_DEPTH_MAX)?;
         within("threads", self.threads, LOAD_THREADS_MAX.min(self.connections))?;
         if self.duration_ms == 0 || self.duration_ms.max(self.warmup_ms) > LOAD_DURATION_MS_MAX {
             return Err(format!(
-                "duration_ms and warmup_ms are at most {LOAD_DURATION_MS_MAX}, duration_ms not 0"
+                "duration_ms and warmup_ms must be at most {LOAD_DURATION_MS_MAX}, and duration_ms must not \
+                 be 0"
             ));
         }
         for (name, generator) in &self.parameters {
             match generator {
                 Generator::Random { from, until } if from >= until => {
-                    return Err(format!("{name}: there is no number from {from} until before {until}"));
+                    return Err(format!("{name}: the range {from}..{until} is empty"));
                 }
                 Generator::TextBytes(bytes) if *bytes > LOAD_TEXT_BYTES_MAX => {
-                    return Err(format!("{name}: a text has at most {LOAD_TEXT_BYTES_MAX} bytes"));
+                    return Err(format!("{name}: a string is limited to {LOAD_TEXT_BYTES_MAX} bytes"));
                 }
                 _ => {}
             }

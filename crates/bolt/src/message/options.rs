@@ -43,7 +43,7 @@ impl Pull {
             Some(-1) => None,
             Some(n) if n > 0 => Some(n.unsigned_abs()),
             Some(n) => return Err(wrong(format!("'n' must be -1 or greater than 0, not {n}"))),
-            None => return Err(wrong("'n', the number of records asked for, is missing".to_owned())),
+            None => return Err(wrong("'n', the number of records to fetch, is missing".to_owned())),
         };
         Ok(Self { n, qid: qid.filter(|qid| *qid != -1) })
     }
@@ -63,7 +63,7 @@ pub(super) fn read_options(
             "tx_timeout" => {
                 let timeout = decoder.integer()?;
                 let timeout = u64::try_from(timeout)
-                    .map_err(|_| wrong(format!("'tx_timeout' must not be negative, but is {timeout}")))?;
+                    .map_err(|_| wrong(format!("'tx_timeout' must not be negative, got {timeout}")))?;
                 options.timeout_ms = Some(timeout);
             }
             "tx_metadata" if decoder.take_null() => {}
@@ -126,7 +126,7 @@ fn read_strings(decoder: &mut Decoder<'_, '_>, key: &str) -> Result<Vec<Arc<str>
         .map(|value| match value {
             Value::String(text) => Ok(Arc::clone(text)),
             other => {
-                Err(wrong(format!("'{key}' must be a list of strings, but holds {}", other.type_name())))
+                Err(wrong(format!("'{key}' must be a list of strings, but contains {}", other.type_name())))
             }
         })
         .collect()

@@ -75,8 +75,9 @@ impl Request {
         limits: &ProtocolLimits,
     ) -> Result<Request, DecodeError> {
         let (tag, fields) = decoder.structure()?;
-        let (kind, fields_expected) = known(tag, version, from_member)
-            .ok_or_else(|| DecodeError::Field(format!("0x{tag:02X} is not a message of Bolt {version}")))?;
+        let (kind, fields_expected) = known(tag, version, from_member).ok_or_else(|| {
+            DecodeError::Field(format!("0x{tag:02X} is not a valid message in Bolt {version}"))
+        })?;
         if fields != fields_expected {
             let name = kind.name();
             let text = format!("{name} has {fields_expected} fields in Bolt {version}, not {fields}");
@@ -150,7 +151,7 @@ fn read_run(
     if text.len() > limits.query_bytes_max {
         let (length, most) = (text.len(), limits.query_bytes_max);
         return Err(DecodeError::BeyondLimit(format!(
-            "the query's text has {length} bytes; at most {most} are allowed. Pass data as parameters instead"
+            "the query text has {length} bytes; at most {most} are allowed. Pass data as parameters instead"
         )));
     }
     let query = decoder.interner_mut().text(text);

@@ -34,11 +34,11 @@ pub enum DecodeError {
     TooDeep { depth_max: usize },
     #[error("a string is not valid UTF-8 (at byte {at})")]
     InvalidUtf8 { at: usize },
-    #[error("0x{marker:02X} does not begin a value (at byte {at})")]
+    #[error("invalid marker 0x{marker:02X} (at byte {at})")]
     UnknownMarker { at: usize, marker: u8 },
     #[error("expected {expected}, found marker 0x{marker:02X} (at byte {at})")]
     Unexpected { at: usize, expected: &'static str, marker: u8 },
-    #[error("a dictionary has the key '{key}' twice")]
+    #[error("duplicate dictionary key '{key}'")]
     DuplicateKey { key: Arc<str> },
     #[error("{remaining} bytes follow the end of the message's last field")]
     TrailingBytes { remaining: usize },
@@ -52,7 +52,7 @@ pub enum DecodeError {
     /// Something exceeds a limit of the server. The text names the limit.
     #[error("{0}")]
     BeyondLimit(String),
-    #[error("the message has more values than there is memory for")]
+    #[error("not enough memory to decode the message")]
     OutOfMemory,
 }
 

@@ -88,7 +88,7 @@ impl Decoder<'_, '_> {
         let nanoseconds = nanoseconds.rem_euclid(NANOSECONDS_PER_SECOND) as i32;
         let duration = Duration { months, days, seconds, nanoseconds };
         if !duration.has_length() {
-            let text = "a duration is too long: its seconds do not fit into 64 bits";
+            let text = "a duration is too long: its seconds do not fit in 64 bits";
             return Err(DecodeError::InvalidValue(text.to_owned()));
         }
         Ok(Value::Duration(Arc::new(duration)))
@@ -103,12 +103,11 @@ impl Decoder<'_, '_> {
 
     fn vector(&mut self) -> Result<Value, DecodeError> {
         let (Value::Bytes(marker), Value::Bytes(bytes)) = (self.value()?, self.value()?) else {
-            return Err(DecodeError::InvalidValue("both fields of a vector are bytes".to_owned()));
+            return Err(DecodeError::InvalidValue("both fields of a vector must be byte arrays".to_owned()));
         };
         let known = COORDINATES.iter().position(|known| [*known] == *marker);
-        let at = known.ok_or_else(|| {
-            DecodeError::InvalidValue("a vector has an unknown type of coordinates".to_owned())
-        })?;
+        let at =
+            known.ok_or_else(|| DecodeError::InvalidValue("unknown vector coordinate type".to_owned()))?;
         let vector = TypedVector::from_bytes(CoordinateType::ALL[at], &bytes);
         vector.map(Value::from).map_err(|why| DecodeError::InvalidValue(why.to_string()))
     }
@@ -179,7 +178,7 @@ impl Decoder<'_, '_> {
             let id = self.integer()?;
             relationships.push(self.unbound_relationship(id, fields == 4)?);
         }
-        let wrong = || DecodeError::InvalidValue("a path refers to what it does not hold".to_owned());
+        let wrong = || DecodeError::InvalidValue("a path index is out of range".to_owned());
         let mut from = nodes.first().ok_or_else(wrong)?;
         let mut parts = vec![Arc::clone(from)];
         for _ in 0..self.list()? / 2 {
@@ -282,12 +281,12 @@ mod tests {
     fn there_and_back(value: &Value) -> Result<Value, DecodeError> {
         let mut bytes = Vec::new();
         let dialect = Dialect::of(Version::new(5, 8), true);
-        write_value(&mut bytes, value, dialect, &Graph, 8).expect("it does not nest");
+        write_value(&mut bytes, value, dialect, &Graph, 8).expect("not a nested value");
         let mut interner = Interner::new();
         let read = Decoder::new(&bytes, 8, &mut interner, &UtcOnly).with_entities().value()?;
         // What was copied is written as it came.
         let mut again = Vec::new();
-        write_value(&mut again, &read, dialect, &Graph, 8).expect("it does not nest");
+        write_value(&mut again, &read, dialect, &Graph, 8).expect("not a nested value");
         assert_eq!(bytes, again);
         Ok(read)
     }
@@ -309,7 +308,9 @@ mod tests {
         // The path is 2 <-[7]- 1 -[7]-> 2: first against the direction of the relationship, then along it.
         let step = |forward, node| PathStep { relationship: RelationshipId(7), forward, node: NodeId(node) };
         let path = Path { start: NodeId(2), steps: vec![step(false, 1), step(true, 2)] };
-        let Ok(Value::Copied(read)) = there_and_back(&Value::Path(Arc::new(path))) else { panic!("no path") };
+        let Ok(Value::Copied(read)) = there_and_back(&Value::Path(Arc::new(path))) else {
+            panic!("not a path")
+        };
         let two = r#"4:uuid:2 ["A"] Some([("n", Integer(2))])"#;
         let seven = r#"5:uuid:7 1-R->2 Some([("w", Float(0.5))])"#;
         let one = r#"4:uuid:1 ["A"] Some([("n", Integer(1))])"#;

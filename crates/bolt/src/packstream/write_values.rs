@@ -20,7 +20,7 @@ use crate::version::Dialect;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum EncodeError {
     #[error(
-        "a value is nested deeper than {depth_max} levels and cannot be sent over Bolt; return less of it at once"
+        "a value is nested deeper than {depth_max} levels and cannot be sent over Bolt; return a flatter value"
     )]
     TooDeep { depth_max: usize },
     #[error("no memory is left to encode a value")]

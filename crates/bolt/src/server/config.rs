@@ -63,28 +63,28 @@ struct NoPages;
 
 impl PagePolicy for NoPages {
     fn refusal(&self, _: &str, _: &str) -> Option<String> {
-        Some("this server is not for web pages".to_owned())
+        Some("this server does not accept browser connections".to_owned())
     }
 }
 
 /// The reason why a connection ended, unless its client closed it in order.
 #[derive(Debug, Error)]
 pub enum ConnectionError {
-    #[error("input or output failed: {0}")]
+    #[error("I/O error: {0}")]
     Io(#[from] io::Error),
     #[error("{0}")]
     NotBolt(&'static str),
     #[error("no common protocol version; this server speaks Bolt 6.1, 6.0, 5.8 to 5.6, 5.4 to 5.0 and 4.4")]
     NoCommonVersion,
-    #[error("a web page was turned away: {0}")]
+    #[error("browser connection rejected: {0}")]
     Page(String),
-    #[error("the handshake is broken: {0}")]
+    #[error("invalid handshake: {0}")]
     Handshake(String),
-    #[error("the client broke the protocol: {0}")]
+    #[error("protocol violation: {0}")]
     Protocol(String),
-    #[error("the client left before it had logged on")]
+    #[error("the client disconnected before login")]
     NeverLoggedOn,
-    #[error("the server has no memory left for what the client sends")]
+    #[error("the server has no memory left for the client's input")]
     OutOfMemory,
     #[error("the client did not {what} within {seconds} seconds", seconds = limit.as_secs())]
     Timeout { what: &'static str, limit: Duration },

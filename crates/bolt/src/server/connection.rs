@@ -351,8 +351,8 @@ where
         let closing = std::future::poll_fn(|cx| self.output.lock().poll_shutdown(cx));
         match timeout(LINGER_TIME_MAX, closing).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => debug!(%error, "a connection was not closed in order"),
-            Err(_) => debug!("a connection was not closed in order: its client does not read"),
+            Ok(Err(error)) => debug!(%error, "connection did not close cleanly"),
+            Err(_) => debug!("connection did not close cleanly: the client is not reading"),
         }
     }
 

@@ -67,7 +67,7 @@ async fn greet_page(
         let mut first = [0; 4];
         socket.read_exact(&mut first).await?;
         if first != MAGIC {
-            return Err(ConnectionError::NotBolt("what came through a WebSocket was not Bolt"));
+            return Err(ConnectionError::NotBolt("the WebSocket payload is not Bolt"));
         }
         shake_hands(&mut socket).await
     };
@@ -127,17 +127,17 @@ async fn turn_away<W: AsyncWrite + Unpin>(
     config: &ServerConfig,
 ) -> ConnectionError {
     let (answer, reason) = match stranger {
-        ClientKind::Http => (http_answer(config), "an HTTP client called the Bolt port"),
+        ClientKind::Http => (http_answer(config), "an HTTP client connected to the Bolt port"),
         ClientKind::Tls => {
-            (TLS_ALERT.to_vec(), "a client began TLS on a port without TLS; use bolt:// or neo4j://")
+            (TLS_ALERT.to_vec(), "a client attempted TLS on a port without TLS; use bolt:// or neo4j://")
         }
-        ClientKind::Bolt | ClientKind::Unknown => (Vec::new(), "the first bytes are of no known protocol"),
+        ClientKind::Bolt | ClientKind::Unknown => (Vec::new(), "unrecognized protocol"),
     };
     if let Err(error) = writer.write_all(&answer).await {
-        debug!(%error, reason, "the answer to a stranger was not sent");
+        debug!(%error, reason, "could not respond to a non-Bolt client");
     }
     if let Err(error) = writer.shutdown().await {
-        debug!(%error, reason, "the connection of a stranger was not closed in order");
+        debug!(%error, reason, "non-Bolt connection did not close cleanly");
     }
     ConnectionError::NotBolt(reason)
 }

@@ -23,7 +23,7 @@ use crate::version::Dialect;
 macro_rules! call {
     ($connection:ident, |$session:ident| $call:expr) => {{
         let Some(attached) = $connection.attached.as_mut() else {
-            unreachable!("the state table lets nothing but HELLO through before HELLO")
+            unreachable!("the state table requires HELLO first")
         };
         let $session = &mut attached.session;
         let watch = Watch {
@@ -180,9 +180,7 @@ where
 
     fn telemetry(&mut self, api: i64) -> Result<(), Failure> {
         if !(0..=3).contains(&api) {
-            return Err(Failure::invalid_request(format!(
-                "{api} is not a number of an API; known are 0 to 3"
-            )));
+            return Err(Failure::invalid_request(format!("invalid telemetry API {api}; expected 0 to 3")));
         }
         self.answer_empty_success();
         Ok(())

@@ -221,8 +221,8 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
             let most = self.config.limits.pipelined_bytes_max;
             if pending > most && self.end.is_none() {
                 self.end = Some(End::Broken(format!(
-                    "more than {most} bytes were sent ahead of the request that is running; \
-                     read the answers to earlier requests before sending more"
+                    "more than {most} bytes were pipelined behind the running request; read the responses \
+                     to earlier requests before sending more"
                 )));
             }
             if turn_began.get_or_insert(self.received).elapsed() >= TURN_TIME_MAX {

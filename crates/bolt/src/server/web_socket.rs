@@ -103,7 +103,7 @@ impl Misuse {
             SocketError::Capacity(CapacityError::MessageTooLong { .. }) => {
                 Self { code: CloseCode::Size, reason: "a WebSocket message is longer than 65,536 bytes" }
             }
-            _ => Self { code: CloseCode::Protocol, reason: "the client broke the protocol of WebSocket" },
+            _ => Self { code: CloseCode::Protocol, reason: "WebSocket protocol violation" },
         }
     }
 }
@@ -145,7 +145,8 @@ impl WebSocket {
             Some(Ok(Message::Binary(bytes))) => self.unread = bytes,
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => {}
             Some(Ok(Message::Text(_))) => {
-                let reason = "Bolt needs binary messages: set binaryType to arraybuffer, and send no text";
+                let reason = "Bolt requires binary messages: set binaryType to arraybuffer, and do not send text \
+                     frames";
                 return Err(self.refuse(Misuse { code: CloseCode::Unsupported, reason }));
             }
             None

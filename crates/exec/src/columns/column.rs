@@ -131,7 +131,7 @@ impl<'a> ChunkColumn<'a> {
     fn pushed_rows(&self) -> usize {
         match self {
             ChunkColumn::Same(_) => {
-                unreachable!("nothing is pushed to a column that has one value for all rows")
+                unreachable!("cannot push to a constant column")
             }
             ChunkColumn::Nodes(ids) | ChunkColumn::Relationships(ids) => ids.len(),
             ChunkColumn::Integers(numbers) => numbers.len(),

@@ -58,7 +58,7 @@ impl Compiler<'_> {
             Plan::AutoParameter { index } => match self.parameters.literals.get(*index) {
                 Some(value) => ExpressionNode::Constant(value.clone()),
                 None => {
-                    return Err(ExecError::internal(format!("stripped literal {index} was not handed in")));
+                    return Err(ExecError::internal(format!("stripped literal {index} is missing")));
                 }
             },
             Plan::Slot { slot } => ExpressionNode::Slot(*slot as usize),

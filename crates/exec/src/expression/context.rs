@@ -147,7 +147,10 @@ impl<'a> Context<'a> {
 
     pub(crate) fn open_file(&self, url: &str) -> Result<Box<dyn std::io::Read + Send>, ExecError> {
         let Some(files) = &self.caller.resources.files else {
-            return Err(ExecError::argument_error("InvalidArgumentValue", "No files can be read here"));
+            return Err(ExecError::argument_error(
+                "InvalidArgumentValue",
+                "File access is not available in this context",
+            ));
         };
         // Downloads outlive the execution, and have a limit of their own.
         untracked(|| {

@@ -33,12 +33,13 @@ pub(crate) fn node_of(value: &Value) -> Result<Option<NodeId>, ExecError> {
         Value::Copied(copy) if matches!(**copy, samyama_graph::Copied::Node(_)) => {
             Err(ExecError::type_error(
                 "InvalidArgumentType",
-                "A node in a pattern is not in this graph: it was deleted since a projection, or is of another database",
+                "A node in a pattern is not in this graph: it was deleted after being projected, or belongs \
+                 to another database",
             ))
         }
         other => Err(ExecError::type_error(
             "InvalidArgumentType",
-            format!("Expected a Node in a pattern, but there was a {}", other.type_name()),
+            format!("Expected a Node in a pattern, but got {}", other.type_name()),
         )),
     }
 }
@@ -209,7 +210,7 @@ pub(super) fn index(container: &Value, index: &Value, context: &Context<'_>) -> 
         }
         (other, _) => Err(ExecError::type_error(
             "InvalidArgumentType",
-            format!("`{}` is no list, map, node or relationship: it cannot be indexed", other.type_name()),
+            format!("Cannot index `{}`: expected a list, map, node or relationship", other.type_name()),
         )),
     }
 }

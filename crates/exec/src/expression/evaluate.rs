@@ -352,7 +352,7 @@ fn map_literal(
 }
 
 fn subplan(number: usize, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
-    let missing = || ExecError::internal(format!("subplan {number} is not there or runs already"));
+    let missing = || ExecError::internal(format!("subplan {number} is missing or already running"));
     let mut subplan = context.subplans.get_mut(number).and_then(Option::take).ok_or_else(missing)?;
     let result = subplan.run(row, context);
     context.subplans[number] = Some(subplan);

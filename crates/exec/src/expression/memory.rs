@@ -186,8 +186,8 @@ impl<'a> Memory<'a> {
     #[cold]
     pub(crate) fn exceeded(&self) -> ExecError {
         ExecError::memory_limit(format!(
-            "The query needs more than the {} bytes of memory it is allowed. Raise the limit of memory per query, or \
-             return less at a time.",
+            "The query needs more than its memory limit of {} bytes (limits.query_memory_bytes_max). Raise \
+             the limit, or return less data.",
             self.max_bytes
         ))
     }

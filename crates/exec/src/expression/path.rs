@@ -40,7 +40,7 @@ pub(super) fn build(slots: &[usize], row: &[Value], context: &mut Context<'_>) -
             (other, _) => return Err(no_part(other)),
         }
         if here != node(end)? {
-            return Err(ExecError::internal("the parts of a path do not meet"));
+            return Err(ExecError::internal("the parts of a path are not connected"));
         }
     }
     context.depend_on(|| Read::Node(start));
@@ -64,7 +64,7 @@ fn step(
     let ends = ends.ok_or_else(|| deleted_relationship(id))?;
     let forward = ends.start == here;
     if !forward && ends.end != here {
-        return Err(ExecError::internal("the parts of a path do not meet"));
+        return Err(ExecError::internal("the parts of a path are not connected"));
     }
     let next = if forward { ends.end } else { ends.start };
     steps.push(PathStep { relationship: id, forward, node: next });

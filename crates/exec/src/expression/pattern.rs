@@ -226,7 +226,7 @@ impl Translator<'_> {
                 let name: String =
                     std::iter::from_fn(|| self.rest.next_if(char::is_ascii_alphanumeric)).collect();
                 if !self.take('>') {
-                    return Err("the name of a group is not closed".to_owned());
+                    return Err("unclosed group name".to_owned());
                 }
                 self.out.push_str(&if captures { format!("(?<{name}>") } else { "(?:".to_owned() });
                 return Ok(true);
@@ -264,7 +264,7 @@ impl Translator<'_> {
         }
         if self.take('+') {
             return Err(
-                "possessive quantifiers such as `*+` are not supported: leave out the last `+`".to_owned()
+                "possessive quantifiers such as `*+` are not supported: remove the last `+`".to_owned()
             );
         }
         if self.take('?') {
@@ -340,7 +340,7 @@ impl Translator<'_> {
 
     /// Translates an escape sequence outside a character class. Starts after the backslash.
     fn escape(&mut self) -> Result<(), String> {
-        let c = *self.rest.peek().ok_or("nothing stands behind the last backslash")?;
+        let c = *self.rest.peek().ok_or("trailing backslash")?;
         let text = match c {
             // `\B` never matches next to a byte that is not UTF-8.
             'B' if self.ending == Ending::Marked => r"(?:\B|(?m:$)\b{start-half}|\z)".to_owned(),
@@ -383,7 +383,7 @@ impl Translator<'_> {
     /// Reads an escape sequence after its backslash. Returns a character, or a set of characters in the
     /// notation used inside a character class.
     pub(super) fn escaped_item(&mut self) -> Result<ClassItem, String> {
-        let c = self.rest.next().ok_or("nothing stands behind the last backslash")?;
+        let c = self.rest.next().ok_or("trailing backslash")?;
         Ok(ClassItem::Character(match c {
             't' => '\t',
             'n' => '\n',
@@ -427,7 +427,7 @@ impl Translator<'_> {
             self.rest.next();
             number = Some(number.unwrap_or(0) * radix + digit);
         }
-        number.and_then(char::from_u32).ok_or_else(|| "illegal number of a character".to_owned())
+        number.and_then(char::from_u32).ok_or_else(|| "illegal code point".to_owned())
     }
 
     /// Reads the name of a character property after `\p`, for example `L` or `{Lu}`.

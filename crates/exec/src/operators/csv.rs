@@ -86,7 +86,8 @@ impl Reader {
             *bytes += 1;
             if *bytes > CSV_RECORD_BYTES_MAX {
                 return Err(failed(format!(
-                    "a record is longer than {CSV_RECORD_BYTES_MAX} bytes: is a quote open since line {}?",
+                    "a record is longer than {CSV_RECORD_BYTES_MAX} bytes: check for an unclosed quote on \
+                     line {}",
                     self.line
                 )));
             }
@@ -101,7 +102,8 @@ impl Reader {
                 }
                 Some(_) if quoted => {
                     return Err(failed(format!(
-                        "line {}: a field goes on after its closing quote; write a quote within a field twice",
+                        "line {}: unexpected data after a closing quote; escape a quote inside a field by \
+                         doubling it",
                         self.next_line
                     )));
                 }
@@ -119,7 +121,7 @@ impl Reader {
             return Ok((None, end));
         }
         let text =
-            String::from_utf8(text).map_err(|_| failed(format!("line {} is no UTF-8 text", self.line)))?;
+            String::from_utf8(text).map_err(|_| failed(format!("line {} is not valid UTF-8", self.line)))?;
         Ok((Some(text), end))
     }
 
@@ -130,16 +132,14 @@ impl Reader {
             if *bytes > CSV_RECORD_BYTES_MAX {
                 let line = self.line;
                 let what = format!(
-                    "a quoted field is longer than {CSV_RECORD_BYTES_MAX} bytes: is a quote open since line {line}?"
+                    "a quoted field is longer than {CSV_RECORD_BYTES_MAX} bytes: check for an unclosed \
+                     quote on line {line}"
                 );
                 return Err(failed(what));
             }
             match self.take()? {
                 None => {
-                    return Err(failed(format!(
-                        "a quote that is opened on line {} is not closed",
-                        self.line
-                    )));
+                    return Err(failed(format!("unclosed quote on line {}", self.line)));
                 }
                 Some(b'"') => match self.take()? {
                     Some(b'"') => text.push(b'"'),

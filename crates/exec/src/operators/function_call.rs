@@ -47,7 +47,7 @@ impl FunctionCall {
             let results = all_rows(function.open(&calls, &mut call)?, &mut call)?;
             drop(call);
             if results.len() != rows.len() {
-                return Err(ExecError::internal("a function has not returned one value for each row"));
+                return Err(ExecError::internal("a function did not return one value for each row"));
             }
             for (row, mut result) in rows.iter_mut().zip(results) {
                 row[self.slot] = result.pop().unwrap_or_default();

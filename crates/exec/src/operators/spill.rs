@@ -123,7 +123,7 @@ impl RecordCodec {
 
     /// Reads the next record of a block, and moves behind it.
     pub(super) fn decode(&self, record: &mut [Value], block: &mut &[u8]) -> Result<(), ExecError> {
-        let damaged = || ExecError::internal("a temporary file is damaged".to_owned());
+        let damaged = || ExecError::internal("a temporary file is corrupt".to_owned());
         for value in record {
             *value = if *block.split_off_first().ok_or_else(damaged)? == SHARED {
                 let (number, rest) = block.split_first_chunk().ok_or_else(damaged)?;

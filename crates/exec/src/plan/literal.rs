@@ -29,7 +29,7 @@ pub(super) fn literal_value<'de, D: Deserializer<'de>>(deserializer: D) -> Resul
         fn visit_u64<E: Error>(self, v: u64) -> Result<Value, E> {
             i64::try_from(v)
                 .map(Value::Integer)
-                .map_err(|_| E::custom(format!("integer {v} is beyond 64 bits")))
+                .map_err(|_| E::custom(format!("integer {v} does not fit in 64 bits")))
         }
         fn visit_f64<E: Error>(self, v: f64) -> Result<Value, E> {
             Ok(Value::Float(v))

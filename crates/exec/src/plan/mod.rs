@@ -271,7 +271,7 @@ impl Batched {
         Duration::try_from_secs_f64(seconds).map_err(|_| {
             ExecError::syntax_error(
                 "InvalidArgumentType",
-                "The time of RETRY is a number of seconds that is not negative",
+                "The RETRY duration must be a non-negative number of seconds",
             )
         })
     }
@@ -285,7 +285,7 @@ impl Batched {
             Some(samyama_graph::Value::Integer(rows)) if *rows > 0 => Ok(*rows as usize),
             _ => Err(ExecError::syntax_error(
                 "InvalidArgumentType",
-                "The number of rows of a transaction is a positive integer",
+                "The number of rows per transaction must be a positive integer",
             )),
         }
     }
@@ -333,10 +333,7 @@ impl Plan {
     /// Decodes and validates the planner's document.
     pub fn decode(bytes: &[u8]) -> Result<Plan, ExecError> {
         if bytes.len() > PLAN_BYTES_MAX {
-            return Err(refused(format!(
-                "{} bytes are more than the limit of {PLAN_BYTES_MAX}",
-                bytes.len()
-            )));
+            return Err(refused(format!("{} bytes exceed the limit of {PLAN_BYTES_MAX}", bytes.len())));
         }
         let version = read::<PlanVersion>(bytes)?.version;
         if version != IR_VERSION {
@@ -356,8 +353,8 @@ impl Plan {
         };
         if document.mode != PlanMode::Run && root.input.height() > SHOWN_OPERATORS_MAX {
             return Err(ExecError::memory_limit(format!(
-                "EXPLAIN and PROFILE show at most {SHOWN_OPERATORS_MAX} operators below each other, and this query has more. \
-                 Ask for a part of it."
+                "EXPLAIN and PROFILE show at most {SHOWN_OPERATORS_MAX} levels of operators. Analyze a \
+                 smaller part of the query."
             )));
         }
         let levels = root.input.levels();
@@ -403,7 +400,7 @@ impl Plan {
         let outer = Arc::new(Self::from_document(outer, document_bytes)?);
         let inner = inner.map(|inner| Self::from_document(inner, document_bytes)).transpose()?.map(Arc::new);
         if inner.as_ref().is_some_and(|inner| inner.columns.len() < outer.columns.len()) {
-            return Err(refused("the inner plan of batches gives fewer columns than it takes".to_owned()));
+            return Err(refused("the inner batch plan returns too few columns".to_owned()));
         }
         Ok(Batched { outer, inner, rows, on_error, retry_seconds, status })
     }
@@ -526,5 +523,5 @@ fn read<'a, T: Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, ExecError> {
 }
 
 fn refused(reason: String) -> ExecError {
-    ExecError::internal(format!("plan refused: {reason}"))
+    ExecError::internal(format!("invalid plan: {reason}"))
 }

@@ -8,7 +8,7 @@ use crate::limits::SLOTS_MAX;
 /// Returns the first error found, as a message that names the operator.
 pub(super) fn document(document: &Document) -> Result<(), String> {
     if document.slots > SLOTS_MAX {
-        return Err(format!("{} slots are more than the limit of {SLOTS_MAX}", document.slots));
+        return Err(format!("{} slots exceed the limit of {SLOTS_MAX}", document.slots));
     }
     let Operator::ProduceResults(root) = &document.root else {
         return Err(format!("the root is {}, not ProduceResults", document.root.name()));
@@ -164,7 +164,7 @@ impl Check {
             O::RunOnGraph(o) => {
                 equal_lengths("imports and values of RunOnGraph", o.imports.len(), o.values.len())?;
                 if o.once && (o.writes || o.slots.is_empty() || !o.imports.is_empty()) {
-                    return Err("RunOnGraph asks once what depends on its rows".to_owned());
+                    return Err("RunOnGraph is evaluated once but depends on its input rows".to_owned());
                 }
                 self.slots(name, &o.slots)
             }
@@ -216,7 +216,7 @@ impl Check {
     ) -> Result<(), String> {
         nodes.iter().try_for_each(|n| self.slot(name, n.slot))?;
         if relationships.iter().any(|r| r.type_name.is_some() == r.type_value.is_some()) {
-            return Err(format!("a relationship of {name} has a type, or a value that is its type"));
+            return Err(format!("a relationship of {name} must have either a static or a dynamic type"));
         }
         relationships.iter().try_for_each(|r| self.slots(name, &[r.slot, r.start, r.end]))
     }
@@ -283,7 +283,7 @@ fn seek_shape(name: &str, keys: usize, equal: usize, others: [bool; 5]) -> Resul
         return Err(format!("{name} has several predicates besides equality"));
     }
     if in_list && (keys != 1 || equal != 0) {
-        return Err(format!("{name}: in_list stands only as the first and sole key"));
+        return Err(format!("{name}: in_list must be the only key"));
     }
     if keys == 0 || equal + others > keys {
         return Err(format!("{name} has {} predicates for {keys} keys", equal + others));

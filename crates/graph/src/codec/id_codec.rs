@@ -42,7 +42,7 @@ impl NodePositions {
     pub(super) fn of(&self, node: NodeId) -> u64 {
         let (number, slot) = place(node.0);
         let Some([before, mask]) = self.0.get(number) else {
-            panic!("a relationship has the missing node {}", node.0)
+            panic!("a relationship references missing node {}", node.0)
         };
         before + rank(*mask, slot) as u64
     }
@@ -65,6 +65,6 @@ impl LoadedIds {
         let position: usize = bytes.take_small()?;
         self.nodes
             .get(position)
-            .map_or_else(|| malformed(format!("no node has the position {position}")), |id| Ok(*id))
+            .map_or_else(|| malformed(format!("no node at position {position}")), |id| Ok(*id))
     }
 }

@@ -181,7 +181,7 @@ fn read_header(input: &mut dyn Read) -> io::Result<Header> {
     let mut start = [0; 10];
     input.read_exact(&mut start)?;
     if &start[..8] != MAGIC {
-        return Err(damaged("it does not begin with a graph snapshot's magic"));
+        return Err(damaged("bad magic number for a graph snapshot"));
     }
     let version = (&start[8..]).take_u16()?;
     if version != VERSION {
@@ -237,7 +237,7 @@ fn refused(error: ApplyError) -> io::Error {
 }
 
 fn damaged(what: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("the graph snapshot is damaged: {}", what.into()))
+    io::Error::new(io::ErrorKind::InvalidData, format!("the graph snapshot is corrupt: {}", what.into()))
 }
 
 fn read_section(input: &mut dyn Read) -> io::Result<(u8, Vec<u8>)> {
@@ -246,12 +246,12 @@ fn read_section(input: &mut dyn Read) -> io::Result<(u8, Vec<u8>)> {
     let mut head = &head[..];
     let (kind, len, crc) = (head.take_u8()?, head.take_u32()? as usize, head.take_u32()?);
     if len > SECTION_BYTES_MAX {
-        return Err(damaged(format!("a section of {len} bytes")));
+        return Err(damaged(format!("invalid section length: {len} bytes")));
     }
     let mut bytes = Vec::new();
     input.take(len as u64).read_to_end(&mut bytes)?;
     if bytes.len() != len {
-        return Err(damaged("it is cut short"));
+        return Err(damaged("it is truncated"));
     }
     if section_crc(kind, &bytes) != crc {
         return Err(damaged(format!("a section of kind {kind} has the wrong checksum")));
@@ -274,10 +274,10 @@ pub(super) struct Header {
 impl Header {
     fn finish(self, mut graph: Graph) -> io::Result<View> {
         if (graph.node_count(), graph.relationship_count()) != (self.nodes, self.relationships) {
-            return Err(damaged("it holds another number of nodes or relationships than its header says"));
+            return Err(damaged("its node or relationship count does not match its header"));
         }
         if graph.fingerprint != self.fingerprint {
-            return Err(damaged("its content does not have the fingerprint that its header says"));
+            return Err(damaged("its fingerprint does not match its header"));
         }
         if self.next_node < graph.next_node || self.next_relationship < graph.next_relationship {
             return Err(damaged("its next free ids are in use"));

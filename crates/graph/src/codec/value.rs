@@ -198,7 +198,7 @@ fn decode_at(bytes: &mut &[u8], depth: usize) -> Result<Value, FormatError> {
 fn decode_vector(bytes: &mut &[u8]) -> Result<TypedVector, FormatError> {
     let number = bytes.take_u8()?;
     let Some(coordinate_type) = CoordinateType::ALL.get(usize::from(number)) else {
-        return malformed(format!("unknown type of coordinates {number}"));
+        return malformed(format!("unknown coordinate type {number}"));
     };
     TypedVector::from_bytes(*coordinate_type, bytes.take_bytes()?).or_else(|why| malformed(why.to_string()))
 }
@@ -215,7 +215,7 @@ fn decode_virtual(bytes: &mut &[u8], depth: usize) -> Result<VirtualRelationship
 
 fn take_offset(bytes: &mut &[u8]) -> Result<i32, FormatError> {
     let value = bytes.take_int()?;
-    i32::try_from(value).or_else(|_| malformed(format!("{value} is too large here")))
+    i32::try_from(value).or_else(|_| malformed(format!("{value} is out of range")))
 }
 
 fn decode_path(bytes: &mut &[u8]) -> Result<Path, FormatError> {

@@ -119,15 +119,15 @@ impl Analyzer {
 
     pub fn description(&self) -> String {
         let words = match self.method {
-            Method::Whole => "The whole text as one word".into(),
-            Method::Whitespace | Method::UnicodeWhitespace => "What stands between blanks, as it is".into(),
-            Method::Letters => "Runs of letters, in lower case".into(),
-            Method::Bigrams => {
-                "Pairs of Chinese, Japanese and Korean letters, and other words in lower case".into()
+            Method::Whole => "Treats the whole string as one token".into(),
+            Method::Whitespace | Method::UnicodeWhitespace => {
+                "Splits on whitespace and preserves case".into()
             }
-            Method::Standard => "The words of Unicode, in lower case".into(),
-            Method::Folding => "The words of Unicode, in lower case, without accents".into(),
-            Method::Stemming(language) => format!("The stems of {language:?} words"),
+            Method::Letters => "Splits on non-letters and lowercases".into(),
+            Method::Bigrams => "Bigrams for Chinese, Japanese and Korean; lowercases other words".into(),
+            Method::Standard => "Splits on Unicode word boundaries and lowercases".into(),
+            Method::Folding => "Splits on Unicode word boundaries, lowercases and removes accents".into(),
+            Method::Stemming(language) => format!("Stems {language:?} words"),
         };
         let stop_words = if self.stop_words.is_empty() { "" } else { ", without stop words" };
         format!("{words}{stop_words}.{}", if self.name == DEFAULT_ANALYZER { " The default." } else { "" })

@@ -81,7 +81,7 @@ impl Graph {
         let mut problem = None;
         self.nodes.for_each(|id, _| {
             if let Some(violation) = self.node_violation(NodeId(id)) {
-                problem = Some(format!("node {id} breaks constraint `{}`", violation.constraint));
+                problem = Some(format!("node {id} violates constraint `{}`", violation.constraint));
             }
         });
         problem.map_or(Ok(()), Err)

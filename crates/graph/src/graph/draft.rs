@@ -56,7 +56,7 @@ impl View {
                 Some(constraint) => graph.create_constraint(constraint, Some(index)),
                 None => graph.create_index(index, None),
             };
-            assert!(created.is_ok(), "index {} does not fit an empty graph: {created:?}", index.name);
+            assert!(created.is_ok(), "index {} cannot be created on an empty graph: {created:?}", index.name);
         }
         let (transaction_number, schema_epoch, fingerprint) =
             (self.transaction_number, self.schema_epoch, self.fingerprint);
@@ -233,7 +233,7 @@ impl Draft {
         let last = self.graph.transaction_number;
         assert!(
             number == last + 1,
-            "transaction {number} applied after {last}: the log has a hole or was applied twice"
+            "transaction {number} applied after {last}: the log has a gap or was applied twice"
         );
         self.graph.transaction_number = number;
         take(&mut self.graph.removed_keys);
@@ -342,7 +342,7 @@ impl Graph {
             return Err(ApplyError::Inconsistent(format!("{kind:?} {id} after {} others", names.len())));
         }
         if names.id(name).is_some() {
-            return Err(ApplyError::Inconsistent(format!("{kind:?} `{name}` exists already")));
+            return Err(ApplyError::Inconsistent(format!("{kind:?} `{name}` already exists")));
         }
         self.tokens.push(kind, name);
         match kind {

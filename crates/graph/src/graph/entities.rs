@@ -123,7 +123,7 @@ impl Graph {
         let ((at_start, at_end), [outgoing, incoming]) = (adjacents(id, ends), &mut self.sides);
         let left = outgoing.remove(ends.start, ends.type_id, at_start);
         let entered = incoming.remove(ends.end, ends.type_id, at_end);
-        assert!(left && entered, "relationship {} stood in its record but not in both adjacencies", id.0);
+        assert!(left && entered, "relationship {} has a record but is missing from an adjacency list", id.0);
         self.count_relationship(id, ends, false);
         Ok(())
     }
@@ -233,7 +233,7 @@ impl Graph {
             return Err(ApplyError::Inconsistent(format!("label {} is unknown", label.0)));
         }
         if node.labels.contains(label) {
-            return Err(ApplyError::Inconsistent(format!("node {} has label {} already", id.0, label.0)));
+            return Err(ApplyError::Inconsistent(format!("node {} already has label {}", id.0, label.0)));
         }
         let all = node.labels.with(label);
         let entries = self.entries_between(&all, &node.labels, id.0);
@@ -281,7 +281,7 @@ impl Graph {
     fn check_unused_node(&self, id: NodeId) -> Result<(), ApplyError> {
         check_id(id.0, "nodes_max")?;
         if self.all_nodes.contains(id.0) {
-            return Err(ApplyError::Inconsistent(format!("node {} exists already", id.0)));
+            return Err(ApplyError::Inconsistent(format!("node {} already exists", id.0)));
         }
         Ok(())
     }
@@ -289,7 +289,7 @@ impl Graph {
     fn check_unused_relationship(&self, id: RelationshipId) -> Result<(), ApplyError> {
         check_id(id.0, "relationships_max")?;
         if self.all_relationships.contains(id.0) {
-            return Err(ApplyError::Inconsistent(format!("relationship {} exists already", id.0)));
+            return Err(ApplyError::Inconsistent(format!("relationship {} already exists", id.0)));
         }
         Ok(())
     }
@@ -337,7 +337,7 @@ impl Graph {
             }
         }
         if list.windows(2).any(|pair| pair[0].0 == pair[1].0) {
-            return Err(ApplyError::Inconsistent("a property key stands twice".into()));
+            return Err(ApplyError::Inconsistent("duplicate property key".into()));
         }
         Ok(list)
     }

@@ -72,7 +72,7 @@ impl Graph {
         let is_node = |entity| matches!(entity, EntityKind::Node(_));
         if definition.entities().any(|entity| is_node(entity) != is_node(definition.entity)) {
             return Err(ApplyError::Inconsistent(format!(
-                "index `{}` is about nodes and relationships",
+                "index `{}` covers both nodes and relationships",
                 definition.name
             )));
         }

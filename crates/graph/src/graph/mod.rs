@@ -170,7 +170,7 @@ impl Graph {
     fn name(&self, kind: TokenKind, id: u32) -> &Arc<str> {
         match self.tokens.of(kind).name(id) {
             Some(name) => name,
-            None => panic!("{kind:?} {id} was never made in this graph: an id of another graph was used"),
+            None => panic!("{kind:?} {id} was never created in this graph: an id of another graph was used"),
         }
     }
 

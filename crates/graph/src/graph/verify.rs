@@ -101,7 +101,7 @@ impl Graph {
                 let mut entries = self.adjacency(node, direction, Some(ends.type_id)).flatten();
                 if !entries.any(|entry| entry.relationship() == number && entry.neighbour() == neighbour) {
                     problem =
-                        Some(format!("relationship {id} is missing in the adjacency of node {}", node.0));
+                        Some(format!("relationship {id} is missing from the adjacency of node {}", node.0));
                 }
                 for label in self.labels(node) {
                     *patterns.entry((label, direction, Some(ends.type_id))).or_default() += 1;

@@ -238,7 +238,7 @@ impl Index {
     /// Visits the entities in the range until `visit` returns false. Without a fragment or an area, they are in index order.
     pub(crate) fn seek(&self, range: &IndexRange, mut visit: impl FnMut(u64) -> bool) {
         let depth = range.equal.len();
-        assert!(depth <= self.definition.keys.len(), "a look-up has more values than the index has keys");
+        assert!(depth <= self.definition.keys.len(), "a lookup has more values than the index has keys");
         if self.seek_directly(range, &mut visit).is_some() || range.equal.iter().any(never_equal) {
             return;
         }

@@ -43,7 +43,7 @@ impl PatternCounts {
             let count = &mut counts[direction as usize];
             let Some(changed) = count.checked_add_signed(change) else {
                 panic!(
-                    "the count of {label:?}, {direction:?}, {type_id:?} is {count} and was to change by {change}"
+                    "the count of {label:?}, {direction:?}, {type_id:?} is {count} and cannot change by {change}"
                 )
             };
             *count = changed;

@@ -14,7 +14,7 @@ pub struct Point {
 pub enum InvalidPoint {
     #[error("unknown srid {0}: use 4326, 4979, 7203 or 9157")]
     UnknownSrid(i64),
-    #[error("a point in the system {0} has another number of dimensions")]
+    #[error("wrong number of dimensions for coordinate system {0}")]
     Dimensions(u32),
     #[error("the coordinates of a point must be finite numbers")]
     NotFinite,

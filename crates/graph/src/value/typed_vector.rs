@@ -32,15 +32,15 @@ pub struct TypedVector {
 /// The reason why numbers or bytes are no vector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum InvalidVector {
-    #[error("a vector has 1 to 4096 coordinates, not {0}")]
+    #[error("a vector must have 1 to 4096 coordinates, got {0}")]
     Dimension(usize),
-    #[error("the bytes of a vector end within a coordinate")]
+    #[error("the vector data ends in the middle of a coordinate")]
     Truncated,
-    #[error("the coordinates of a vector are numbers, not {0}")]
+    #[error("vector coordinates must be numbers, got {0}")]
     NotANumber(&'static str),
     #[error("the coordinates of a vector must be finite")]
     NotFinite,
-    #[error("a coordinate is out of the range of {0}")]
+    #[error("a coordinate is out of range for {0}")]
     OutOfRange(&'static str),
 }
 

@@ -18,7 +18,7 @@ type Way = (f64, Option<(PathStep, NodeId)>);
 pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::Node(start), Value::Node(end), filter, Value::String(key), default, wanted] = arguments
     else {
-        return Err(failed(context, "it needs two nodes and the name of a property"));
+        return Err(failed(context, "expected two nodes and a property name"));
     };
     if !matches!(wanted, Value::Integer(1)) {
         return Err(failed(context, "`numberOfWantedPaths` can only be 1"));
@@ -61,7 +61,7 @@ fn weight_of(
         _ => Err(failed(
             context,
             &format!(
-                "`{key}` of relationship {} must be a number that is not negative, or there must be a `defaultWeight`",
+                "`{key}` of relationship {} must be a non-negative number, unless `defaultWeight` is set",
                 id.0
             ),
         )),

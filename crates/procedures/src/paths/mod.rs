@@ -22,35 +22,36 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "apoc.path.expand(startNode :: ANY, relFilter :: STRING, labelFilter :: STRING, minDepth :: INTEGER, \
             maxDepth :: INTEGER) :: (path :: PATH)",
-        description: "All paths from a node or a list of them on which no relationship occurs twice, the shortest first.",
+        description: "Expand paths from the start nodes without repeating a relationship, shortest first.",
         ..Native::read(expand)
     },
     Native {
         signature: "apoc.path.expandConfig(startNode :: ANY, config :: MAP) :: (path :: PATH)",
-        description: "The same with APOC's `config`. Of its kinds of `uniqueness`, the two RECENT ones are refused.",
+        description: "Expand paths as specified by `config`. The two RECENT `uniqueness` modes are not supported.",
         ..Native::read(|a, context| Ok(Box::new(traversal(&a[0], &a[1], Returned::Paths, context)?)))
     },
     Native {
         signature: "apoc.path.spanningTree(startNode :: ANY, config :: MAP) :: (path :: PATH)",
-        description: "One path to each node that is reached; `config` as for apoc.path.expandConfig.",
+        description: "One path to each reachable node; `config` as for apoc.path.expandConfig.",
         ..Native::read(|a, context| Ok(Box::new(each_node_once(a, Returned::Paths, context)?)))
     },
     Native {
         signature: "apoc.path.subgraphNodes(startNode :: ANY, config :: MAP) :: (node :: NODE)",
-        description: "The ends of these paths: all nodes that are reached, the nearest first.",
+        description: "All reachable nodes, nearest first.",
         ..Native::read(|a, context| Ok(Box::new(each_node_once(a, Returned::Ends, context)?)))
     },
     Native {
         signature: "apoc.path.subgraphAll(startNode :: ANY, config :: MAP) :: (nodes :: LIST<NODE>, \
             relationships :: LIST<RELATIONSHIP>)",
-        description: "The same nodes as one list, with all relationships between them.",
+        description: "All reachable nodes as one list, with all relationships between them.",
         ..Native::read(subgraph)
     },
     Native {
         signature: "apoc.algo.dijkstra(startNode :: NODE, endNode :: NODE, relTypesAndDirections :: STRING, \
             weightPropertyName :: STRING, defaultWeight = NaN :: FLOAT, numberOfWantedPaths = 1 :: INTEGER) \
             :: (path :: PATH, weight :: FLOAT)",
-        description: "The path with the least sum of weights. A negative or missing weight, and more than one path, are refused.",
+        description: "The path with the lowest total weight. Negative or missing weights and requests for multiple \
+             paths are rejected.",
         ..Native::read(cheapest::dijkstra)
     },
 ];

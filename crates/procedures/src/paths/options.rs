@@ -160,12 +160,12 @@ impl TraversalOptions {
             if options.set(key, value, context)?.is_none() {
                 return Err(failed(
                     context,
-                    &format!("`{key}` is no key of its configuration, or cannot be {}", excerpt(value)),
+                    &format!("unknown configuration key `{key}`, or invalid value {}", excerpt(value)),
                 ));
             }
         }
         if options.labels.is_empty() || options.relationships.is_empty() {
-            return Err(failed(context, "a `sequence` needs a filter of labels and one of relationships"));
+            return Err(failed(context, "a `sequence` needs a label filter and a relationship filter"));
         }
         Ok(options)
     }

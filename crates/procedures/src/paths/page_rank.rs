@@ -13,9 +13,10 @@ use crate::option_map::OptionMap;
 
 pub const PROCEDURES: &[Native] = &[Native {
     signature: "samyama.personalizedPageRank(sourceNodes :: ANY, config = {} :: MAP) :: (node :: NODE, score :: FLOAT)",
-    description: "The scores of gds.pageRank with `sourceNodes`, without a projection, and only for the nodes that they reach. \
-        `config`: `relationshipFilter` ('>'), `relationshipWeightProperty`, `dampingFactor` (0.85), `maxIterations` (20), \
-        `tolerance` (0.0001). In each iteration, fewer than 1 / `tolerance` nodes for each source pass on a score.",
+    description: "The scores of gds.pageRank with `sourceNodes`, without a projection, and only for the nodes that \
+         they reach. `config`: `relationshipFilter` ('>'), `relationshipWeightProperty`, `dampingFactor` \
+         (0.85), `maxIterations` (20), `tolerance` (0.0001). In each iteration, fewer than 1 / `tolerance` \
+         nodes per source propagate a score.",
     ..Native::read(page_rank)
 }];
 

@@ -38,7 +38,7 @@ fn find<'g>(
         let got = name.type_name();
         return Err(ExecError::type_error(
             "InvalidArgumentType",
-            format!("The name of an index is a String, got {got}"),
+            format!("The name of an index must be a String, got {got}"),
         ));
     };
     let is_node = |index: &IndexDefinition| matches!(index.entity, EntityKind::Node(_));
@@ -47,7 +47,7 @@ fn find<'g>(
         None => Err(failed(format!("There is no such {what} index: {name}"))),
         Some(index) if !wanted(&index.kind) => Err(failed(format!("`{name}` is not a {what} index"))),
         Some(index) if is_node(index) != nodes => {
-            Err(failed(format!("`{name}` is an index on the other kind of entity, not on {entities}")))
+            Err(failed(format!("`{name}` is not an index on {entities}")))
         }
         Some(index) => Ok(index),
     }

@@ -51,14 +51,14 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
     let index = find(context.graph_for(Read::Names), name, nodes, is_vector, "vector")?.clone();
     let count = match count {
         Value::Integer(count) if *count > 0 => *count as usize,
-        _ => return Err(invalid("the number of nearest neighbours is a positive integer")),
+        _ => return Err(invalid("the number of nearest neighbours must be a positive integer")),
     };
     let query = &vector_of(query)?;
     let length = query.numbers().len();
     if let IndexKind::Vector { dimensions: Some(wanted), .. } = index.kind
         && wanted as usize != length
     {
-        return Err(invalid(format!("the index has {wanted} dimensions, the vector {length}")));
+        return Err(invalid(format!("the index has {wanted} dimensions, but the vector has {length}")));
     }
     if matches!(index.kind, IndexKind::Vector { similarity: Similarity::Cosine, .. })
         && query.numbers().iter().all(|number| *number == 0.0)
@@ -86,7 +86,8 @@ fn nearest(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext)
 }
 
 pub(crate) fn vector_of(value: &Value) -> Result<Vector, ExecError> {
-    Vector::from_value(value).ok_or_else(|| invalid("the vector is a VECTOR or a list of finite numbers"))
+    Vector::from_value(value)
+        .ok_or_else(|| invalid("the vector must be a VECTOR or a list of finite numbers"))
 }
 
 /// `db.awaitIndex(name, seconds)` and `db.awaitIndexes(seconds)`.
@@ -94,7 +95,7 @@ fn await_indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
     let (name, seconds) = match arguments {
         [Value::String(name), Value::Integer(seconds)] => (Some(name), *seconds),
         [Value::Integer(seconds)] => (None, *seconds),
-        _ => return Err(invalid("the name of an index is a String, and the time to wait for it an Integer")),
+        _ => return Err(invalid("expected an index name as a String and a timeout as an Integer")),
     };
     // A statement that sleeps can be run again, so a clock would begin anew each time.
     let (graph, mut waited) = (context.graph_for(Read::Schema), Duration::ZERO);

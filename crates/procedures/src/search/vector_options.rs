@@ -29,7 +29,7 @@ impl Options {
         let map = match value {
             Value::Null => return Ok(options),
             Value::Map(map) => map,
-            other => return Err(invalid(format!("the options are a map, got {}", other.type_name()))),
+            other => return Err(invalid(format!("the options must be a map, got {}", other.type_name()))),
         };
         for (name, value) in map.iter() {
             match (name.as_ref(), value) {
@@ -41,8 +41,8 @@ impl Options {
                 }
                 _ => {
                     return Err(invalid(format!(
-                        "the option `{name}` is unknown or has a wrong value: there are exact (a Boolean), \
-                         candidates (a positive Integer), among (a List) and filter (a Map)"
+                        "the option `{name}` is unknown or has an invalid value: valid options are exact (a \
+                         Boolean), candidates (a positive Integer), among (a List) and filter (a Map)"
                     )));
                 }
             }
@@ -93,7 +93,9 @@ fn test(operator: &str, operand: &Value) -> Result<Test, ExecError> {
         }
         _ => {
             let known = "eq, ne, lt, lte, gt, gte, in with a List, and isNull with a Boolean";
-            return Err(invalid(format!("a filter cannot compare by `{operator}` here: there are {known}")));
+            return Err(invalid(format!(
+                "invalid filter operator or operand for `{operator}`: expected {known}"
+            )));
         }
     })
 }
@@ -105,7 +107,7 @@ fn ids(entities: &[Value], nodes: bool) -> Result<Vec<u64>, ExecError> {
         Value::Relationship(id) if !nodes => Ok(id.0),
         other => {
             let wanted = if nodes { "nodes" } else { "relationships" };
-            Err(invalid(format!("`among` is a list of {wanted}, got {} in it", other.type_name())))
+            Err(invalid(format!("`among` must be a list of {wanted}, but contains {}", other.type_name())))
         }
     };
     let mut ids =

@@ -43,7 +43,7 @@ impl FromStr for LogStore {
         let all = [LogStore::Files, LogStore::RocksDb];
         all.into_iter()
             .find(|one| one.to_string() == name)
-            .ok_or_else(|| format!("`{name}` is no kind of log"))
+            .ok_or_else(|| format!("unknown log backend `{name}`"))
     }
 }
 

@@ -97,7 +97,7 @@ fn apply_batch(
 
 /// Explains a panic while entries were applied.
 pub(crate) fn not_applied(id: PanicId) -> String {
-    format!("an entry of its log cannot be applied; the node's log says more under {id}")
+    format!("could not apply a log entry; see {id} in the server log")
 }
 
 /// The state machine as openraft uses it.
@@ -241,7 +241,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             };
             assert!(
                 outcomes.len() == responders.len(),
-                "apply gave {} outcomes for {}",
+                "apply returned {} outcomes for {}",
                 outcomes.len(),
                 responders.len()
             );
@@ -279,7 +279,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         let file = match (file, &self.snapshots) {
             (Some(own), Some(store)) if store.is_own(&own) => own,
             (Some(foreign), Some(store)) => store.copy(&foreign)?.finish(decode)?.0,
-            _ => return Err(io::Error::other("a snapshot without content")),
+            _ => return Err(io::Error::other("the snapshot has no content")),
         };
         // The old state goes first, so that the node never needs memory for both. From here on an error stops the node.
         drop(self.building.lock().await);
@@ -291,9 +291,8 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             Err(error) if is_received => {
                 // The log is not purged yet, so the node can start again with what it had.
                 file.remove()?;
-                let why =
-                    "the snapshot from the leader cannot be loaded, and was removed; start the node again";
-                return Err(io::Error::other(format!("{why}. The reason was: {error}")));
+                let why = "could not load the leader's snapshot, so it was removed; restart the node";
+                return Err(io::Error::other(format!("{why}. Cause: {error}")));
             }
             Err(error) => return Err(error),
         };
@@ -377,7 +376,9 @@ impl<T: Runtime> SnapshotBuilder<T> {
                 // A panic or an encoding error affects only this group, which keeps serving: the state was only
                 // read, and the log still has all entries.
                 Err(error) => {
-                    tracing::error!("no snapshot was built, so the log grows on; it is tried again: {error}");
+                    tracing::error!(
+                        "could not build a snapshot; the log will grow until a retry succeeds: {error}"
+                    );
                     T::Rt::sleep(PANICKED_RETRY).await;
                     continue;
                 }
@@ -393,7 +394,7 @@ impl<T: Runtime> SnapshotBuilder<T> {
                 // and space may be freed.
                 Err(error) if is_no_room(&error) => {
                     tracing::error!(
-                        "no room for a snapshot, so the log grows on; it is tried again: {error}"
+                        "no space for a snapshot; the log will grow until a retry succeeds: {error}"
                     );
                     T::Rt::sleep(NO_ROOM_RETRY).await;
                 }

@@ -33,13 +33,15 @@ pub(crate) async fn first_state<T: Runtime>(
     if let Some(purged) =
         log.ends().0.filter(|purged| group != GroupId::SYSTEM && covered < Some(purged.index))
     {
-        let why =
-            format!("its log begins after entry {}, and no snapshot has the entries before", purged.index);
+        let why = format!(
+            "its log begins after entry {}, and no snapshot covers the earlier entries",
+            purged.index
+        );
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }
     if machine.is_seeded() {
         if newest.is_some() || log.ends() != (None, None) {
-            return Err(io::Error::other("a seed cannot replace a database that has begun"));
+            return Err(io::Error::other("cannot seed a database that is already initialized"));
         }
         let (head, source) = (head_of_seed(config)?, machine.snapshot_source());
         offloaded::<T, _>(move || store.write(&head, |out| source.write(out))).await??;
@@ -72,7 +74,7 @@ fn head_of_seed(config: &NodeConfig) -> io::Result<SnapshotHead> {
     let node = config.node_id;
     let is_alone = config.members.len() == 1 && config.joins.is_none();
     let Some(address) = config.members.get(&node).filter(|_| is_alone) else {
-        return Err(io::Error::other("only the sole initial member of a database may begin it with a seed"));
+        return Err(io::Error::other("only the sole initial member of a database can seed it"));
     };
     let members = BTreeMap::from([(node, MemberRecord { address: address.clone(), incarnation: 0 })]);
     let membership = Membership::new(vec![BTreeSet::from([node])], members).map_err(io::Error::other)?;

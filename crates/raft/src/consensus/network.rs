@@ -134,7 +134,7 @@ impl<T: Runtime> Peer<T> {
     }
 
     fn unexpected(&self, kind: RPCTypes, ttl: Duration) -> RPCError<Cfg<T>> {
-        self.rpc_error(CallError::Broken("an answer of another kind".into()), kind, ttl)
+        self.rpc_error(CallError::Broken("unexpected response type".into()), kind, ttl)
     }
 
     async fn ask_vote(
@@ -171,9 +171,7 @@ impl<T: Runtime> Peer<T> {
     ) -> Result<crate::log::Vote, CallError> {
         let broken = |error: io::Error| CallError::Broken(error.to_string());
         let Some(file) = snapshot.snapshot.file else {
-            return Err(CallError::Broken(
-                "this node keeps nothing on disk and has no snapshot to send".into(),
-            ));
+            return Err(CallError::Broken("this node runs in memory and has no snapshot to send".into()));
         };
         let total = file.content.len().map_err(broken)?;
         let mut offset = 0;
@@ -199,9 +197,7 @@ impl<T: Runtime> Peer<T> {
                     return Err(CallError::Broken(why));
                 }
                 _ => {
-                    return Err(CallError::Broken(
-                        "the peer answered a snapshot's piece with something else".into(),
-                    ));
+                    return Err(CallError::Broken("unexpected response to a snapshot chunk".into()));
                 }
             }
         }

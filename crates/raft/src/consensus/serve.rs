@@ -122,7 +122,7 @@ impl<T: Runtime> Server<T> {
             Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(|error| error.to_string()),
             Request::Room => Ok(Response::Room { has_room: self.log.shortage().is_none() }),
             // `Member::answerer` has handled it, because only the task for membership changes may do this.
-            Request::Moved { .. } => Err("an address is not recorded here".into()),
+            Request::Moved { .. } => Err("address changes are not handled here".into()),
             // `Member::answerer` has handled these, because they need what the node knows for all its groups.
             Request::Beat { .. }
             | Request::Report
@@ -130,7 +130,7 @@ impl<T: Runtime> Server<T> {
             | Request::Silence { .. }
             | Request::Members { .. }
             | Request::Applied { .. }
-            | Request::Fingerprint { .. } => Err("only one group is asked here".into()),
+            | Request::Fingerprint { .. } => Err("only single-group requests are handled here".into()),
             Request::ReadIndex => {
                 let linearizer = self
                     .raft
@@ -199,7 +199,7 @@ impl<T: Runtime> Server<T> {
     /// behind the last one, until the snapshot is installed.
     async fn receive(&self, chunk: SnapshotChunk) -> io::Result<Response> {
         let Some(store) = &self.snapshots else {
-            return Err(io::Error::other("this node keeps nothing on disk and takes no snapshot"));
+            return Err(io::Error::other("this node runs in memory and cannot receive snapshots"));
         };
         let mut incoming = self.incoming.lock().await;
         let current = match std::mem::take(&mut *incoming) {
@@ -210,7 +210,7 @@ impl<T: Runtime> Server<T> {
                 let is_over = matches!(*incoming, Incoming::Nothing);
                 return match answer {
                     answer if is_asked_for => answer,
-                    _ if is_over => Err(io::Error::other("another snapshot was installed just now")),
+                    _ if is_over => Err(io::Error::other("another snapshot was just installed")),
                     _ => Err(io::Error::other("another snapshot is being installed")),
                 };
             }
@@ -245,7 +245,7 @@ impl<T: Runtime> Server<T> {
             Err(_) => Ok(Response::SnapshotChunk { received: total }),
             Ok(answer) => {
                 *incoming = Incoming::Nothing;
-                answer.unwrap_or_else(|_| Err(io::Error::other("the installation ended without an answer")))
+                answer.unwrap_or_else(|_| Err(io::Error::other("the installation ended without a result")))
             }
         }
     }

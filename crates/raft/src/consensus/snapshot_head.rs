@@ -31,7 +31,7 @@ pub(crate) fn write_head(head: &SnapshotHead, cluster: &[u8; 16], out: &mut dyn 
 
 pub(crate) fn read_head(mut input: &mut dyn Read) -> io::Result<([u8; 16], SnapshotHead)> {
     if <[u8; 8]>::deserialize_reader(&mut input)? != *MAGIC {
-        return Err(FormatError("it does not begin with a snapshot's magic".into()).into());
+        return Err(FormatError("bad magic number for a snapshot".into()).into());
     }
     match read_block(input, "its header", HEADER_BYTES_MAX)? {
         (VERSION, cluster, head) => Ok((cluster, head)),

@@ -20,7 +20,7 @@ use crate::threads::{Mutex, MutexGuard};
 use crate::{Decode, StagedState};
 
 /// How a peer's refusal begins if a snapshot has reached it completely, and cannot be read.
-pub(crate) const RECEIVED_DAMAGED: &str = "the snapshot that was received is damaged";
+pub(crate) const RECEIVED_DAMAGED: &str = "the received snapshot is corrupt";
 
 /// The content of a snapshot as openraft passes it on.
 pub struct SnapshotData {
@@ -192,7 +192,7 @@ impl SnapshotStore {
             return damaged("it belongs to another cluster".into());
         }
         if Self::name(&head) != name {
-            return damaged(format!("it was renamed: by its head it is {}", Self::name(&head)));
+            return damaged(format!("it was renamed: its header identifies it as {}", Self::name(&head)));
         }
         Ok(head)
     }
@@ -208,7 +208,7 @@ impl SnapshotStore {
     /// When the name is not that of a snapshot, or the disk fails.
     pub(crate) fn receive(&self, name: &str) -> io::Result<Receiving> {
         if !name.starts_with("snap-") || name.contains(['/', '.']) {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "that is no name of a snapshot"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "invalid snapshot name"));
         }
         let receiving = format!("{name}.recv");
         let content = self.create(&receiving)?;
@@ -276,10 +276,11 @@ impl SnapshotFile {
         io::Error::new(
             io::ErrorKind::InvalidData,
             format!(
-                "{}, before offset {offset}: the snapshot is damaged: {error}. The log that led to it may be gone. \
-                 Keep this directory for examination. If the other nodes are well, `samyama cluster rebuild` replaces a \
-                 quarantined copy; a node that does not start has to be replaced by one with a new id and an empty \
-                 directory. Otherwise `samyama log salvage` saves what is left",
+                "{}, before offset {offset}: the snapshot is corrupt: {error}. The log entries it covers \
+                 may have been purged. Keep this directory for analysis. If the other nodes are healthy, \
+                 `samyama cluster rebuild` replaces a quarantined replica; a node that does not start must \
+                 be replaced by one with a new id and an empty directory. Otherwise `samyama log salvage` \
+                 recovers the remaining data",
                 self.store.disk.describe(&self.name)
             ),
         )
@@ -310,7 +311,7 @@ impl Receiving {
 
     fn put(&mut self, offset: u64, piece: &[u8]) -> io::Result<()> {
         if offset != self.received {
-            return Err(io::Error::other("this piece does not follow the last one: begin again"));
+            return Err(io::Error::other("snapshot chunk out of order: restart the transfer"));
         }
         self.content.write_all_at(piece, offset)?;
         self.received += piece.len() as u64;
@@ -363,8 +364,7 @@ impl Receiving {
             let (file, offset) = (self.store.disk.describe(&self.name), input.offset);
             let is_damaged =
                 matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof);
-            let what =
-                if is_damaged { RECEIVED_DAMAGED } else { "the snapshot that was received cannot be read" };
+            let what = if is_damaged { RECEIVED_DAMAGED } else { "could not read the received snapshot" };
             io::Error::new(error.kind(), format!("{what}: {file}, before offset {offset}: {error}"))
         })
     }
@@ -548,7 +548,10 @@ mod tests {
         world.disk("s").rename(&file.name, "snap-0000000000000008-0000000000000003").unwrap();
         let error =
             SnapshotStore::open(world.disk("s"), [9; 16]).unwrap().newest().err().unwrap().to_string();
-        assert!(error.contains("it was renamed: by its head it is snap-0000000000000007-"), "{error}");
+        assert!(
+            error.contains("it was renamed: its header identifies it as snap-0000000000000007-"),
+            "{error}"
+        );
     }
 
     #[test]

@@ -130,7 +130,7 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
         self.log.save_vote(vote::<T>(new), callback)?;
         match receiver.await {
             Ok(outcome) => outcome.map_err(io::Error::other),
-            Err(_) => Err(io::Error::other("the log's writer has ended")),
+            Err(_) => Err(io::Error::other("the log writer has stopped")),
         }
     }
 

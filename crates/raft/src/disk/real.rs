@@ -32,10 +32,9 @@ fn link_count(file: &File) -> io::Result<u64> {
 /// See [`DiskFile::check_not_deleted`].
 pub(crate) fn check_not_deleted(file: &File) -> io::Result<()> {
     match link_count(file)? {
-        0 => Err(io::Error::new(
-            io::ErrorKind::NotFound,
-            "a file of the log was deleted while the node was running",
-        )),
+        0 => {
+            Err(io::Error::new(io::ErrorKind::NotFound, "a log file was deleted while the node was running"))
+        }
         _ => Ok(()),
     }
 }
@@ -46,7 +45,7 @@ pub struct RealDisk(pub(crate) Arc<Directory>);
 /// The error when the process, or the machine, has as many files and sockets open as it may. Its kind is
 /// `QuotaExceeded`, so that whoever can wait until a disk has room also waits until a file can be opened.
 #[derive(Debug, thiserror::Error)]
-#[error("too many files and sockets are open (limit of the process: {limit})")]
+#[error("too many files and sockets are open (process limit: {limit})")]
 pub struct OutOfFiles {
     limit: u64,
 }

@@ -232,7 +232,7 @@ impl Image {
             Call::Remove { name } => {
                 self.names.remove(name);
             }
-            _ => unreachable!("not a change of names"),
+            _ => unreachable!("not a directory operation"),
         }
     }
 }

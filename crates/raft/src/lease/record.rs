@@ -44,7 +44,7 @@ impl PromiseRecord {
                 open_sealed(MAGIC, VERSION, &bytes).ok().and_then(|mut content| content.take_u64().ok());
             longest = Duration::from_millis(read.ok_or_else(|| {
                 let text = format!(
-                    "{}: damaged; remove it and start the node a minute after it has stopped",
+                    "{}: corrupt; remove it and leave the node stopped for a minute before restarting",
                     disk.describe(NAME)
                 );
                 io::Error::new(io::ErrorKind::InvalidData, text)
@@ -77,7 +77,7 @@ impl PromiseRecord {
             match written {
                 Ok(()) => *record.state.lock() = RecordState { longest: length, is_writing: false },
                 Err(error) => {
-                    tracing::warn!("this node gives leaders no leases until it is started again: {error}")
+                    tracing::warn!("this node will not grant leases until it is restarted: {error}")
                 }
             }
         }));

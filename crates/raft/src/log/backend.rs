@@ -189,7 +189,7 @@ impl Gauges {
         }
         match &why {
             Some(why) => tracing::error!("{why}"),
-            None => tracing::info!("there is room for the log again: writes are accepted"),
+            None => tracing::info!("log space is available again: accepting writes"),
         }
         self.is_short.store(why.is_some(), Ordering::Release);
         *shortage = why.map(Arc::from);

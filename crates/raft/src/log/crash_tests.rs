@@ -442,7 +442,7 @@ fn a_failed_write_stops_the_log_and_leaves_nothing_that_was_acknowledged_behind(
         let acknowledged = outcomes.values().filter(|outcome| outcome.is_none()).count();
         assert!(acknowledged < 30, "the fault did not strike");
         let error = outcomes.values().flatten().next().unwrap();
-        assert!(error.contains("log/") && error.contains("this node stops"), "{error}");
+        assert!(error.contains("log/") && error.contains("this node is stopping"), "{error}");
         assert!(
             outcomes.values().skip(acknowledged).all(Option::is_some),
             "acknowledged after a failed write"

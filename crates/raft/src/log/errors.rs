@@ -9,15 +9,16 @@ use crate::disk::{Disk, OutOfFiles, is_no_room};
 pub(super) fn classify(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteError {
     if OutOfFiles::is(error) {
         return WriteError::NoRoom(format!(
-            "{}: no file can be opened for the log: {error}. The disk is well. Writes are refused until others close files \
-             or sockets; reads go on. Raise the limit (`ulimit -n`, LimitNOFILE of systemd) before the next start",
+            "{}: could not open a log file: {error}. This is not a disk failure. Writes are rejected until \
+             file descriptors are available; reads continue. Raise the limit (`ulimit -n`, or LimitNOFILE \
+             in systemd) before the next start",
             disk.describe("")
         ));
     }
     if is_no_room(error) {
         return WriteError::NoRoom(format!(
-            "{}: no room for the log ({error}). Writes are refused until space is freed or the volume is enlarged; reads \
-             go on, and nothing needs to be restarted",
+            "{}: no space for the log ({error}). Writes are rejected until space is freed or the volume is \
+             enlarged; reads continue, and no restart is needed",
             disk.describe("")
         ));
     }
@@ -27,9 +28,9 @@ pub(super) fn classify(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteE
 /// Returns the error after which nothing more is written.
 pub(super) fn failed(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteError {
     WriteError::Failed(format!(
-        "{}: writing or flushing the log failed: {error}. What the file holds is not known any more, so this node stops, \
-         and nothing was acknowledged since. Free space or replace the disk, then start it again; if the log is then \
-         refused, remove this node from the cluster and add a new one",
+        "{}: writing or flushing the log failed: {error}. The state of the file is unknown, so this node is \
+         stopping; no write was acknowledged after the failure. Free space or replace the disk, then \
+         restart the node; if the log is then rejected, remove this node from the cluster and add a new one",
         disk.describe(name)
     ))
 }

@@ -159,12 +159,12 @@ pub(super) fn write_record(record: &LogRecord, group: GroupId, place: RecordPosi
     let start = out.len();
     assert!(
         start.is_multiple_of(ALIGN_BYTES) && place.offset.is_multiple_of(ALIGN_BYTES as u64),
-        "a record begins at {start} for {}, which is no multiple of {ALIGN_BYTES}",
+        "a record begins at {start} for {}, which is not a multiple of {ALIGN_BYTES}",
         place.offset
     );
     assert!(
         place.batch_first <= place.sequence,
-        "record {} is of a batch that begins with {}, behind it",
+        "record {} belongs to a batch that starts after it, at {}",
         place.sequence,
         place.batch_first
     );

@@ -89,7 +89,7 @@ impl Helper {
             HelperJob::Remove(names) => {
                 let removed = names.iter().try_for_each(|name| self.disk.remove(name));
                 if let Err(error) = removed.and_then(|()| self.disk.sync_directory()) {
-                    tracing::warn!("{names:?}, not needed any more, could not be removed: {error}");
+                    tracing::warn!("could not remove obsolete files {names:?}: {error}");
                 }
             }
             HelperJob::Spare { bytes, answer } => {

@@ -223,7 +223,7 @@ impl Log {
             let (index, due) = (entry.id.index, state.ledger.last().map(|last| last.index + 1));
             assert!(
                 due.is_none_or(|due| due == index),
-                "entry {index} appended where {due:?} is due: the log would have a hole"
+                "appended entry {index}, expected {due:?}: the log would have a gap"
             );
             state.ledger.push(entry.id, entry.payload.len());
             state.tail.push_back(entry.clone());
@@ -288,7 +288,7 @@ impl Log {
         let kept = last.and_then(|last| state.ledger.id_at(last.index));
         assert!(
             kept == last && (last.is_some() || state.ledger.purged().is_none()),
-            "the log was to be truncated after {last:?} and holds {kept:?} there"
+            "cannot truncate the log after {last:?}: found {kept:?} at that index"
         );
         state.ledger.truncate(keep);
         let mut gone = 0;
@@ -321,7 +321,7 @@ impl Log {
         state.garbage.extend(gone);
         assert!(
             state.ledger.first_index() == id.index + 1,
-            "purged up to {}, and the log goes on with {}",
+            "purged up to {}, but the log continues at {}",
             id.index,
             state.ledger.first_index()
         );
@@ -470,7 +470,7 @@ impl EntryRead {
             if self.failures < READS_MAX {
                 return Ok(());
             }
-            let what = format!("the log should hold entry {}, and it is not on disk", self.range.start);
+            let what = format!("log entry {} is missing from disk", self.range.start);
             return Err(io::Error::new(io::ErrorKind::InvalidData, what));
         };
         self.range.start = last.id.index + 1;

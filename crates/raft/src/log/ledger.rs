@@ -84,7 +84,7 @@ impl Ledger {
             self.first = id.index;
         }
         let (index, due) = (id.index, self.first + self.sizes.len() as u64);
-        assert!(due == index, "entry {index} appended where {due} is due: the log would have a hole");
+        assert!(due == index, "appended entry {index}, expected {due}: the log would have a gap");
         if self.leaderships.back().is_none_or(|(_, leader)| *leader != id.leader) {
             self.leaderships.push_back((index, id.leader));
         }

@@ -110,9 +110,9 @@ impl Located {
             locations.first = index;
         }
         let due = locations.first + locations.entries.len() as u64;
-        assert!(due == index, "the place of entry {index} is noted where that of {due} is due");
+        assert!(due == index, "recorded the location of entry {index}, expected entry {due}");
         let unit = u32::try_from(offset / ALIGN_BYTES as u64);
-        let Ok(unit) = unit else { panic!("a segment of the log has more than 32 GiB") };
+        let Ok(unit) = unit else { panic!("a log segment exceeds 32 GiB") };
         locations.entries.push_back(Location { segment: self.next_segment - 1, unit, bytes: bytes as u32 });
         locations.bytes += bytes;
     }
@@ -173,7 +173,7 @@ impl EntryReader for Locations {
                 io::Error::new(error.kind(), what)
             })?;
             if entry.id.index != index {
-                let what = format!("entry {} stands where entry {index} was written", entry.id.index);
+                let what = format!("found entry {} where entry {index} was written", entry.id.index);
                 return Err(io::Error::new(io::ErrorKind::InvalidData, what));
             }
             entries.push(entry);

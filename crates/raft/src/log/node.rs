@@ -73,7 +73,7 @@ impl NodeShared {
         self.sent.fetch_add(1, Ordering::AcqRel);
         let sent = queue.sender.send(queued);
         queue.bell.notify_one();
-        sent.map_err(|_| io::Error::other("the log's writer has ended: the node must stop"))
+        sent.map_err(|_| io::Error::other("the log writer has stopped: the node must stop"))
     }
 
     /// Keeps the state of a group whose log was closed, so that it can be opened again.
@@ -150,7 +150,7 @@ impl NodeLog {
         match self.shared.groups.lock().insert(group, None) {
             None => Ok(Log::new(Arc::clone(&self.shared), group, GroupState::default())),
             Some(Some(state)) => Ok(Log::new(Arc::clone(&self.shared), group, state)),
-            Some(None) => Err(io::Error::other(format!("the log of Raft group {group} is open already"))),
+            Some(None) => Err(io::Error::other(format!("the log of Raft group {group} is already open"))),
         }
     }
 

@@ -59,7 +59,7 @@ impl FlushCallback {
 impl Drop for FlushCallback {
     fn drop(&mut self) {
         if let Some(tell) = self.0.take() {
-            tell(Err(LogError("the log's writer is gone".into())));
+            tell(Err(LogError("the log writer has exited".into())));
         }
     }
 }

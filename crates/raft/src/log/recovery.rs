@@ -41,9 +41,10 @@ use crate::disk::{Disk, DiskFile, read_whole};
 #[derive(Debug, thiserror::Error)]
 pub enum DamageError {
     #[error(
-        "{file}, offset {offset}: the log is damaged: {what}. Acknowledged writes may be missing, so this node does not \
-         start. If the other nodes are well, remove this one from the cluster and add a new node with a new id and an empty \
-         directory; keep this directory for examination. Otherwise `samyama log salvage` saves what is left"
+        "{file}, offset {offset}: the log is corrupt: {what}. Acknowledged writes may be missing, so this \
+         node cannot start. If the other nodes are healthy, remove this one from the cluster and add a new \
+         node with a new id and an empty directory; keep this directory for analysis. Otherwise `samyama \
+         log salvage` recovers the remaining data"
     )]
     Damaged { file: String, offset: u64, what: String },
     #[error("{file}: {source}")]
@@ -158,9 +159,9 @@ fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option
     }
     if let Some(group) = reading.replay.incomplete(&reading.contents.groups) {
         let gap = reading.begins_in.get(&group).and_then(|first| gaps.remove(first));
-        return Err(
-            gap.unwrap_or_else(|| reading.damaged_at_end(disk, format!("Raft group {group} lacks entries")))
-        );
+        return Err(gap.unwrap_or_else(|| {
+            reading.damaged_at_end(disk, format!("Raft group {group} is missing entries"))
+        }));
     }
     let file = disk.describe(&segment::name(newest));
     let offset = reading.newest.offset as u64;
@@ -220,7 +221,7 @@ impl Reading {
         while let Some((head, record)) = scan.next_record() {
             let at = scan.offset() - head.extent();
             if is_sealed {
-                return Err(damaged(at, "records stand behind the seal".into()));
+                return Err(damaged(at, "found records after the seal".into()));
             }
             if head.batch_first == head.sequence {
                 batch_offset = at;

@@ -60,7 +60,7 @@ impl Replay {
             LogRecord::Vote(vote) => {
                 let order = |vote: &Vote| (vote.leader, vote.committed);
                 match so_far.vote {
-                    Some(old) if order(&old) > order(vote) => Err("a vote goes back".into()),
+                    Some(old) if order(&old) > order(vote) => Err("the vote moves backwards".into()),
                     _ => Ok(()),
                 }
             }
@@ -120,11 +120,11 @@ impl Replay {
 fn check_entry(state: &Checkpoint, entry: &LogEntry) -> Result<(), String> {
     let LogId { leader, index } = entry.id;
     if let Some(due) = state.due().filter(|due| *due != index) {
-        return Err(format!("entry {index} stands where {due} is due"));
+        return Err(format!("found entry {index}, expected {due}"));
     }
     // The very first entry has term 0, for which there is no vote.
     if leader.term > 0 && state.vote.is_none_or(|vote| vote.leader < leader) {
-        return Err(format!("an entry of term {} stands before a vote of that term", leader.term));
+        return Err(format!("an entry of term {} precedes a vote of that term", leader.term));
     }
     Ok(())
 }
@@ -183,20 +183,20 @@ impl GroupReplay {
             ));
         }
         if ledger.last() != last {
-            return Err(format!("the log ends with {last:?} and does not hold that entry"));
+            return Err(format!("the log ends with {last:?} but does not contain that entry"));
         }
         let Some(committed) = committed else { return Ok(()) };
         if last.is_none_or(|last| last.index < committed.index) {
             let last = last.map_or("nothing".into(), |last| last.index.to_string());
             return Err(format!(
-                "entry {} is marked as committed, and the log ends with {last}",
+                "entry {} is marked as committed, but the log ends with {last}",
                 committed.index
             ));
         }
         let there = ledger.id_at(committed.index).filter(|id| Some(*id) != purged);
         match there {
             Some(id) if id != committed => Err(format!(
-                "entry {} is marked as committed with term {}, and the one there is of term {}",
+                "entry {} is marked as committed with term {}, but the stored entry has term {}",
                 committed.index, committed.leader.term, id.leader.term
             )),
             _ => Ok(()),

@@ -118,10 +118,7 @@ impl RocksLog {
         // RocksDB writes files when it opens a database.
         let (room, gauges) = (FreeSpace(Arc::clone(&directory)), Arc::<Gauges>::default());
         if let Err(WriteError::NoRoom(why) | WriteError::Failed(why)) = room.check(0, &gauges) {
-            return Err(io::Error::new(
-                io::ErrorKind::StorageFull,
-                format!("{why}; then start the node again"),
-            ));
+            return Err(io::Error::new(io::ErrorKind::StorageFull, format!("{why}; then restart the node")));
         }
         let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
         let db = Db::open_cf(&options(), path, &families).map_err(other)?;
@@ -130,8 +127,8 @@ impl RocksLog {
         let batches = batches.map_or(Ok(0), |bytes| (&bytes[..]).take_u64()).map_err(other)?;
         if batches < synced || lacks_a_group(&db)? {
             return Err(other(format!(
-                "the log in {} is damaged: it lacks writes that were acknowledged. Remove this node from the cluster and \
-                 add a new one, or restore a backup",
+                "the log in {} is corrupt: acknowledged writes are missing. Remove this node from the \
+                 cluster and add a new one, or restore a backup",
                 directory.path().display()
             )));
         }
@@ -139,7 +136,7 @@ impl RocksLog {
         match db.get("format").map_err(other)? {
             None => db.put("format", &expected).map_err(other)?,
             Some(found) if found == expected => {}
-            Some(_) => return Err(other("the log belongs to another node, or has another format")),
+            Some(_) => return Err(other("the log belongs to another node, or has a different format")),
         }
         let log = RocksLog { db: Arc::new(db), directory, gauges, sync, witness, room, batches };
         let mut recovered = Recovered::default();
@@ -275,7 +272,7 @@ impl RaftLogBackend for RocksLog {
         let mut batches = records.split_inclusive(|(_, record)| *record == LogRecord::Forget);
         batches.try_for_each(|batch| self.write_batch(batch)).map_err(|error| {
             WriteError::Failed(format!(
-                "{error}: the node must stop. If the disk is full, make room and start it again"
+                "{error}: the node must stop. If the disk is full, free some space and restart it"
             ))
         })
     }

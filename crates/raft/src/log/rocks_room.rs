@@ -29,8 +29,8 @@ impl FreeSpace {
         let left_bytes = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(batch_bytes);
         let why = || {
             format!(
-                "{}: no room for the log (RocksDB needs {} MiB of free space). Writes are refused until space is freed or \
-                 the volume is enlarged",
+                "{}: no space for the log (RocksDB needs {} MiB of free space). Writes are rejected until \
+                 space is freed or the volume is enlarged",
                 self.0.path().display(),
                 FREE_BYTES_MIN >> 20
             )

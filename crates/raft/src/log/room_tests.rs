@@ -67,7 +67,7 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
         assert!(appended < 100, "a full disk was not noticed");
         while writer.step() == WriteProgress::Wrote {}
     }
-    assert!(log.shortage().unwrap().contains("no room for the log"), "{:?}", log.shortage());
+    assert!(log.shortage().unwrap().contains("no space for the log"), "{:?}", log.shortage());
     assert_eq!(acknowledged.load(Ordering::Relaxed), appended, "what was accepted has its place");
     // Votes are still written.
     let told = Arc::new(AtomicUsize::new(0));
@@ -80,8 +80,8 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
         log.save_vote(Vote { leader: Leadership { term, node: 1 }, committed: false }, callback).unwrap();
         while writer.step() == WriteProgress::Wrote {}
     }
-    assert_eq!(told.load(Ordering::Relaxed), 19, "votes found no room");
-    assert_eq!(world.writes_refused(), 0, "something was written that had no room");
+    assert_eq!(told.load(Ordering::Relaxed), 19, "votes found no space");
+    assert_eq!(world.writes_refused(), 0, "something was written that had no space");
     // The log opens again although no space is left.
     drop(writer);
     let (log, mut writer, repair) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
@@ -90,7 +90,7 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
     // The log notices without a new append that there is room again.
     append(&log, 10, &acknowledged);
     while writer.step() == WriteProgress::Wrote {}
-    assert!(log.shortage().is_some(), "there is still no room");
+    assert!(log.shortage().is_some(), "there is still no space");
     world.set_capacity(None);
     writer.write_mark();
     assert!(log.shortage().is_none(), "{:?}", log.shortage());
@@ -113,7 +113,7 @@ fn what_is_forced_upon_a_full_log_waits_in_order_and_is_written_later() {
     }
     let before = acknowledged.load(Ordering::Relaxed);
     assert!(before > 10 && before < 60, "{before} of 60 were acknowledged");
-    assert_eq!(world.writes_refused(), 0, "something was written that had no room");
+    assert_eq!(world.writes_refused(), 0, "something was written that had no space");
     // The vote must not be written before the entries that wait.
     log.save_vote(
         Vote { leader: Leadership { term: 1, node: 1 }, committed: false },

@@ -112,7 +112,7 @@ fn encode_header(first_sequence: u64, owner: &[u8; 24], checkpoint: &Checkpoint)
     content.put_slice(owner);
     content.put_borsh(checkpoint);
     let length = HEADER_BYTES as usize - ENVELOPE_BYTES;
-    assert!(content.len() <= length, "a segment header has no room for {} bytes", content.len());
+    assert!(content.len() <= length, "{} bytes do not fit in a segment header", content.len());
     content.resize(length, 0);
     sealed(MAGIC, VERSION, &content)
 }
@@ -125,8 +125,8 @@ pub(super) fn decode_header(
 ) -> Result<Checkpoint, String> {
     let header = bytes.get(..HEADER_BYTES as usize).ok_or("the file is shorter than a header")?;
     let mut content = open_sealed(MAGIC, VERSION, header).map_err(|error| match error {
-        SealError::Magic => "it does not begin with a log segment's magic".into(),
-        SealError::Checksum => "the header's checksum is wrong".into(),
+        SealError::Magic => "bad magic number for a log segment".into(),
+        SealError::Checksum => "header checksum mismatch".into(),
         SealError::Version(version) => format!("format version {version}; this program reads {VERSION}"),
     })?;
     let inconsistent = |error: FormatError| format!("the header is inconsistent: {error}");

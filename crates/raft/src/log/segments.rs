@@ -276,7 +276,7 @@ impl Segments {
             },
             Spare::Absent => self.request_spare(),
         };
-        answers.recv().unwrap_or_else(|_| Err(WriteError::Failed("the log's helper thread has ended".into())))
+        answers.recv().unwrap_or_else(|_| Err(WriteError::Failed("the log helper thread has stopped".into())))
     }
 
     /// Prepares what the writer will need soon: the next spare file, and zeros after the write position.

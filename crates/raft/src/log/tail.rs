@@ -51,18 +51,18 @@ impl<'a> Scan<'a> {
         let due = self.sequence;
         if let Some((at, head)) = self.record_of_a_later_batch(&rest[..dirty]) {
             return Err(format!(
-                "record {due} cannot be read, but record {} of a later flush stands {at} bytes behind it",
+                "record {due} cannot be read, but record {} of a later flush follows {at} bytes after it",
                 head.sequence
             ));
         }
         let is_head_empty = rest.iter().take(HEAD_BYTES).all(|byte| *byte == 0);
         let extent = match RecordHeader::read(rest, self.seed) {
             Some(head) if head.sequence != due => {
-                return Err(format!("record {} stands where {due} is due", head.sequence));
+                return Err(format!("found record {}, expected {due}", head.sequence));
             }
             Some(head) if !head.has_known_version() => {
                 return Err(format!(
-                    "record {due} has format version {}: a later program wrote it",
+                    "record {due} has format version {}: a newer release wrote it",
                     head.version
                 ));
             }

@@ -40,14 +40,14 @@ pub(crate) async fn record_address<T: Runtime>(inner: Arc<MemberState<T>>) {
         let Some(recorded) = recorded_address(&inner) else { return };
         if recorded == own {
             if round > 1 {
-                tracing::info!("the members know that this node is now at {}", own.peer);
+                tracing::info!("the membership now lists this node at {}", own.peer);
             }
             return;
         }
         let error = ask_members(&inner, &own).await;
         if let Some(error) = error.filter(|_| round % ROUNDS_BEFORE_WARNING == 0) {
             tracing::warn!(
-                "this node has moved from {} to {}, and that is not recorded yet: {error}",
+                "this node has moved from {} to {}, but the change is not recorded yet: {error}",
                 recorded.peer,
                 own.peer
             );
@@ -80,7 +80,7 @@ async fn ask_members<T: Runtime>(inner: &Arc<MemberState<T>>, own: &NodeAddress)
             match inner.call(id, Channel::Read, &request, RECORD_TIMEOUT).await.map(Response::decode) {
                 Ok(Ok(Response::AddressRecorded)) => Ok(()),
                 Ok(Ok(Response::Refused(why))) => Err(why),
-                Ok(Ok(other)) => Err(format!("node {id} gave an unexpected answer: {other:?}")),
+                Ok(Ok(other)) => Err(format!("unexpected response from node {id}: {other:?}")),
                 Ok(Err(error)) => Err(error.to_string()),
                 Err(error) => Err(error.to_string()),
             }

@@ -71,7 +71,7 @@ fn check_sender(
         (SenderStatus::Later, Request::Transfer { .. }) => true,
         (SenderStatus::Stranger | SenderStatus::Unknown | SenderStatus::Later, _) => false,
     };
-    if is_allowed { Ok(()) } else { Err(format!("node {from} is no member as far as this node knows")) }
+    if is_allowed { Ok(()) } else { Err(format!("node {from} is not a known member")) }
 }
 
 /// Checks the vote and the log ids in a request. `term` returns the present term of this node.
@@ -84,7 +84,7 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
                 if next != Some(entry.id.index)
                     || before.is_some_and(|before| before.leader > entry.id.leader)
                 {
-                    return Err("the entries do not follow each other".into());
+                    return Err("the entries are not consecutive".into());
                 }
                 before = Some(entry.id);
             }
@@ -184,9 +184,9 @@ mod tests {
             (ask(vote(8, 2), Some(id(9, 1))), "a later leader"),
             (append(vote(8, 2), None, &[id(1, 0), id(1, 1), id(8, 2)]), ""),
             (append(vote(8, 2), Some(id(2, 6)), &[id(2, 7)]), ""),
-            (append(vote(8, 2), Some(id(2, 6)), &[id(2, 8)]), "do not follow"),
-            (append(vote(8, 2), Some(id(2, 6)), &[id(1, 7)]), "do not follow"),
-            (append(vote(8, 2), Some(id(2, u64::MAX)), &[id(2, 0)]), "do not follow"),
+            (append(vote(8, 2), Some(id(2, 6)), &[id(2, 8)]), "not consecutive"),
+            (append(vote(8, 2), Some(id(2, 6)), &[id(1, 7)]), "not consecutive"),
+            (append(vote(8, 2), Some(id(2, u64::MAX)), &[id(2, 0)]), "not consecutive"),
             (append(vote(8, 2), None, &[id(9, 0)]), "a later leader"),
         ] {
             let told = check_vote(2, &request, || 7).err().unwrap_or_default();

@@ -38,11 +38,11 @@ impl fmt::Display for Change {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Change::Add { id, .. } => write!(f, "node {id} is being added"),
-            Change::Promote { id, instead_of: None } => write!(f, "node {id} is being made a voter"),
+            Change::Promote { id, instead_of: None } => write!(f, "node {id} is being promoted to voter"),
             Change::Promote { id, instead_of: Some(old) } => {
-                write!(f, "node {id} is taking the place of node {old}")
+                write!(f, "node {id} is replacing node {old}")
             }
-            Change::Demote { id } => write!(f, "node {id} is losing its vote"),
+            Change::Demote { id } => write!(f, "node {id} is being demoted"),
             Change::Remove { id } => write!(f, "node {id} is being removed"),
             Change::Move { id, address } => write!(f, "node {id} has moved to {}", address.peer),
         }
@@ -52,7 +52,7 @@ impl fmt::Display for Change {
 /// Why a step was not carried out.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
-    #[error("this node does not lead")]
+    #[error("this node is not the leader")]
     NotLeader { leader: Option<MemberId> },
     /// Nothing was changed. The text gives the reason and what to do.
     #[error("{0}")]

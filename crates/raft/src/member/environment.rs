@@ -146,8 +146,8 @@ pub(crate) fn open_log<T: Runtime>(
         let path = data.join("log");
         if let Some(found) = LogStore::in_directory(&path)?.filter(|found| *found != config.log_store) {
             return Err(io::Error::other(format!(
-                "the log in {} is of the kind {found}, and storage.log is {}: change the setting, or run `samyama log \
-                 move {} --to {}`",
+                "the log in {} uses the {found} backend, but storage.log is {}: change the setting, or run \
+                 `samyama log move {} --to {}`",
                 path.display(),
                 config.log_store,
                 data.display(),
@@ -164,8 +164,8 @@ pub(crate) fn open_log<T: Runtime>(
     let (log, writer, repair) = NodeLog::open(Arc::clone(&disks.log), owner, options)?;
     if let Some(repair) = repair {
         tracing::warn!(
-            "{}: a torn tail of {} bytes at offset {} was cut off: a write that was not finished when the node last stopped, \
-             and was never acknowledged",
+            "{}: truncated a torn tail of {} bytes at offset {}: the write was incomplete when the node \
+             last stopped, and was never acknowledged",
             repair.file,
             repair.bytes,
             repair.offset
@@ -203,6 +203,7 @@ fn open_rocks(path: &Path, owner: [u8; 24], options: LogOptions) -> io::Result<O
 #[cfg(not(feature = "rocksdb"))]
 fn open_rocks(_: &Path, _: [u8; 24], _: LogOptions) -> io::Result<OpenedBackend> {
     Err(io::Error::other(
-        "this program was built without RocksDB: install the variant with it, or set storage.log to files",
+        "this program was built without RocksDB: install a build that includes it, or set storage.log to \
+         files",
     ))
 }

@@ -50,8 +50,8 @@ impl EventLog {
                 self.is_leaderless_said = true;
                 inner.watched.elections.note(since, current.current_term, None, inner.id);
                 tracing::warn!(
-                    "nobody leads: no majority of the members reaches one another, so nothing is written here and no \
-                     linearizable read answered; `samyama cluster status` says who is missing"
+                    "no leader: a quorum is unreachable, so writes and linearizable reads are unavailable; \
+                     `samyama cluster status` shows the missing members"
                 );
             }
             return;
@@ -61,8 +61,8 @@ impl EventLog {
             self.leader = Some((leader, term));
             inner.watched.elections.note(T::now(), term, Some(leader), inner.id);
             match leader == inner.id {
-                true => tracing::info!("this node leads in term {term}"),
-                false => tracing::info!("node {leader} leads in term {term}"),
+                true => tracing::info!("this node is the leader in term {term}"),
+                false => tracing::info!("node {leader} is the leader in term {term}"),
             }
         }
         self.leaderless_since = None;
@@ -77,7 +77,7 @@ fn in_words<'a>(
     let mut text = String::new();
     for (id, address) in members {
         let lead = if text.is_empty() { "members: " } else { ", " };
-        let note = if voters.contains(&id) { "" } else { ", without a vote" };
+        let note = if voters.contains(&id) { "" } else { ", non-voting" };
         // Writing to a string does not fail.
         let _ = write!(text, "{lead}node {id} (peer {}{note})", address.peer);
     }

@@ -68,7 +68,7 @@ impl<T: Runtime> Member<T> {
         if is_behind || self.leader_now() != Some(peer) {
             return;
         }
-        tracing::info!("the process of node {peer}, which led, is gone: this node stands for election");
+        tracing::info!("the leader process on node {peer} exited: starting an election");
         inner.take_over(flushed, Reason::ProcessEnded).await;
     }
 }
@@ -85,9 +85,9 @@ impl<T: Runtime> MemberState<T> {
         let request = TransferLeaderRequest::new(flushed.vote, self.id, flushed.last_log_id);
         match self.raft.handle_transfer_leader(request).await {
             Ok(Ok(())) => {}
-            Ok(Err(error)) => tracing::debug!("it cannot: {error}"),
+            Ok(Err(error)) => tracing::debug!("could not start an election: {error}"),
             // The watcher finds out what has happened to the node.
-            Err(error) => tracing::debug!("it cannot: {error}"),
+            Err(error) => tracing::debug!("could not start an election: {error}"),
         }
     }
 }

@@ -120,7 +120,7 @@ impl<T: Runtime> MemberState<T> {
         }
         let Some(flushed) = self.raft.watch_log_progress().get() else { return };
         if self.would_be_elected(leader).await && self.is_silent(leader) {
-            tracing::info!("node {leader}, which led, is silent: this node stands for election");
+            tracing::info!("leader {leader} is not responding: starting an election");
             self.take_over(flushed, Reason::Silence).await;
         }
     }

@@ -105,9 +105,11 @@ impl<T: Runtime> MemberState<T> {
                 continue;
             }
             match self.start_transfer(member.id).await {
-                Ok(true) => tracing::warn!("no room for the log here: leadership goes to node {}", member.id),
+                Ok(true) => {
+                    tracing::warn!("no space for the log: transferring leadership to node {}", member.id)
+                }
                 Ok(false) => {}
-                Err(error) => tracing::warn!("leadership could not be handed over: {error}"),
+                Err(error) => tracing::warn!("leadership transfer failed: {error}"),
             }
             return;
         }

@@ -260,7 +260,7 @@ impl<T: Runtime> Member<T> {
         if purged.is_none() && last.is_none() {
             if inner.initial_members.is_empty() {
                 let cluster = inner.cluster_membership.identity().cluster_text();
-                tracing::info!("node {} waits to be added to cluster {cluster}", inner.id);
+                tracing::info!("node {} is waiting to be added to cluster {cluster}", inner.id);
                 return Ok(());
             }
             let record = |address: &NodeAddress| MemberRecord { address: address.clone(), incarnation: 0 };
@@ -345,7 +345,9 @@ impl<T: Runtime> Member<T> {
                 // it is received again from the start.
                 let answer = panics::contained_future(answering).await;
                 answer
-                    .unwrap_or_else(|id| Response::Refused(format!("a bug there, in its log under {id}")))
+                    .unwrap_or_else(|id| {
+                        Response::Refused(format!("internal error on the peer; see {id} in its log"))
+                    })
                     .encode()
             })
         })
@@ -525,7 +527,7 @@ impl<T: Runtime> Member<T> {
         // goes on when the caller gives up.
         let raft = self.inner.raft.clone();
         if let Err(error) = T::Rt::spawn(async move { raft.shutdown().await }).await.and_then(|ended| ended) {
-            tracing::warn!("consensus did not end cleanly: {error}");
+            tracing::warn!("consensus did not shut down cleanly: {error}");
         }
         for task in self.inner.tasks.lock().drain(..) {
             task.abort();

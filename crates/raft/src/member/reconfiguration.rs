@@ -60,9 +60,9 @@ impl<T: Runtime> MemberState<T> {
         let (answer, answered) = oneshot::channel();
         let mut going_on = self.watched.change.lock();
         let handed = match &*going_on {
-            Some(what) => {
-                Err(ChangeError::NotNow(format!("{what}: one change at a time; ask again when it is done")))
-            }
+            Some(what) => Err(ChangeError::NotNow(format!(
+                "{what}: only one change at a time is allowed; retry when it is done"
+            ))),
             None => {
                 let what = change.to_string();
                 match self.changes.try_send(RequestedChange { change, answer }) {
@@ -79,7 +79,7 @@ impl<T: Runtime> MemberState<T> {
             handed?;
             answered
                 .await
-                .unwrap_or_else(|_| Err(ChangeError::Unknown("the node stopped in the middle of it".into())))
+                .unwrap_or_else(|_| Err(ChangeError::Unknown("the node stopped during the change".into())))
         }
     }
 }
@@ -95,7 +95,7 @@ pub(crate) async fn serve<T: Runtime>(
             Ok(Some(RequestedChange { change, answer })) => {
                 let outcome = take(&inner, &change).await;
                 match &outcome {
-                    Ok(()) => tracing::info!("done: {change}"),
+                    Ok(()) => tracing::info!("membership change completed: {change}"),
                     // The caller repeats these, many times a second while a new member receives a large snapshot.
                     Err(error @ (ChangeError::NotNow(_) | ChangeError::NotLeader { .. })) => {
                         tracing::debug!("{change}: {error}")
@@ -112,8 +112,10 @@ pub(crate) async fn serve<T: Runtime>(
                 let is_joint = now.membership_config.membership().get_joint_config().len() > 1;
                 if is_joint && inner.watched.writer_ready.borrow().is_some() {
                     match finish(&inner).await {
-                        Ok(()) => tracing::info!("a change of members that was begun is finished"),
-                        Err(error) => tracing::warn!("a change of members that was begun: {error}"),
+                        Ok(()) => tracing::info!("completed an interrupted membership change"),
+                        Err(error) => {
+                            tracing::warn!("could not complete an interrupted membership change: {error}")
+                        }
                     }
                 }
             }
@@ -179,7 +181,8 @@ async fn check_majority<T: Runtime>(
     }
     let is_one = silent.len() == 1;
     refused(format!(
-        "the voters would be {}, a write would need {needed} of them, and {} not answer: bring {} back first, or remove {} instead",
+        "the voters would be {}, a write would need {needed} of them, and {} not respond: bring {} back \
+         first, or remove {} instead",
         names(voters),
         if is_one { format!("node {} does", silent[0]) } else { format!("nodes {} do", names(&silent)) },
         if is_one { "it" } else { "them" },
@@ -219,7 +222,7 @@ async fn add<T: Runtime>(
 ) -> ChangeOutcome {
     match roll.find(id) {
         Some(_) if roll.voters.contains(&id) => {
-            return refused(format!("node {id} is a member already, and votes"));
+            return refused(format!("node {id} is already a voting member"));
         }
         // The step is repeated. The node is already a member and catches up.
         Some(record) if record.address == *address => return Ok(()),
@@ -233,14 +236,16 @@ async fn add<T: Runtime>(
     }
     if !inner.cluster_membership.is_free(id) {
         return refused(format!(
-            "ids are used once, and {id} is no new one: start the node with an empty directory and an id of {} or higher",
+            "node ids cannot be reused, and {id} is not new: start the node with an empty directory and an \
+             id of {} or higher",
             inner.cluster_membership.ids_max() + 1
         ));
     }
     if !inner.transport.can_be_called() {
         return refused(format!(
-            "this node does not listen for others, because it was alone: start it again with a cluster.secret_file, and with a \
-             listen.peer that node {id} can reach, and start node {id} with a copy of the same secret"
+            "this standalone node does not listen for peers: restart it with a cluster.secret_file, and \
+             with a listen.peer that node {id} can reach, and start node {id} with a copy of the same \
+             secret"
         ));
     }
     if inner.config.dial.is_empty() {
@@ -270,7 +275,7 @@ async fn record_move<T: Runtime>(
     address: &NodeAddress,
 ) -> ChangeOutcome {
     let Some(record) = roll.find(id) else {
-        return refused(format!("node {id} is no member, so it has no address to change"));
+        return refused(format!("node {id} is not a member, so it has no address to change"));
     };
     if record.address == *address {
         return Ok(());
@@ -287,8 +292,8 @@ fn check_dialable(id: MemberId, address: &NodeAddress) -> ChangeOutcome {
     for (what, at) in [("peer", &address.peer), ("bolt", &address.bolt)] {
         if reach(at) == Reach::Nowhere {
             return refused(format!(
-                "node {id} listens at {at}, which is every address of its machine and none that others can dial: start it \
-                 with advertise.{what}"
+                "node {id} listens on the wildcard address {at}, which others cannot dial: start it with \
+                 advertise.{what}"
             ));
         }
     }
@@ -304,13 +309,13 @@ fn check_reachable<T: Runtime>(roll: &Roll<T>, id: MemberId, address: &NodeAddre
     let Some((other, record)) = other else { return Ok(()) };
     let (local, local_at) = if is_local { (id, &address.peer) } else { (*other, &record.address.peer) };
     refused(format!(
-        "nodes {id} and {other} cannot reach each other at {} and {}: {local_at} is for the machine of node {local} only. {}",
+        "nodes {id} and {other} cannot reach each other at {} and {}: {local_at} is local to the machine of node {local}. {}",
         address.peer,
         record.address.peer,
         if is_local {
             "Start it with a listen.peer (or advertise.peer) that others can dial"
         } else {
-            "Start that member again with a listen.peer (or advertise.peer) that others can dial"
+            "Restart that member with a listen.peer (or advertise.peer) that others can dial"
         },
     ))
 }
@@ -354,8 +359,8 @@ async fn probe<T: Runtime>(
     if let Err(error) = answer {
         inner.transport.keep(inner.group, &addresses_of(&metrics(inner)));
         return refused(format!(
-            "node {id} does not let this one in at {}: {error}. It has to run, started with --join and members of this \
-             cluster, and its listen.peer (or advertise.peer) has to be reachable from all members",
+            "could not connect to node {id} at {}: {error}. It must be running with --join pointing at this \
+             cluster, and its listen.peer (or advertise.peer) must be reachable from all members",
             address.peer
         ));
     }
@@ -377,13 +382,13 @@ async fn promote<T: Runtime>(
     instead_of: Option<MemberId>,
 ) -> ChangeOutcome {
     if roll.find(id).is_none() {
-        return refused(format!("node {id} is no member: add it first"));
+        return refused(format!("node {id} is not a member: add it first"));
     }
     let mut voters = roll.voters.clone();
     voters.insert(id);
     if let Some(old) = instead_of {
         if old == id {
-            return refused(format!("node {id} cannot take its own place"));
+            return refused(format!("node {id} cannot replace itself"));
         }
         voters.remove(&old);
     }
@@ -420,14 +425,16 @@ fn check_caught_up<T: Runtime>(roll: &Roll<T>, id: MemberId) -> ChangeOutcome {
     match matched {
         // Until then it may refuse to vote (`admission.rs`), and a majority that needs it could never elect another leader.
         Some(matched) if matched < membership_index => Err(ChangeError::NotNow(format!(
-            "node {id} has {matched} of {last} entries: it votes when it has the current membership, entry {membership_index}"
+            "node {id} has {matched} of {last} entries: it can be promoted when it has the current \
+             membership, entry {membership_index}"
         ))),
         Some(matched) if last.saturating_sub(matched) <= PROMOTION_LAG_ENTRIES_MAX => Ok(()),
         Some(matched) => Err(ChangeError::NotNow(format!(
-            "node {id} has {matched} of {last} entries: it votes when at most {PROMOTION_LAG_ENTRIES_MAX} are missing"
+            "node {id} has {matched} of {last} entries: it can be promoted when at most \
+             {PROMOTION_LAG_ENTRIES_MAX} are missing"
         ))),
         None => Err(ChangeError::NotNow(format!(
-            "node {id} has no entry yet of {last}: it votes when it has caught up"
+            "node {id} has none of {last} entries yet: it can be promoted when it has caught up"
         ))),
     }
 }
@@ -448,7 +455,7 @@ async fn remove<T: Runtime>(
     if roll.find(id).is_none() {
         let members = names(roll.members.iter().map(|(id, _)| id));
         return refused(if id <= inner.cluster_membership.ids_max() {
-            format!("node {id} is no member any more; members are {members}")
+            format!("node {id} is no longer a member; members are {members}")
         } else {
             format!("there is no node {id}; members are {members}")
         });
@@ -466,7 +473,7 @@ async fn remove<T: Runtime>(
     let mut voters = roll.voters.clone();
     voters.remove(&id);
     if voters.is_empty() {
-        return refused(format!("node {id} is the only voter: add another before it goes"));
+        return refused(format!("node {id} is the only voter: add another before removing it"));
     }
     check_majority(inner, &voters).await?;
     if id == inner.id {
@@ -481,7 +488,7 @@ async fn hand_over<T: Runtime>(inner: &Arc<MemberState<T>>) -> ChangeOutcome {
     match inner.transfer_leadership(None, HANDOVER_TIMEOUT).await {
         Ok(leader) => Err(ChangeError::NotLeader { leader: Some(leader) }),
         Err(error) => Err(ChangeError::NotNow(format!(
-            "node {} leads and has to hand over before it goes, and nobody has taken over: {error}",
+            "node {} must transfer leadership before it is removed, but the transfer failed: {error}",
             inner.id
         ))),
     }
@@ -510,7 +517,8 @@ async fn submit<T: Runtime>(
         Ok(Ok(_)) => Ok(()),
         Ok(Err(error)) => Err(change_error(&error)),
         Err(_) => Err(ChangeError::Unknown(format!(
-            "no majority has agreed within {:?}, and it may still happen: look at the members when a majority answers",
+            "the change was not committed within {:?}, but may still commit: check the membership once a \
+             quorum is available",
             COMMIT_TIMEOUT
         ))),
     }
@@ -524,19 +532,20 @@ fn change_error<T: Runtime>(error: &RaftError<Cfg<T>, ClientWriteError<Cfg<T>>>)
     match error {
         ClientWriteError::ForwardToLeader(forward) => match forward.reason {
             ForwardReason::LeaseExpired => ChangeError::NotNow(
-                "no majority answers this leader: bring nodes back, or wait for the next leader".into(),
+                "the leader cannot reach a quorum: restore the missing nodes, or wait for a new leader"
+                    .into(),
             ),
             _ => ChangeError::NotLeader { leader: forward.leader_id },
         },
         ClientWriteError::LogEntryDiscarded(_) => ChangeError::Unknown(
-            "leadership was lost in the middle of it: look at the members, and ask again".into(),
+            "leadership was lost during the change: check the membership and retry".into(),
         ),
         ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_)) => ChangeError::NotNow(
-            "an earlier change is not agreed on yet: ask again when a majority answers".into(),
+            "an earlier change is not committed yet: retry once a quorum is available".into(),
         ),
         ClientWriteError::ChangeMembershipError(other) => ChangeError::Refused(other.to_string()),
         ClientWriteError::PreconditionFailed(_) => {
-            ChangeError::NotNow("the members have changed meanwhile: look at them, and ask again".into())
+            ChangeError::NotNow("the membership changed concurrently: check it and retry".into())
         }
     }
 }

@@ -315,7 +315,7 @@ impl Memory {
         if let Some(up_to) = up_to
             && let Err(error) = inner.raft.trigger().purge_log(up_to).await
         {
-            tracing::warn!("the log could not be shortened: {error}");
+            tracing::warn!("could not purge the log: {error}");
         }
     }
 
@@ -355,7 +355,7 @@ impl Memory {
         let is_damaged = inner.watched.is_snapshot_damaged.swap(false, Ordering::Relaxed);
         if is_damaged {
             tracing::error!(
-                "a peer has found this node's snapshot damaged, so a new one is written: check the disk"
+                "a peer reported this node's snapshot as corrupt; writing a new one. Check the disk"
             );
         }
         if is_damaged || was_ignored || (applied > since && (is_due || inner.log.is_holding())) {

@@ -167,7 +167,7 @@ pub enum Response {
 
 /// Bytes after the message are ignored, so that a later version can add fields.
 fn decode<M: BorshDeserialize>(mut message: &[u8]) -> io::Result<M> {
-    message.take_borsh().map_err(|error| FormatError(format!("a message from a peer: {error}")).into())
+    message.take_borsh().map_err(|error| FormatError(format!("invalid message from a peer: {error}")).into())
 }
 
 impl Request {

@@ -74,7 +74,7 @@ pub(crate) async fn read_frame(
         borsh::from_slice(&head)?;
     let len = len as usize;
     if !(HEAD_BYTES - 4..=bytes_max).contains(&len) {
-        return Err(bad(format!("a frame of {len} bytes")));
+        return Err(bad(format!("invalid frame length: {len} bytes")));
     }
     if version != VERSION {
         return Err(bad(format!("frame version {version}; this program reads {VERSION}")));
@@ -96,7 +96,7 @@ pub(crate) async fn read_frame(
     let kind = match kind {
         1 => FrameKind::Request,
         2 => FrameKind::Answer,
-        kind => return Err(bad(format!("a frame of the unknown kind {kind}"))),
+        kind => return Err(bad(format!("unknown frame kind {kind}"))),
     };
     Ok(Some(Frame { group, kind, request, body: body.freeze() }))
 }

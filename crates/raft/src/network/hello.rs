@@ -110,13 +110,12 @@ impl Credentials {
         match stream.read_u8().await? {
             CHALLENGE => {}
             TLS_MISSING => {
-                return Err(refused(format!(
-                    "node {to} speaks only with nodes that use TLS: set tls.peers here, too"
-                )));
+                return Err(refused(format!("node {to} requires TLS: set tls.peers on this node too")));
             }
             _ => {
                 return Err(refused(format!(
-                    "node {to} does not speak peer protocol {PEER_PROTOCOL_VERSION}: upgrade one"
+                    "node {to} does not support peer protocol {PEER_PROTOCOL_VERSION}: upgrade the older \
+                     node"
                 )));
             }
         }
@@ -127,7 +126,7 @@ impl Credentials {
             Some(key) if is_proof_wanted => key.clone(),
             None if is_proof_wanted => {
                 return Err(refused(format!(
-                    "node {to} speaks only with nodes that have the cluster's secret: copy its cluster.secret_file to this node"
+                    "node {to} requires the cluster secret: copy its cluster.secret_file to this node"
                 )));
             }
             _ if self.secrets.is_unproven_accepted() => open_key(),
@@ -166,7 +165,7 @@ impl Credentials {
         let said: [&[u8]; 3] = [introduction, &answer, &text];
         let keys = self.secrets.current().accepted(exchange.is_proof_wanted);
         if !keys.iter().any(|key| exchange.is_proven(key, HandshakeSide::Called, &said, &proof)) {
-            return Err(refused(no_proof(to, "does not prove that it has the cluster's secret")));
+            return Err(refused(no_proof(to, "did not prove that it has the cluster secret")));
         }
         self.take_verdict(to, verdict, incarnation, &String::from_utf8_lossy(&text))
     }
@@ -200,18 +199,17 @@ impl Credentials {
         let is_tls_required = self.tls.as_ref().is_some_and(|tls| !tls.is_optional);
         if is_tls_required && stream.binding()?.is_none() {
             say(stream, &[TLS_MISSING]).await?;
-            return Err(refused("it came without TLS, which this node requires"));
+            return Err(refused("it connected without TLS, which this node requires"));
         }
         match open_sealed(MAGIC, PEER_PROTOCOL_VERSION, &hello) {
             Ok(opening) => self.challenge(stream, opening).await,
             Err(error) => {
                 let why = match error {
-                    SealError::Magic => {
-                        "this is Samyama's port for peers; clients use the Bolt port".to_owned()
-                    }
+                    SealError::Magic => "this is Samyama's peer port; clients use the Bolt port".to_owned(),
                     SealError::Checksum => "the hello has the wrong checksum".to_owned(),
                     SealError::Version(version) => format!(
-                        "peer protocol {version} was offered and this node speaks {PEER_PROTOCOL_VERSION}: upgrade one"
+                        "peer protocol {version} was offered but this node uses {PEER_PROTOCOL_VERSION}: \
+                         upgrade the older node"
                     ),
                 };
                 say(stream, &encode_answer(REFUSED, 0, &why)).await?;
@@ -245,7 +243,7 @@ impl Credentials {
         let is_reflected = read.from == self.cluster_membership.identity().node && read.to != read.from;
         let Some(key) = key.filter(|_| !is_reflected) else {
             say(stream, &[NOT_PROVEN]).await?;
-            return Err(refused("the proof is wrong"));
+            return Err(refused("invalid proof of the cluster secret"));
         };
         // The id of the cluster is not compared: a wiped node computes another one if its address has ever changed.
         if is_proof_wanted {
@@ -275,19 +273,17 @@ impl Credentials {
             ));
         }
         if to != me.node {
-            return other(format!("node {to} was called and this is node {}: check the addresses", me.node));
+            return other(format!("node {to} was dialed, but this is node {}: check the addresses", me.node));
         }
         if from == to {
-            return other(format!("a second node calls itself {from}: every node has its own id"));
+            return other(format!("another node claims id {from}: node ids must be unique"));
         }
         let Some(channel) = Channel::from_byte(channel) else {
             return other(format!("channel {channel} is unknown"));
         };
         self.cluster_membership.admit(from, incarnation)?;
         if channel == Channel::Stream && !self.cluster_membership.is_member(from) {
-            return other(format!(
-                "node {from} is no member yet, so it has no clients whose writes it could forward"
-            ));
+            return other(format!("node {from} is not a member yet, so it cannot forward writes"));
         }
         Ok((from, channel))
     }
@@ -313,7 +309,7 @@ pub(super) fn encode_answer(verdict: u8, incarnation: u64, text: &str) -> Vec<u8
 /// Returns the message about a called node that cannot prove itself.
 pub(super) fn no_proof(to: MemberId, why: &str) -> String {
     format!(
-        "node {to} {why}: give it a copy of this node's cluster.secret_file. While a secret is introduced node by node, \
-         cluster.unproven_peers_allowed = true lets the nodes speak without it"
+        "node {to} {why}: give it a copy of this node's cluster.secret_file. While rolling out a secret, \
+         cluster.unproven_peers_allowed = true lets the nodes connect without it"
     )
 }

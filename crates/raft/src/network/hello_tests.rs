@@ -69,7 +69,7 @@ async fn who_has_a_secret_speaks_only_with_those_who_prove_it() {
         ((&["new", "old"], false), (&["old", "new"], false), ""),
         ((&["a"], false), (&["b"], false), "does not know this node's secret"),
         ((&["a"], true), (&["b"], true), "does not know this node's secret"),
-        ((&[], false), (&["a"], false), "only with nodes that have the cluster's secret"),
+        ((&[], false), (&["a"], false), "requires the cluster secret"),
         ((&["a"], false), (&[], false), "has no cluster.secret_file"),
         ((&[], false), (&["a"], true), ""),
         ((&["a"], true), (&[], false), ""),
@@ -196,7 +196,7 @@ async fn a_called_node_that_cannot_prove_itself_is_not_believed() {
     let (mut here, mut there) = duplex(1_000);
     here.write_all(&answered).await.unwrap();
     let error = one.introduce_on(&mut there, 2).await.unwrap_err();
-    assert!(error.to_string().contains("does not prove"), "{error}");
+    assert!(error.to_string().contains("did not prove"), "{error}");
     assert_eq!(one.cluster_membership.incarnation(2), None);
 }
 
@@ -205,8 +205,8 @@ async fn a_proven_node_is_told_why_it_is_refused() {
     let stranger = |cluster, node| Identity { cluster, node, incarnation: 9, initial_member: true };
     for (me, to, why) in [
         (stranger([8; 16], 1), 2, "belongs to another cluster"),
-        (stranger(CLUSTER, 1), 3, "node 3 was called and this is node 2"),
-        (stranger(CLUSTER, 2), 2, "a second node calls itself 2"),
+        (stranger(CLUSTER, 1), 3, "node 3 was dialed, but this is node 2"),
+        (stranger(CLUSTER, 2), 2, "another node claims id 2"),
     ] {
         let cluster_membership =
             Arc::new(ClusterMembership::new(me, Arc::new(KnownPeers::load(None).unwrap())));
@@ -221,7 +221,7 @@ async fn a_proven_node_is_told_why_it_is_refused() {
     // A node that waits to be added has no clients of its own.
     let hello = Introduction { cluster: CLUSTER, from: 5, to: 2, incarnation: 1, expected: 0, channel: 4 };
     let why = node(2, &[], false).judge(&hello).unwrap_err().why();
-    assert!(why.contains("is no member yet"), "{why}");
+    assert!(why.contains("is not a member yet"), "{why}");
 }
 
 #[tokio::test]
@@ -229,7 +229,7 @@ async fn a_node_of_another_protocol_version_is_refused_with_both_versions() {
     for version in [PEER_PROTOCOL_VERSION - 1, PEER_PROTOCOL_VERSION + 1] {
         let (answer, is_accepted) = send(&sealed(MAGIC, version, &[0; 41])).await;
         let reason =
-            format!("peer protocol {version} was offered and this node speaks {PEER_PROTOCOL_VERSION}");
+            format!("peer protocol {version} was offered but this node uses {PEER_PROTOCOL_VERSION}");
         assert!(!is_accepted && String::from_utf8_lossy(&answer).contains(&reason));
     }
 }

@@ -54,7 +54,7 @@ pub(crate) async fn listen(listener: TcpListener, reception: PeerListener) {
             match panics::contained_future(pin!(welcome(stream, place, reception))).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => tracing::debug!("a peer connection ended: {error}"),
-                Err(id) => tracing::warn!("a peer connection was closed: a bug of Samyama, see {id}"),
+                Err(id) => tracing::warn!("a peer connection was closed after an internal error; see {id}"),
             }
         });
         // A node that connects gets on before the next one is accepted.
@@ -98,13 +98,13 @@ pub(super) async fn greet(
     let mut stream = stream::accept(stream, credentials.tls.as_ref()).await?;
     let (from, channel) = credentials.receive(&mut stream).await?;
     if let (Some(tls), PeerStream::Plain(_)) = (&credentials.tls, &stream) {
-        tls.note_plain(from, "the other node has begun without TLS");
+        tls.note_plain(from, "the peer connected without TLS");
     }
     Ok((stream, from, channel))
 }
 
 fn too_many() -> io::Error {
-    io::Error::new(io::ErrorKind::ConnectionAborted, "another connection has taken its place")
+    io::Error::new(io::ErrorKind::ConnectionAborted, "superseded by a newer connection")
 }
 
 /// Answers the requests on a connection until it ends.
@@ -130,7 +130,7 @@ async fn converse(
         };
         let Some(frame) = frame else { return Ok(()) };
         if frame.kind != FrameKind::Request {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "an answer came where a request was due"));
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "expected a request, got a response"));
         }
         if reception.credentials.cluster_membership.was_removed(from) {
             // The peer learns the reason when it connects again.

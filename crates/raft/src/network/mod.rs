@@ -79,7 +79,7 @@ pub enum CallError {
     /// The peer's address refused the connection, or no address is known.
     #[error("unreachable: {0}")]
     Unreachable(String),
-    #[error("no answer in time")]
+    #[error("request timed out")]
     Timeout,
     #[error("{0}")]
     Broken(String),

@@ -125,7 +125,10 @@ impl Secrets {
                 Ok(Ok(keys)) => self.replace(keys),
                 Ok(Err(error)) => {
                     if let Some(suppressed) = self.failures.due() {
-                        tracing::warn!(suppressed, "the secrets stay as they were: {error}");
+                        tracing::warn!(
+                            suppressed,
+                            "could not reload the secrets; keeping the current ones: {error}"
+                        );
                     }
                 }
                 Err(_) => return,
@@ -136,7 +139,7 @@ impl Secrets {
     fn replace(&self, keys: SecretKeys) {
         let mut current = self.keys.lock();
         if current.content != keys.content {
-            tracing::info!(secrets = keys.keys.len(), "cluster.secret_file has changed and was read again");
+            tracing::info!(secrets = keys.keys.len(), "cluster.secret_file has changed and was reloaded");
             *current = Arc::new(keys);
         }
     }
@@ -168,11 +171,11 @@ fn is_open_to_others(mode: u32, owner: u32, me: u32) -> bool {
 
 /// Returns the secrets in the file. A file that is no text is one secret as a whole.
 fn parse(content: &[u8]) -> Result<Vec<Vec<u8>>, String> {
-    const ADVICE: &str = "make one with `head -c 32 /dev/urandom | base64`";
+    const ADVICE: &str = "generate one with `head -c 32 /dev/urandom | base64`";
     let is_text = content.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());
     if !is_text {
         if content.len() < SECRET_BYTES_MIN {
-            return Err(format!("a secret has at least {SECRET_BYTES_MIN} random bytes: {ADVICE}"));
+            return Err(format!("a secret must have at least {SECRET_BYTES_MIN} random bytes: {ADVICE}"));
         }
         return Ok(vec![content.to_vec()]);
     }
@@ -183,7 +186,7 @@ fn parse(content: &[u8]) -> Result<Vec<Vec<u8>>, String> {
     }
     match secrets.iter().position(|secret| secret.len() < SECRET_CHARACTERS_MIN) {
         Some(short) => Err(format!(
-            "secret {} is too short, it has fewer than {SECRET_CHARACTERS_MIN} characters: {ADVICE}",
+            "secret {} is too short (minimum {SECRET_CHARACTERS_MIN} characters): {ADVICE}",
             short + 1
         )),
         None => Ok(secrets),

@@ -103,7 +103,7 @@ where
         // Nothing but the connection is affected by a panic.
         panics::contained_future(shaking)
             .await
-            .map_err(|id| io::Error::other(format!("a bug of Samyama, see {id}")))?
+            .map_err(|id| io::Error::other(format!("internal error; see {id}")))?
     };
     let encrypted =
         scoped_task::run_on(&tls.runtime, handshake).await.ok_or(io::ErrorKind::Interrupted)??;

@@ -329,10 +329,7 @@ impl ConnectionTask {
             // After a panic the connection is dropped with all its requests, so it is safe to go on. The next
             // request connects again.
             if let Err(id) = panics::contained_future(pin!(self.converse(first, &mut queue))).await {
-                tracing::warn!(
-                    peer = self.to,
-                    "the connection is made again after a bug of Samyama, see {id}"
-                );
+                tracing::warn!(peer = self.to, "reconnecting after an internal error; see {id}");
                 tokio::time::sleep(REDIAL_AFTER).await;
             }
         }
@@ -364,7 +361,7 @@ impl ConnectionTask {
             // This lasts until an operator acts, so it has to be in the log at every level.
             tracing::error!(
                 peer = self.to,
-                "node {} at {} refused this node: {error}",
+                "node {} at {} rejected this node: {error}",
                 self.to,
                 self.addresses
             );
@@ -426,7 +423,7 @@ impl ConnectionTask {
                 biased;
                 () = pending.broken.notified() => break Err(io::ErrorKind::ConnectionReset.into()),
                 _ = look.tick() => if pending.is_silent(&self.heard, self.timeout) {
-                    break Err(io::Error::new(io::ErrorKind::TimedOut, "the peer has gone silent"));
+                    break Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped responding"));
                 },
                 call = queue.recv() => match call {
                     Some(call) => next = Some(call),
@@ -435,7 +432,7 @@ impl ConnectionTask {
             }
         };
         reader.abort();
-        pending.fail_all("the connection to the peer broke");
+        pending.fail_all("the connection to the peer was lost");
         result
     }
 
@@ -454,7 +451,7 @@ impl ConnectionTask {
                 biased;
                 written = &mut writing => return written,
                 _ = look.tick() => if pending.is_silent(&self.heard, self.timeout) {
-                    return Err(io::Error::new(io::ErrorKind::TimedOut, "the peer has gone silent"));
+                    return Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped responding"));
                 },
             }
         }
@@ -464,7 +461,7 @@ impl ConnectionTask {
 async fn read_answers(read: PeerReader, pending: Arc<Pending>, heard: Arc<Heard>) {
     // All callers get an error and the connection is closed, also after a panic.
     let why = panics::contained_future(pin!(take_answers(read, &pending, &heard))).await;
-    let why = why.unwrap_or_else(|id| format!("a bug of Samyama, see {id}"));
+    let why = why.unwrap_or_else(|id| format!("internal error; see {id}"));
     pending.fail_all(&why);
     pending.broken.notify_one();
 }
@@ -477,7 +474,7 @@ async fn take_answers(mut read: PeerReader, pending: &Pending, heard: &Heard) ->
                 heard.note();
                 pending.answer(frame.request, frame.body);
             }
-            Ok(Some(_)) => return "the peer sent a request where an answer was due".to_owned(),
+            Ok(Some(_)) => return "expected a response from the peer, got a request".to_owned(),
             Ok(None) => return "the peer closed the connection".to_owned(),
             Err(error) => return error.to_string(),
         }

@@ -92,7 +92,7 @@ async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required()
         assert_eq!(found, is_encrypted, "{caller:?} calls {called:?}: {connected:?}");
     }
     let told = call(off, required).await.unwrap_err();
-    assert!(told.to_string().contains("speaks only with nodes that use TLS"), "{told}");
+    assert!(told.to_string().contains("requires TLS"), "{told}");
 }
 
 #[tokio::test]
@@ -101,7 +101,7 @@ async fn a_node_with_a_certificate_of_another_authority_is_refused_from_both_sid
     for (caller, called) in [(&ours, &other), (&other, &ours)] {
         let told = call(Some(tls(caller, false)), Some(tls(called, false))).await.unwrap_err();
         assert_eq!(told.kind(), io::ErrorKind::PermissionDenied);
-        assert!(told.to_string().contains("do not agree about TLS"), "{told}");
+        assert!(told.to_string().contains("TLS negotiation"), "{told}");
     }
     // While TLS is optional, a wrong certificate stops nobody.
     let (near, _far) = call(Some(tls(&ours, true)), Some(tls(&other, true))).await.unwrap();
@@ -147,7 +147,7 @@ async fn a_certificate_is_not_enough_to_sit_between_two_nodes() {
     let told =
         member(1, Some(tls(&authority, false))).connect(&address, 2, Channel::Append).await.unwrap_err();
     assert!(told.to_string().contains("does not know this node's secret"), "{told}");
-    assert!(serving.await.unwrap().to_string().contains("the proof is wrong"));
+    assert!(serving.await.unwrap().to_string().contains("invalid proof of the cluster secret"));
     // Both hellos went through the attacker, who could read them.
     let passed_on = attacking.await.unwrap();
     assert!(passed_on.is_err() || passed_on.unwrap() > 0);

@@ -91,7 +91,7 @@ async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, own: u128) -> 
 impl<T: Runtime> ReplicaManager<T> {
     fn quarantine(&self, group: GroupId, why: String) {
         let name = self.wanted().groups.get(&group).map(|one| Arc::clone(&one.name));
-        tracing::error!(database = name.as_deref(), %group, "this copy is quarantined, because {why}");
+        tracing::error!(database = name.as_deref(), %group, "this replica is quarantined, because {why}");
         if group == GroupId::SYSTEM {
             // The member has to stay open, because the other groups need its list of databases and of nodes.
             self.system.inner.raft.runtime_config().elect(false);

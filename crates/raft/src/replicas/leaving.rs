@@ -52,7 +52,7 @@ impl<T: Runtime> ReplicaManager<T> {
         if status.role != Role::Leader {
             return Err(ChangeError::NotLeader { leader: status.leader });
         }
-        let why = "a majority does not answer this leader: bring nodes back, or wait for the next leader";
+        let why = "the leader cannot reach a quorum: restore the missing nodes, or wait for a new leader";
         self.wanted_now().await.ok_or_else(|| ChangeError::NotNow(why.into()))
     }
 
@@ -73,8 +73,8 @@ impl<T: Runtime> ReplicaManager<T> {
             return Ok(());
         }
         Err(ChangeError::NotNow(format!(
-            "these databases have not left node {leaving} yet: {}. Keep it running until this is done. A database that only a \
-             lost node had can be dropped",
+            "these databases have not moved off node {leaving} yet: {}. Keep it running until this is done. \
+             A database hosted only on a lost node can be dropped",
             staying.join(", ")
         )))
     }
@@ -84,6 +84,7 @@ fn check_running(wanted: &Wanted) -> Result<(), ChangeError> {
     let Some(stopped) = wanted.groups.values().find(|one| one.is_stopped) else { return Ok(()) };
     let name = &stopped.name;
     Err(ChangeError::Refused(format!(
-        "the database {name} is stopped, and only a running one can leave a node: START DATABASE {name} first, or drop it"
+        "the database {name} is stopped, and only a running one can be moved off a node: START DATABASE \
+         {name} first, or drop it"
     )))
 }

@@ -242,11 +242,12 @@ impl<T: Runtime> Replicas<T> {
     pub fn rebuild(&self, group: GroupId) -> io::Result<()> {
         if group == GroupId::SYSTEM {
             return Err(io::Error::other(
-                "this database has the users and the members: replace the node, with `samyama cluster replace`",
+                "this database stores the users and the membership: replace the node with `samyama cluster \
+                 replace`",
             ));
         }
         if self.quarantined(group).is_none() {
-            return Err(io::Error::other("this node has no quarantined copy of it"));
+            return Err(io::Error::other("this node has no quarantined replica of it"));
         }
         self.0.requests.lock().rebuild.insert(group);
         self.0.requested.send_replace(());

@@ -55,7 +55,7 @@ impl<T: Runtime> OpenReplica<T> {
             .borrow()
             .as_ref()
             .filter(|_| !self.is_served)
-            .map(|why| format!("it has failed: {why}"));
+            .map(|why| format!("it failed: {why}"));
         watched.panicked.get().copied().map(not_applied).or(fatal)
     }
 }
@@ -98,16 +98,16 @@ impl<T: Runtime> Reconciler<T> {
         let wanted = self.node.wanted();
         for group in self.dropped(&wanted) {
             match self.drop_group(group).await {
-                Ok(()) => tracing::info!(%group, "the data of a dropped database are deleted"),
-                Err(error) => tracing::warn!(%group, "a dropped database is not deleted yet: {error}"),
+                Ok(()) => tracing::info!(%group, "deleted the data of a dropped database"),
+                Err(error) => tracing::warn!(%group, "could not delete a dropped database yet: {error}"),
             }
         }
         if let Err(error) = self.record_new_groups(&wanted).await {
-            tracing::warn!("new databases are not opened yet: {error}");
+            tracing::warn!("could not open new databases yet: {error}");
         }
         for (group, one) in &wanted.groups {
             if let Err(error) = self.open_or_close(*group, one).instrument(span(one)).await {
-                tracing::warn!(database = %one.name, "the state of this copy is not recorded yet: {error}");
+                tracing::warn!(database = %one.name, "could not record the replica state yet: {error}");
             }
             self.publish(*group, one);
         }
@@ -125,9 +125,9 @@ impl<T: Runtime> Reconciler<T> {
                 None => Ok(None),
                 Some(ReplicaStatus::Stopped) => self.node.read_copy(group, bytes_max).await.map(Some),
                 Some(ReplicaStatus::Quarantined(why)) => {
-                    Err(io::Error::other(format!("its copy is quarantined, because {why}")))
+                    Err(io::Error::other(format!("its replica is quarantined, because {why}")))
                 }
-                Some(_) => Err(io::Error::other("its copy is being opened or closed")),
+                Some(_) => Err(io::Error::other("its replica is being opened or closed")),
             };
             // The client may have left.
             drop(reply.send(copy));
@@ -217,7 +217,7 @@ impl<T: Runtime> Reconciler<T> {
         let Some(why) = why else { return };
         self.close(group).await;
         self.node.host.free(group);
-        tracing::error!("this copy is quarantined, because {why}");
+        tracing::error!("this replica is quarantined, because {why}");
         let pause =
             self.failures.get(&group).map_or(IDLE_INTERVAL, |last| RETRY_INTERVAL_MAX.min(2 * last.pause));
         self.failures.insert(group, Failure { why: why.into(), pause, retry_at: T::now() + pause });
@@ -299,7 +299,9 @@ impl<T: Runtime> Reconciler<T> {
             }
             match self.begin_empty(*group).await {
                 Ok(()) => self.open_unless_waiting(*group, one).instrument(span(one)).await,
-                Err(error) => tracing::warn!(database = %one.name, "no copy is made here yet: {error}"),
+                Err(error) => {
+                    tracing::warn!(database = %one.name, "could not create the local replica yet: {error}")
+                }
             }
             self.publish(*group, one);
         }
@@ -350,7 +352,7 @@ impl<T: Runtime> Reconciler<T> {
                 continue;
             }
             if let Err(error) = self.delete(*group).instrument(span(one)).await {
-                tracing::warn!(database = %one.name, "the copy here is not deleted yet: {error}");
+                tracing::warn!(database = %one.name, "could not delete the local replica yet: {error}");
             }
             self.publish(*group, one);
         }
@@ -374,7 +376,7 @@ impl<T: Runtime> Reconciler<T> {
         self.failures.remove(&group);
         self.node.requests.lock().quarantine.remove(&group);
         self.erase(group).await?;
-        tracing::info!("the copy here is deleted: the group has removed this node");
+        tracing::info!("deleted the local replica: this node was removed from the group");
         Ok(())
     }
 

@@ -74,14 +74,14 @@ impl StoppedCopy {
         let covered = head.and_then(|head| head.last);
         let (purged, last) = log.ends();
         if purged.map(|id| id.index) > covered.map(|id| id.index) {
-            return Err(io::Error::other("no snapshot has the entries before the beginning of the log"));
+            return Err(io::Error::other("no snapshot covers the entries before the beginning of the log"));
         }
         // A log that does not contain the snapshot's last entry is older, or conflicts with it and can never be committed.
         let Some(last) = last.filter(|_| covered.is_none_or(|id| log.id_at(id.index) == Some(id))) else {
             return Ok(Self { last: covered, snapshot, entries: Vec::new() });
         };
         if log.bytes_up_to(last.index) - covered.map_or(0, |id| log.bytes_up_to(id.index)) > bytes_max {
-            return Err(io::Error::other("its log does not fit into the free memory of this node"));
+            return Err(io::Error::other("its log does not fit in the free memory of this node"));
         }
         let entries = log.read(covered.map_or(0, |id| id.index + 1)..last.index + 1, usize::MAX)?;
         if entries.last().map(|entry| entry.id).or(covered) != Some(last) {
@@ -104,9 +104,9 @@ impl StoppedCopy {
 /// When the stream is damaged or cut short.
 pub fn replay(input: &mut dyn Read, machine: &mut dyn StateMachine) -> io::Result<()> {
     let (MAGIC, VERSION, has_snapshot, count) =
-        read_block::<([u8; 8], u8, bool, u64)>(input, "its head", 64)?
+        read_block::<([u8; 8], u8, bool, u64)>(input, "its header", 64)?
     else {
-        return Err(FormatError("it is no copy of a replica in the format of this version".into()).into());
+        return Err(FormatError("not a replica backup in a supported format".into()).into());
     };
     let entries = (0..count).map(|_| read_block(input, "an entry", BLOCK_BYTES_MAX));
     let entries: Vec<LogEntry> = entries.collect::<io::Result<_>>()?;

@@ -48,7 +48,7 @@ impl<T: Runtime> MemberState<T> {
         leaving: Option<MemberId>,
     ) -> Result<ConfirmedMembers, String> {
         if *self.watched.leader.borrow() != Some(self.id) {
-            return Err("this node does not lead".into());
+            return Err("this node is not the leader".into());
         }
         if let Some(id) = leaving.filter(|id| self.cluster_membership.is_member(*id)) {
             self.change_members(Change::Remove { id }).await.map_err(|error| error.to_string())?;
@@ -73,7 +73,7 @@ impl<T: Runtime> MemberState<T> {
         members
             .await
             .map_err(|error| error.to_string())?
-            .ok_or_else(|| "the members are being changed".into())
+            .ok_or_else(|| "a membership change is in progress".into())
     }
 }
 

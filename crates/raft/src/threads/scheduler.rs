@@ -61,7 +61,7 @@ impl SchedulerState {
             Some(_) if self.steps > STEPS_MAX => Err("the threads make no progress".into()),
             Some((next, _)) => return self.running = next,
             None if self.threads.iter().all(|thread| thread.has_ended) => Ok(()),
-            None => Err("deadlock: every thread waits".into()),
+            None => Err("deadlock: all threads are blocked".into()),
         };
         self.outcome.get_or_insert(outcome);
     }
@@ -154,7 +154,7 @@ pub(crate) fn explore(runs: u64, test: fn()) {
     let seeds = std::env::var("SAMYAMA_INTERLEAVINGS").map_or(0..runs, |text| {
         let range =
             text.split_once("..").and_then(|(first, end)| Some(first.parse().ok()?..end.parse().ok()?));
-        range.unwrap_or_else(|| panic!("SAMYAMA_INTERLEAVINGS is `{text}`; write it as in 0..1000"))
+        range.unwrap_or_else(|| panic!("SAMYAMA_INTERLEAVINGS is `{text}`; expected a range such as 0..1000"))
     });
     let began = std::time::Instant::now();
     for seed in seeds {
@@ -170,7 +170,7 @@ pub(crate) fn explore(runs: u64, test: fn()) {
         scheduler.changed.wait_while(&mut state, |state| state.outcome.is_none());
         if let Some(Err(why)) = &state.outcome {
             let (end, took) = (seed + 1, began.elapsed());
-            panic!("{why}. Found after {took:.1?}; SAMYAMA_INTERLEAVINGS={seed}..{end} repeats it");
+            panic!("{why}. Found after {took:.1?}; SAMYAMA_INTERLEAVINGS={seed}..{end} reproduces it");
         }
     }
 }

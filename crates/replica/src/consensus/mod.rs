@@ -137,7 +137,7 @@ impl Consensus {
             Consensus::Raft(raft) => Box::pin(raft.change_members(change)),
             Consensus::InMemory(_) => Box::pin(async {
                 Err(ChangeError::Refused(
-                    "a database in memory has no other members: give it a data directory".into(),
+                    "an in-memory database has no other members: give it a data directory".into(),
                 ))
             }),
         }

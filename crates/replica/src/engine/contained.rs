@@ -12,8 +12,8 @@ pub const UNKNOWN_STATUS: &str = "50N00";
 /// Returns the message for a client whose statement certainly changed nothing.
 pub fn unchanged_message(id: PanicId) -> String {
     format!(
-        "Samyama has met a bug of its own in this statement. Nothing of it was done, the graph is unchanged, and the node goes on. \
-         The node's log says where, under {id}: please report that with the statement."
+        "The statement failed with an internal error. It had no effect, and the node is still running. \
+         Please report this bug with the statement and entry {id} of the server log."
     )
 }
 

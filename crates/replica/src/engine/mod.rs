@@ -376,8 +376,8 @@ fn no_plan() -> ExecError {
 
 pub fn too_many_rows(bytes_max: usize) -> ExecError {
     ExecError::memory_limit(format!(
-        "The rows that the statement returns need more than limits.query_memory_bytes_max ({bytes_max} bytes). All of them are \
-         kept, because its transaction may write: return less, or read in a transaction with access mode READ."
+        "The result needs more than limits.query_memory_bytes_max ({bytes_max} bytes). Results are fully \
+         buffered in a transaction that may write: return less data, or use access mode READ."
     ))
 }
 
@@ -455,6 +455,6 @@ pub fn require_loaded(graph: &Graph) -> Result<(), ExecError> {
     if !graph.is_outline() {
         return Ok(());
     }
-    let why = "This node is loading a snapshot of the database. Try again, or ask another node.";
+    let why = "This node is loading a snapshot of the database. Try again, or use another node.";
     Err(ExecError::database_error("Neo.TransientError.General.DatabaseUnavailable", "08N09", why))
 }

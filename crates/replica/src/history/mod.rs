@@ -200,7 +200,7 @@ impl History {
 
     /// Reads and checks what [`History::write`] has written. Keeps the newest `bytes_max` bytes of it.
     pub(crate) fn read(input: &mut dyn Read, bytes_max: usize) -> io::Result<Self> {
-        let (base, last_uncaptured, count): (_, _, u64) = read_block(input, "the head of the history", 64)?;
+        let (base, last_uncaptured, count): (_, _, u64) = read_block(input, "the history header", 64)?;
         let mut history = Self { last_uncaptured, ..Self::after(base) };
         for _ in 0..count {
             let segment = HistorySegment::read(input)?;

@@ -37,7 +37,7 @@ pub fn graph_before<E>(
         for record in records.iter().rev() {
             let number = record.position.number;
             if !record.position.is_of(&draft) {
-                return Err(PastError::Inconsistent(format!("transaction {number} had another fingerprint")));
+                return Err(PastError::Inconsistent(format!("fingerprint mismatch at transaction {number}")));
             }
             let undo_log = record.undo_log.ok_or(PastError::TooLarge(number))?;
             let offsets: Vec<_> =
@@ -54,7 +54,7 @@ pub fn graph_before<E>(
     }
     match segments.first() {
         Some(first) if !first.base.is_of(&draft) => {
-            Err(PastError::Inconsistent(format!("transaction {} had another fingerprint", first.base.number)))
+            Err(PastError::Inconsistent(format!("fingerprint mismatch at transaction {}", first.base.number)))
         }
         _ => Ok(draft.freeze()),
     }

@@ -24,10 +24,8 @@ pub fn write(segments: &[HistorySegment], out: &mut dyn Write) -> io::Result<()>
 pub fn read(mut bytes: &[u8]) -> io::Result<Vec<HistorySegment>> {
     let mut segments = Vec::<HistorySegment>::new();
     loop {
-        let (MAGIC, VERSION, count) = read_block::<([u8; 8], u8, u64)>(&mut bytes, "its head", 64)? else {
-            return Err(
-                FormatError("it is no run of transactions in the format of this version".into()).into()
-            );
+        let (MAGIC, VERSION, count) = read_block::<([u8; 8], u8, u64)>(&mut bytes, "its header", 64)? else {
+            return Err(FormatError("not a transaction archive in a supported format".into()).into());
         };
         for _ in 0..count {
             let segment = HistorySegment::read(&mut bytes)?;
@@ -61,6 +59,6 @@ pub fn apply(record: &Record<'_>, draft: &mut Draft) -> Result<(), FormatError> 
     if record.position.is_of(draft) {
         Ok(())
     } else {
-        malformed(format!("transaction {number} gives another fingerprint"))
+        malformed(format!("fingerprint mismatch after applying transaction {number}"))
     }
 }

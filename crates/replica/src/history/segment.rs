@@ -71,7 +71,7 @@ impl HistorySegment {
 
     /// Reads a block, and checks that its records lead from its base to its last position.
     pub(super) fn read(input: &mut dyn Read) -> io::Result<Self> {
-        let segment: Self = read_block(input, "a segment of the history", SEGMENT_BYTES_MAX)?;
+        let segment: Self = read_block(input, "a history segment", SEGMENT_BYTES_MAX)?;
         let is_whole = segment.base.number < segment.last.number
             && segment.last.number < i64::MAX.cast_unsigned()
             && Some(segment.without(|_| true))
@@ -79,7 +79,7 @@ impl HistorySegment {
         if is_whole {
             Ok(segment)
         } else {
-            Err(FormatError("a segment of the history lacks records".into()).into())
+            Err(FormatError("a history segment is missing records".into()).into())
         }
     }
 }

@@ -125,7 +125,7 @@ impl Keyed {
     pub fn decode(bytes: &[u8]) -> Result<Self, FormatError> {
         let keyed: Self = borsh::from_slice(bytes).or_else(|error| malformed(error.to_string()))?;
         if keyed.keys.is_empty() || keyed.answers.len() > ANSWERS_BYTES_MAX {
-            return malformed("there is no key, or the answers have the wrong length");
+            return malformed("missing key, or invalid length of the stored results");
         }
         Ok(keyed)
     }

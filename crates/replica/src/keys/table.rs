@@ -224,7 +224,7 @@ impl KeyTable {
 
     /// Reads what [`Self::write`] has written, and checks its CRC.
     pub fn read(input: &mut dyn Read) -> io::Result<Self> {
-        let (forwarding, clients): (_, Vec<_>) = read_block(input, "the table of keys", usize::MAX)?;
+        let (forwarding, clients): (_, Vec<_>) = read_block(input, "the key table", usize::MAX)?;
         let mut table = Self { forwarding, ..Self::default() };
         for forwarding in table.forwarding.values_mut() {
             forwarding.bytes =

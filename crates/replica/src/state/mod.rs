@@ -104,7 +104,7 @@ impl Outcomes {
     pub fn note_leader(&mut self, leader: Leadership, index: LogIndex) {
         assert!(
             self.last_leader.is_none_or(|last| last <= leader),
-            "entry {index} comes from leader {leader:?}, after one from {:?}: the log is not one log",
+            "entry {index} comes from leader {leader:?}, after one from {:?}: the log is inconsistent",
             self.last_leader
         );
         self.last_leader = Some(leader);

@@ -46,7 +46,7 @@ impl VectorFiles {
             && let Err(error) = self.read(builder)
             && error.kind() != io::ErrorKind::NotFound
         {
-            tracing::warn!(%error, file = %self.path(builder).display(), "a saved vector index is not usable, and is built again");
+            tracing::warn!(%error, file = %self.path(builder).display(), "a saved vector index is unusable and will be rebuilt");
         }
     }
 
@@ -86,7 +86,7 @@ impl VectorFiles {
         };
         if let Err(error) = write() {
             drop(self.data.remove(&unfinished));
-            tracing::warn!(%error, file = %path.display(), "a vector index was not saved; the next start builds more of it");
+            tracing::warn!(%error, file = %path.display(), "could not save a vector index; the next startup will rebuild the unsaved part");
         }
     }
 

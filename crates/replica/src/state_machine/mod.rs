@@ -116,7 +116,7 @@ impl Machine {
     pub fn go_back(&mut self, id: PanicId) {
         if self.is_publishing {
             // Other threads may already have seen a part of the change.
-            panics::end_node(Fatal::Broken(format!("{id}: the graph may be half changed")));
+            panics::end_node(Fatal::Broken(format!("{id}: the graph may be partially updated")));
         }
         let published = self.replica.published();
         let (applied, outcomes) = (Some(published.index), self.replica.outcomes());
@@ -327,7 +327,7 @@ fn feed(
         EntryPiece::Effect(number, effect) => {
             let applied = draft.as_mut().map_or(Ok(()), |draft| draft.apply(&effect));
             if let Err(error) = applied {
-                panic!("transaction {number} in log entry {index} does not fit the graph: {error}");
+                panic!("transaction {number} in log entry {index} does not apply to the graph: {error}");
             }
         }
         EntryPiece::End(number, keyed) => {
@@ -484,7 +484,7 @@ impl StateMachine for Machine {
         let Content { state, keys, history } = *content;
         assert!(
             state.applied <= last,
-            "the snapshot's content ends at {:?} and its header says {last:?}",
+            "the snapshot's content ends at {:?} but its header says {last:?}",
             state.applied
         );
         self.state = SnapshotState { view: state.view.with_deferred_builds(), applied: last, ..state };

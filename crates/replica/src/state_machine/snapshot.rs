@@ -78,7 +78,7 @@ fn read_with(
         return Err(bad("it does not begin with SMYC"));
     }
     if head[4] != VERSION {
-        return Err(bad(&format!("it has version {}, this program knows {VERSION}", head[4])));
+        return Err(bad(&format!("it has version {}, this program reads {VERSION}", head[4])));
     }
     let (applied, outcomes, partial): (_, Outcomes, Option<_>) =
         read_block(input, "the state before the graph", BLOCK_BYTES_MAX)?;

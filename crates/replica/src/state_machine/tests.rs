@@ -136,7 +136,7 @@ fn what_was_computed_elsewhere_or_out_of_its_chain_changes_nothing() {
 }
 
 #[test]
-#[should_panic(expected = "the log is not one log")]
+#[should_panic(expected = "the log is inconsistent")]
 fn leaders_never_go_back_along_the_log() {
     let mut machine = Machine::new(ReplicaState::new(), false);
     machine.apply(vec![committed(1, LEADER, Bytes::new())]);

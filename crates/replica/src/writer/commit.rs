@@ -33,7 +33,7 @@ impl OpenEpoch {
             }
             // If the client runs the transaction again, it gets the answer of the one that has the key.
             KeyStatus::OnHead | KeyStatus::Applied(_) => Err(Refusal::Outdated(
-                "one with the same key was committed meanwhile; nothing of this one was".into(),
+                "a concurrent transaction committed with the same key; this one was not committed".into(),
             )),
             KeyStatus::Refused(refusal) => Err(refusal),
         }

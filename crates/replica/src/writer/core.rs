@@ -70,7 +70,7 @@ impl Core {
 
     /// Opens the writer on the published graph.
     pub fn open(&mut self, epoch: WriterEpoch, published: &Published, bounds: Bounds) {
-        assert!(self.open.is_none(), "the writer opens once at a time");
+        assert!(self.open.is_none(), "the writer is already opening");
         let mut head = Head::new(epoch, &published.view, Arc::clone(&self.replica));
         head.reserve(NodeId(bounds.entity_id_min), RelationshipId(bounds.entity_id_min));
         head.reserve(self.given_ids.0, self.given_ids.1);

@@ -111,8 +111,9 @@ pub fn panicked(id: PanicId) -> Failure {
 /// Returns the failure for a write to a database that an administrator has made read-only.
 pub fn read_only_database(name: Option<&str>) -> Failure {
     let name = name.map(|name| format!(" `{name}`")).unwrap_or_default();
-    let message =
-        format!("The database{name} is read-only. ALTER DATABASE ... SET ACCESS READ WRITE changes that.");
+    let message = format!(
+        "The database{name} is read-only. ALTER DATABASE ... SET ACCESS READ WRITE makes it writable."
+    );
     Failure::new("Neo.ClientError.General.WriteOnReadOnlyAccessDatabase", "08N08", message)
 }
 

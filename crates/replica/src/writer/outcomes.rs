@@ -55,7 +55,7 @@ impl Writer {
                 self.refuse_writes(epoch, waiters, &Refusal::Panicked(id));
             }
             Some((epoch, waiters, _)) => {
-                tracing::info!(?epoch, "a proposal was refused: the writer opens again in a moment");
+                tracing::info!(?epoch, "proposal rejected: reopening the writer shortly");
                 self.closed_until = Some(self.host.now() + WRITER_PAUSE);
                 self.take_back(epoch, waiters);
             }
@@ -84,7 +84,7 @@ impl Writer {
                 }
             }
             Ok((index, Applied::Fenced)) => {
-                tracing::info!(index, ?epoch, "an entry was fenced: the writer opens again");
+                tracing::info!(index, ?epoch, "entry fenced: reopening the writer");
                 self.take_back(epoch, entry.waiters);
             }
             Err(error) => {
@@ -107,7 +107,7 @@ impl Writer {
             tracing::warn!(
                 ?epoch,
                 first = header.first,
-                "a proposal is not committed in time: it is given up"
+                "abandoning a proposal that was not committed in time"
             );
             self.metrics.unknown_outcomes.fetch_add(1, Ordering::Relaxed);
             self.close(epoch);
@@ -200,7 +200,7 @@ fn answer(
     };
     debug_assert!(
         !matches!(kind, JobKind::Commit { .. }) || transaction.is_none(),
-        "a committed transaction is not given back"
+        "a committed transaction is never requeued"
     );
     let answer = Reply::Answer(Box::new(Answer { outcome, index, leader, proven, transaction }));
     match reply.send(answer) {

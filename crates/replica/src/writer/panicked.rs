@@ -27,7 +27,7 @@ impl Writer {
             // Nothing contains this panic. It ends the node, and another node comes to lead.
             assert!(
                 self.panics_in_a_row <= WRITER_PANICS_MAX,
-                "the writer has panicked {WRITER_PANICS_MAX} times, and nothing was committed in between; the last one is {id}"
+                "the writer panicked {WRITER_PANICS_MAX} times without a commit in between; the last panic is {id}"
             );
             self.begin_anew(id);
         }
@@ -36,7 +36,7 @@ impl Writer {
     /// Closes the writer and keeps its statements. The panic may have been caused by one of those that have run
     /// for the entry being filled, so these are marked.
     fn begin_anew(&mut self, id: PanicId) {
-        tracing::warn!("the writer opens again after {id}: what was not proposed yet runs again");
+        tracing::warn!("reopening the writer after {id}: unproposed work will be retried");
         let sealed = after_panic(self.drop_sealed(), id);
         if let Some(open) = &mut self.core.open {
             open.waiters = after_panic(std::mem::take(&mut open.waiters), id);

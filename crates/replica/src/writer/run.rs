@@ -473,7 +473,7 @@ impl Writer {
         if self.last_epoch == Some(epoch) && self.appended {
             return;
         }
-        tracing::debug!(term = leader.term, index = published.index, "the writer opens");
+        tracing::debug!(term = leader.term, index = published.index, "opening the writer");
         self.core.open(epoch, &published, self.bounds);
         self.last_epoch = Some(epoch);
         self.appended = false;

@@ -113,7 +113,7 @@ impl Core {
             return self.give_up(job, refusal);
         }
         if transaction.client_key.is_some() && !answer::has_room(&transaction.answers) {
-            let what = "it has more statements than are remembered with an idempotency key".to_owned();
+            let what = "it has more statements than can be recorded under an idempotency key".to_owned();
             return self.give_up(job, Refusal::TooLarge { what });
         }
         (transaction.security, transaction.listing) = (statement.security.clone(), statement.listing.clone());

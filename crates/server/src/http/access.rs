@@ -113,7 +113,7 @@ impl RequestOrigin {
         };
         let auth = self.credentials();
         if auth.credentials.is_none() {
-            let why = "this page needs the name and the password of a user, or a token";
+            let why = "this endpoint requires a user name and password, or a token";
             audit(Event::LogonFailed, "", why);
             return Err(log_on(why));
         }
@@ -166,11 +166,11 @@ impl RequestOrigin {
         if !is_any_name_safe
             && !is_own_name(named, &handlers.node_context.system().raft.status().address.http)
         {
-            return Some("the request names another host: use this node's IP address or its advertise.http");
+            return Some("unexpected Host header: use this node's IP address or its advertise.http");
         }
         let is_own = |origin: &String| origin.split_once("://").is_some_and(|(_, host)| host == named);
         if self.origin.as_ref().is_some_and(|origin| !is_own(origin)) {
-            return Some("the request comes from a page of another site");
+            return Some("cross-origin request rejected");
         }
         None
     }

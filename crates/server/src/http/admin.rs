@@ -35,7 +35,7 @@ pub async fn answer(
     request: Request<Incoming>,
 ) -> Answer {
     if !request.headers().contains_key(PURPOSE) {
-        let why = "this changes the cluster: send the header X-Samyama-Request: 1 if it is meant\n";
+        let why = "this request changes the cluster: send the header X-Samyama-Request: 1 to confirm\n";
         return text(StatusCode::FORBIDDEN, why.into()).map(Either::Left);
     }
     let response = match route {
@@ -62,15 +62,15 @@ pub async fn answer(
         }
         Some(PostRoute::TransferLeadership) => match variable.parse() {
             Ok(id) => transfer(served(handlers, &request), Some(id)).await,
-            Err(_) => refused(StatusCode::BAD_REQUEST, "a member's id is a number", None),
+            Err(_) => refused(StatusCode::BAD_REQUEST, "a member id must be a number", None),
         },
         // Only a process that was started with failpoints can arm one.
         Some(PostRoute::Failpoint) if failpoints::arm(variable) => {
-            text(StatusCode::OK, format!("{variable} panics once\n"))
+            text(StatusCode::OK, format!("{variable} will panic once\n"))
         }
         Some(PostRoute::Failpoint) | None => {
             let all = "/leadership/transfer, /members/STEP, /rebuild/DATABASE, /backup/DATABASE/GROUP, /archive, /history/DATABASE/GROUP/AFTER and /seed";
-            text(StatusCode::NOT_FOUND, format!("POST has {all}\n"))
+            text(StatusCode::NOT_FOUND, format!("valid POST endpoints: {all}\n"))
         }
     };
     response.map(Either::Left)
@@ -88,7 +88,7 @@ fn rebuild(handlers: &Handlers, name: &str) -> Response<Full<Bytes>> {
     match handlers.node_context.replicas().map(|replicas| replicas.rebuild(group)) {
         Some(Ok(())) => json(json!({ "done": true }).to_string()),
         Some(Err(error)) => refused(StatusCode::BAD_REQUEST, &error.to_string(), None),
-        None => refused(StatusCode::BAD_REQUEST, "this node keeps nothing on disk", None),
+        None => refused(StatusCode::BAD_REQUEST, "this node runs in memory", None),
     }
 }
 
@@ -98,7 +98,7 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
     let status = raft.status();
     if status.leader != Some(status.id) {
         let leader = status.members.iter().find(|member| Some(member.id) == status.leader);
-        return refused(StatusCode::CONFLICT, "this node does not lead", leader);
+        return refused(StatusCode::CONFLICT, "this node is not the leader", leader);
     }
     if to == Some(status.id) {
         return json(json!({ "leader": status.id }).to_string());
@@ -106,10 +106,14 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
     let is_voter = |id: u64| status.members.iter().any(|member| member.id == id && member.voter);
     match to {
         Some(id) if !is_voter(id) => {
-            return refused(StatusCode::BAD_REQUEST, &format!("node {id} is no voting member"), None);
+            return refused(StatusCode::BAD_REQUEST, &format!("node {id} is not a voting member"), None);
         }
         None if status.members.iter().filter(|member| member.voter).count() < 2 => {
-            return refused(StatusCode::BAD_REQUEST, "there is nobody to hand over to", None);
+            return refused(
+                StatusCode::BAD_REQUEST,
+                "there is no other voter to transfer leadership to",
+                None,
+            );
         }
         _ => {}
     }
@@ -118,7 +122,8 @@ async fn transfer(database: Option<Arc<Database>>, to: Option<u64>) -> Response<
         Err(ReadError::Timeout) => refused(
             StatusCode::GATEWAY_TIMEOUT,
             &format!(
-                "nobody else leads after {TRANSFER_TIMEOUT:?}: the chosen node does not answer, or is behind"
+                "leadership transfer timed out after {TRANSFER_TIMEOUT:?}: the target is unreachable or \
+                 lagging"
             ),
             None,
         ),

@@ -84,7 +84,7 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
     let Some(Ok(archived)) = archived else {
         return refused(
             StatusCode::BAD_REQUEST,
-            "the body is a JSON object with a transaction number for each database",
+            "the body must be a JSON object with a transaction number for each database",
             None,
         );
     };
@@ -106,20 +106,21 @@ pub async fn exchange(handlers: &Handlers, origin: &RequestOrigin, body: Incomin
 }
 
 /// Sends the transactions after a number.
-#[expect(clippy::result_large_err, reason = "a refusal is no larger than the response that it replaces")]
+#[expect(clippy::result_large_err, reason = "a rejection is no larger than the response that it replaces")]
 pub fn history(
     handlers: &Handlers,
     permission: Permission,
     variable: &str,
 ) -> Result<Response<Download>, Response<Full<Bytes>>> {
     let asked = variable.rsplit_once('/').and_then(|(named, after)| Some((named, after.parse().ok()?)));
-    let (named, after) = asked
-        .ok_or_else(|| refused(StatusCode::BAD_REQUEST, "the path ends with a transaction number", None))?;
+    let (named, after) = asked.ok_or_else(|| {
+        refused(StatusCode::BAD_REQUEST, "the path must end with a transaction number", None)
+    })?;
     let segments = offers(handlers)
         .get(named)
         .and_then(|one| one.history.lock().segments_after(after, RUN_BYTES_TARGET));
     let segments = segments.ok_or_else(|| {
-        refused(StatusCode::NOT_FOUND, "this node does not keep the next transaction", None)
+        refused(StatusCode::NOT_FOUND, "this node does not retain the next transaction", None)
     })?;
     Ok(backup::send(move |out| run::write(&segments, out), backup::slot(handlers)?, permission, named))
 }

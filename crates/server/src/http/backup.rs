@@ -65,11 +65,11 @@ pub async fn answer(
     Ok(response)
 }
 
-#[expect(clippy::result_large_err, reason = "a refusal is no larger than the response that it replaces")]
+#[expect(clippy::result_large_err, reason = "a rejection is no larger than the response that it replaces")]
 pub(super) fn slot(handlers: &Handlers) -> Result<OwnedSemaphorePermit, Refusal> {
     Arc::clone(&handlers.downloads)
         .try_acquire_owned()
-        .map_err(|_| not_now("this node sends too many backups already"))
+        .map_err(|_| not_now("too many backups are in progress on this node"))
 }
 
 /// Sends what `write` writes in the background, as long as its user has the permission.
@@ -91,7 +91,7 @@ pub(super) fn send(
         if let Ok(Err(error)) = written.as_ref().map(Result::as_ref)
             && error.kind() != io::ErrorKind::BrokenPipe
         {
-            tracing::error!(database = named, %error, "the copy for a backup cannot be read");
+            tracing::error!(database = named, %error, "could not read the replica for a backup");
         }
         drop(slot);
     });
@@ -106,7 +106,7 @@ pub(super) fn send(
 
 async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, Refusal> {
     if !node_context.system().catch_up(CATCH_UP_TIMEOUT).await {
-        return Err(not_now("this node does not reach the leader of `system`"));
+        return Err(not_now("this node cannot reach the leader of `system`"));
     }
     if let Some(database) = node_context.databases().into_iter().find(|one| *one.bookmark_prefix == *named) {
         return newest_view(node_context, &database).await;
@@ -122,17 +122,17 @@ async fn find(node_context: &NodeContext, named: &str) -> Result<DatabaseCopy, R
     };
     let copy = copy.map_err(|error| not_now(&error.to_string()))?;
     copy.map(DatabaseCopy::Stopped)
-        .ok_or_else(|| refused(StatusCode::NOT_FOUND, "this node has no copy", None))
+        .ok_or_else(|| refused(StatusCode::NOT_FOUND, "this node has no replica", None))
 }
 
 async fn newest_view(node_context: &NodeContext, database: &Database) -> Result<DatabaseCopy, Refusal> {
     let index = database.read_index().await.map_err(|error| not_now(&error.to_string()))?;
     let published = database.published();
     if let Some(why) = node_context.replicas().and_then(|replicas| replicas.quarantined(database.group)) {
-        return Err(not_now(&format!("its copy is quarantined, because {why}")));
+        return Err(not_now(&format!("its replica is quarantined, because {why}")));
     }
     if published.is_closed || published.index < published.needed_for(index) {
-        return Err(not_now("its copy is being closed, or is catching up"));
+        return Err(not_now("its replica is being closed, or is catching up"));
     }
     let position = database.replica.history.lock().position(published.view.transaction_number());
     // If the history has moved on already, the present is the only time by which that transaction was certainly committed.

@@ -47,12 +47,12 @@ const MISSING: &str = "<!doctype html>
 <html lang=\"en\">
 <meta charset=\"utf-8\">
 <title>Samyama</title>
-<h1>Samyama runs here</h1>
+<h1>Samyama is running</h1>
 <p>Its console is not part of this build. In a clone of the repository, <code>make console</code> builds it. It needs
 PyPI and an npm registry.</p>
 <p>Everything else works. Try <code>samyama shell</code>, or connect with any Neo4j driver.</p>
 <ul>
-<li><a href=\"../status\">The state of this node</a></li>
+<li><a href=\"../status\">Node status</a></li>
 <li><a href=\"../metrics\">Metrics</a></li>
 </ul>
 </html>

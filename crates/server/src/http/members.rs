@@ -68,12 +68,12 @@ pub async fn answer(
     let change = match read(step, &body) {
         Some(Ok(change)) => change,
         Some(Err(error)) => {
-            return refused(StatusCode::BAD_REQUEST, &format!("the body is not understood: {error}"), None);
+            return refused(StatusCode::BAD_REQUEST, &format!("invalid request body: {error}"), None);
         }
         None => {
             return text(
                 StatusCode::NOT_FOUND,
-                format!("there are {PATH}add, {PATH}promote and {PATH}remove\n"),
+                format!("valid endpoints: {PATH}add, {PATH}promote and {PATH}remove\n"),
             );
         }
     };
@@ -117,9 +117,9 @@ fn read(step: &str, body: &[u8]) -> Option<Result<Change, String>> {
         _ => return None,
     };
     Some(match change {
-        Ok(Change::Add { id: 0, .. }) => Err("a node's id is 1 or higher".into()),
+        Ok(Change::Add { id: 0, .. }) => Err("a node id must be 1 or higher".into()),
         Ok(Change::Add { address, .. }) if address.peer.is_empty() || address.bolt.is_empty() => {
-            Err("a member has a peer and a bolt address".into())
+            Err("a member needs a peer and a bolt address".into())
         }
         other => other.map_err(|error| error.to_string()),
     })

@@ -75,8 +75,8 @@ const HEAD_TIMEOUT: Duration = Duration::from_secs(5);
 const LAST_BYTES_TIMEOUT: Duration = Duration::from_millis(10);
 
 /// The answer to a client that does not begin TLS, if this node requires it.
-const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\n\
-    Content-Length: 43\r\nConnection: close\r\n\r\nThis port requires TLS: ask with https://.\n";
+const TLS_REQUIRED: &str = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: \
+     38\r\nConnection: close\r\n\r\nThis port requires TLS: use https://.\n";
 
 const NOT_SERVED: &str = "this node does not serve that database\n";
 
@@ -166,8 +166,8 @@ pub async fn serve(listener: TcpListener, http_state: Arc<HttpState>) {
             if let Err(error) = serve_client(stream, &served, &http_state).await {
                 let suppressed = matches!(error, Unopened::Refused(_)).then(|| refusals.due()).flatten();
                 match suppressed {
-                    Some(suppressed) => tracing::info!(suppressed, %error, "an HTTP connection was ended"),
-                    None => tracing::debug!(%error, "an HTTP connection was ended"),
+                    Some(suppressed) => tracing::info!(suppressed, %error, "HTTP connection closed"),
+                    None => tracing::debug!(%error, "HTTP connection closed"),
                 }
             }
         };
@@ -207,11 +207,13 @@ async fn converse(
         AcceptedStream::Encrypted(stream) => Ok(serve_requests(stream, client, http_state).await),
         AcceptedStream::NoTls(stream) => {
             end_with(stream, &TLS_ALERT).await?;
-            Err(Unopened::Refused("a client began TLS, and this node has none; use http://".into()))
+            Err(Unopened::Refused(
+                "a client attempted TLS, which is not enabled on this node; use http://".into(),
+            ))
         }
         AcceptedStream::TlsMissing(stream) => {
             end_with(stream, TLS_REQUIRED.as_bytes()).await?;
-            let why = "a client came without TLS, which this node requires; use https://";
+            let why = "a client connected without TLS, which this node requires; use https://";
             Err(Unopened::Refused(why.into()))
         }
     }
@@ -233,7 +235,7 @@ async fn serve_requests(
             // A panic can be contained here, because a page has no state of its own.
             let answered = panics::contained_future(answering).await;
             Ok::<_, Infallible>(answered.unwrap_or_else(|id| {
-                let what = format!("a bug of Samyama: the node's log says more under {id}\n");
+                let what = format!("internal error; see {id} in the server log\n");
                 text(StatusCode::INTERNAL_SERVER_ERROR, what).map(Either::Left)
             }))
         }
@@ -286,7 +288,7 @@ async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client:
         Route::Get(None) => {
             let all =
                 "/console/, /status, /metrics, /health/live, /health/ready, /fingerprints and /log/INDEX";
-            text(StatusCode::NOT_FOUND, format!("there are {all}\n"))
+            text(StatusCode::NOT_FOUND, format!("valid endpoints: {all}\n"))
         }
         Route::Post(route @ Some(PostRoute::Archive | PostRoute::History))
             if handlers.repeated.was_audited(permission.user(), peer, (route, &variable)) =>
@@ -308,7 +310,7 @@ async fn answer(http_state: &Arc<HttpState>, request: Request<Incoming>, client:
         }
         Route::Query(_) | Route::OtherMethod => text(
             StatusCode::METHOD_NOT_ALLOWED,
-            "pages are read with GET or HEAD, and queries and changes are sent with POST\n".into(),
+            "method not allowed: use GET or HEAD for pages, and POST for queries and changes\n".into(),
         ),
     };
     response.map(Either::Left)
@@ -322,7 +324,7 @@ fn while_starting(http_state: &HttpState, route: Route) -> Response<Full<Bytes>>
             metrics_text(metrics::starting_page(&http_state.starting, http_state.exposition()))
         }
         _ => {
-            let why = format!("not ready: the node starts: {}\n", http_state.starting.describe());
+            let why = format!("not ready: the node is starting: {}\n", http_state.starting.describe());
             text(StatusCode::SERVICE_UNAVAILABLE, why)
         }
     }
@@ -350,7 +352,7 @@ async fn get(
         }
         GetRoute::LogEntry => found(
             served(handlers, request).and_then(|one| status::trace(&one, variable)),
-            "this node knows nothing of that entry: ask the leader of its term, for a recent index\n",
+            "no trace for that entry: request a recent index from the leader of its term\n",
         ),
         GetRoute::Probe(probe) => discovery::probe(handlers, probe, variable).await,
         GetRoute::ClusterStatus => discovery::cluster_status(handlers, variable).await,

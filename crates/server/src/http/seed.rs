@@ -48,9 +48,9 @@ pub async fn answer(
             json(serde_json::json!({ "seed": handlers.node_context.seeds.keep(seed) }).to_string())
         }
         Ok(Ok(Err(error))) => {
-            refused(StatusCode::BAD_REQUEST, &format!("the seed is refused: {error}"), None)
+            refused(StatusCode::BAD_REQUEST, &format!("the seed was rejected: {error}"), None)
         }
-        _ => refused(StatusCode::INTERNAL_SERVER_ERROR, "a bug of Samyama: the node's log says more", None),
+        _ => refused(StatusCode::INTERNAL_SERVER_ERROR, "internal error; see the server log", None),
     }
 }
 

@@ -158,7 +158,7 @@ pub async fn not_ready(handlers: &Handlers, only: Option<&str>) -> Option<String
         return match node_context.database(name) {
             DatabaseLookup::Missing => Some("there is no such database".into()),
             DatabaseLookup::Stopped => Some("the database is stopped".into()),
-            DatabaseLookup::Elsewhere(_) => Some("other nodes keep the database".into()),
+            DatabaseLookup::Elsewhere(_) => Some("the database is hosted on other nodes".into()),
             DatabaseLookup::Open(database) if database.is_composite() => {
                 unusable_part(node_context, &database.name).await
             }
@@ -202,10 +202,12 @@ async fn unusable_part(node_context: &NodeContext, composite: &str) -> Option<St
 
 /// Returns why this node cannot answer linearizable reads of a database that it has or should have.
 async fn unusable(node_context: &NodeContext, named: DatabaseLookup) -> Option<String> {
-    let quarantined = |why| format!("the copy here is quarantined, because {why}");
+    let quarantined = |why| format!("the local replica is quarantined, because {why}");
     let database = match named {
         DatabaseLookup::Open(database) => database,
-        DatabaseLookup::Unknown => return Some("a new cluster waits until all its members have met".into()),
+        DatabaseLookup::Unknown => {
+            return Some("the new cluster is waiting for all initial members to connect".into());
+        }
         DatabaseLookup::Opening(_) => return Some("this node is opening or receiving it".into()),
         DatabaseLookup::Quarantined(_, why) => return Some(quarantined(why)),
         DatabaseLookup::Elsewhere(_) | DatabaseLookup::Stopped | DatabaseLookup::Missing => return None,

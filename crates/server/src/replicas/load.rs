@@ -29,14 +29,12 @@ pub async fn load_databases(
     let cluster = node_context.system().raft.status();
     let is_only_voter = cluster.members.iter().filter(|one| one.voter).map(|one| one.id).eq([cluster.id]);
     if seed.is_some() && (!is_only_voter || node_context.catalog().is_initialised()) {
-        return Err(io::Error::other(
-            "only a new node that is alone can begin with the file SEED: remove it",
-        ));
+        return Err(io::Error::other("only a new standalone node can start from a SEED file: remove it"));
     }
     tokio::spawn(keep_placement(Arc::clone(node_context), seed.map(|seed| node_context.seeds.keep(seed))));
     if is_only_voter && !node_context.wait_until_initialised(BOOTSTRAP_TIMEOUT).await {
         return Err(io::Error::other(
-            "the database `system` could not be initialised; the log at the level info says why",
+            "could not initialize the database `system`; set log.level to info for details",
         ));
     }
     reconcile(node_context, &config);

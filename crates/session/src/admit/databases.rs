@@ -27,18 +27,19 @@ pub fn find(node_context: &NodeContext, name: &str) -> Result<Arc<Database>, Fai
     let message = match node_context.database(name) {
         DatabaseLookup::Open(database) => return Ok(database),
         DatabaseLookup::Quarantined(_, why) => format!(
-            "This node's copy of the database `{name}` is quarantined, because {why}. Use another node."
+            "This node's replica of the database `{name}` is quarantined, because {why}. Use another node."
         ),
         DatabaseLookup::Opening(_) => {
             format!("The database `{name}` is not open on this node yet. Try again in a moment.")
         }
         DatabaseLookup::Unknown => return Err(failures::not_initialised()),
         DatabaseLookup::Stopped => {
-            format!("The database `{name}` is stopped. START DATABASE starts it, in a session on `system`.")
+            format!("The database `{name}` is stopped. Run START DATABASE in a session on `system`.")
         }
         DatabaseLookup::Elsewhere(_) => {
             let message = format!(
-                "This node does not keep the database `{name}`. Connect with neo4j:// to be sent to the nodes that do. SHOW DATABASES on `system` lists them."
+                "This node does not host the database `{name}`. Connect with neo4j:// to be routed to the \
+                 nodes that do. SHOW DATABASES on `system` lists them."
             );
             return Err(Failure::new("Neo.ClientError.Cluster.NotALeader", "08N07", message));
         }

@@ -133,7 +133,7 @@ impl ClientContext {
         open: Option<TransactionScope<'_>>,
     ) -> Result<(Admitted, Option<TransactionOptions>), Failure> {
         if query.len() > QUERY_BYTES_MAX {
-            let what = format!("The query has {} bytes; {QUERY_BYTES_MAX} are allowed.", query.len());
+            let what = format!("The query has {} bytes; {QUERY_BYTES_MAX} is the limit.", query.len());
             return Err(failures::invalid(what));
         }
         let given = options.filter(|_| open.is_none());
@@ -262,7 +262,7 @@ fn check(
         && !settings.is_part
         && parameters.iter().any(|(name, _)| is_from_session(name))
     {
-        return Err(failures::invalid("The name of a parameter must not begin with the character 0."));
+        return Err(failures::invalid("A parameter name must not begin with U+0000."));
     }
     let mut security = client.security_context(settings)?;
     let refused = |error| failures::of_execution(&error, false);
@@ -320,12 +320,11 @@ impl Admitted {
             return Ok(());
         };
         if database.is_composite() || *database.name == *SYSTEM || self.prepared.plan.reads_system() {
-            Err(request.refusal("a statement about one standard database"))
+            Err(request.refusal("a statement on a single standard database"))
         } else if !matches!(self.execution(), Execution::Read | Execution::Explain)
             || (is_in_transaction && !read_only)
         {
-            Err(request
-                .refusal("a transaction with the access mode READ, or a single statement that only reads"))
+            Err(request.refusal("a transaction with the access mode READ, or a single read-only statement"))
         } else {
             Ok(())
         }

@@ -129,7 +129,7 @@ pub fn check(
     check_metadata(&options.metadata)?;
     if memory_bytes(options) > OPTIONS_BYTES_MAX {
         return Err(invalid(format!(
-            "The options of a transaction have at most {OPTIONS_BYTES_MAX} bytes. Send only the latest bookmarks."
+            "Transaction options are limited to {OPTIONS_BYTES_MAX} bytes. Send only the latest bookmarks."
         )));
     }
     check_notification_filter(options).map_err(invalid)?;
@@ -139,7 +139,8 @@ pub fn check(
         || options.bookmarks.iter().any(|text| names_successor(text, &database.name, database.group));
     if level != ReadLevel::Stale && is_replaced() {
         let message = format!(
-            "Nothing was done: a bookmark is of a later database `{}` than the one that this node knows. Use another node.",
+            "Nothing was done: a bookmark refers to a newer incarnation of database `{}` than this node \
+             knows. Use another node.",
             database.name
         );
         return Err(Failure::new(DATABASE_UNAVAILABLE, "08N09", message));
@@ -199,13 +200,15 @@ pub fn read_level(metadata: &Map, usual: ReadLevel) -> Result<ReadLevel, Failure
     let level = match metadata.get(READ_KEY) {
         None => usual,
         Some(Value::String(level)) => parse_level(level)?,
-        Some(other) => return Err(invalid(format!("{READ_KEY} is a string, not a {}.", other.type_name()))),
+        Some(other) => {
+            return Err(invalid(format!("{READ_KEY} must be a string, got {}.", other.type_name())));
+        }
     };
     let unknown = |key: &str| key.starts_with("samyama.") && !KNOWN_KEYS.contains(&key);
     match metadata.iter().find(|(key, _)| unknown(key)) {
         None => Ok(level),
         Some((key, _)) => Err(invalid(format!(
-            "Unknown key `{key}` in the transaction's metadata; there are {}.",
+            "Unknown key `{key}` in the transaction's metadata; valid keys are {}.",
             KNOWN_KEYS.join(", ")
         ))),
     }
@@ -216,10 +219,10 @@ fn staleness_max(metadata: &Map, level: ReadLevel) -> Result<Duration, Failure> 
     match (metadata.get(STALENESS_KEY), level) {
         (Some(Value::Integer(ms @ 0..)), ReadLevel::Bounded) => Ok(Duration::from_millis(*ms as u64)),
         (None, ReadLevel::Bounded) => {
-            Err(invalid(format!("{READ_KEY} is `bounded`: say how old a read may be with {STALENESS_KEY}.")))
+            Err(invalid(format!("{READ_KEY} is `bounded`: set the maximum staleness with {STALENESS_KEY}.")))
         }
         (Some(_), ReadLevel::Bounded) => {
-            Err(invalid(format!("{STALENESS_KEY} is a number of milliseconds, 0 or more.")))
+            Err(invalid(format!("{STALENESS_KEY} must be a non-negative number of milliseconds.")))
         }
         (Some(_), _) => Err(invalid(format!("{STALENESS_KEY} needs {READ_KEY} = `bounded`."))),
         (None, _) => Ok(Duration::ZERO),
@@ -230,7 +233,7 @@ fn isolation(metadata: &Map, database: &SessionDatabase) -> Result<IsolationLeve
     let level = match metadata.get(ISOLATION_KEY) {
         None => database.default_isolation,
         Some(Value::String(name)) if let Some(level) = IsolationLevel::named(name) => level,
-        Some(_) => return Err(invalid(format!("{ISOLATION_KEY} is `serializable` or `snapshot`."))),
+        Some(_) => return Err(invalid(format!("{ISOLATION_KEY} must be `serializable` or `snapshot`."))),
     };
     // Commands rely on the stronger level for the invariants of users and databases.
     Ok(if &*database.name == SYSTEM { IsolationLevel::Serializable } else { level })
@@ -246,7 +249,9 @@ fn client_key(value: Option<&Value>) -> Result<Option<Arc<str>>, Failure> {
             "{IDEMPOTENCY_KEY} has {} bytes; 1 to {CLIENT_KEY_BYTES_MAX} are allowed.",
             key.len()
         ))),
-        Some(other) => Err(invalid(format!("{IDEMPOTENCY_KEY} is a string, not a {}.", other.type_name()))),
+        Some(other) => {
+            Err(invalid(format!("{IDEMPOTENCY_KEY} must be a string, got {}.", other.type_name())))
+        }
     }
 }
 
@@ -255,7 +260,10 @@ pub fn forward_note(value: &Value) -> Result<Option<ForwardNote>, Failure> {
     match value {
         Value::Null => Ok(None),
         other => ForwardNote::from_value(other).map(Some).ok_or_else(|| {
-            invalid("What the forwarding member adds cannot be read; is it of another version?")
+            invalid(
+                "Could not decode the forwarding metadata. The other member may be running a different \
+                 version.",
+            )
         }),
     }
 }
@@ -268,7 +276,7 @@ fn parse_level(text: &str) -> Result<ReadLevel, Failure> {
         "bookmark" => Ok(ReadLevel::Bookmark),
         "stale" => Ok(ReadLevel::Stale),
         _ => Err(invalid(format!(
-            "{READ_KEY} is `linearizable`, `lease`, `bounded`, `bookmark` or `stale`, not `{text}`."
+            "{READ_KEY} must be `linearizable`, `lease`, `bounded`, `bookmark` or `stale`, not `{text}`."
         ))),
     }
 }

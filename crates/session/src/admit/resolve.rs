@@ -266,7 +266,7 @@ impl ClientContext {
         let Some(&Value::Integer(seconds @ 0..=0xFFFF_FFFF)) = wait.given(&given) else {
             return Err(ExecError::type_error(
                 "InvalidArgumentValue",
-                "A time to wait must be a whole number that is not negative",
+                "The wait timeout must be a non-negative integer",
             ));
         };
         let name = name.given_string(&given, "name")?.to_lowercase().into();
@@ -285,8 +285,8 @@ impl ClientContext {
             return Ok(());
         };
         let message = format!(
-            "The command has taken effect, but it is not complete for the database `{}`: {missing}. The cluster goes on with \
-             it; `samyama cluster status` shows how far it has come.",
+            "The command has taken effect, but it is not complete for the database `{}`: {missing}. It \
+             continues in the background; `samyama cluster status` shows its progress.",
             awaited.name
         );
         Err(Failure::new("Neo.DatabaseError.Database.UnableToStartDatabase", "08N09", message))

@@ -213,13 +213,14 @@ impl Planner {
                 code: "Neo.ClientError.Transaction.TransactionTimedOut".into(),
                 gql_status: "50N42".into(),
                 message: format!(
-                    "the query was not compiled within {COMPILE_TIMEOUT:?}: split it, or pass what is long as a parameter"
+                    "the query was not compiled within {COMPILE_TIMEOUT:?}: split it, or pass long values as parameters"
                 )
                 .into(),
                 ..CompileError::internal("")
             }),
             Err(_) => Err(CompileError::queued(format!(
-                "the query was not compiled within {COMPILE_TIMEOUT:?}: others are before it that take long"
+                "the query was not compiled within {COMPILE_TIMEOUT:?}: it is queued behind slow \
+                 compilations"
             ))),
         }
     }
@@ -245,7 +246,8 @@ impl SharedPlanner {
         let is_peer = |job: &&CompileJob| is_urgent(&job.request) == is_urgent(&request);
         if state.quick.iter().chain(state.slow.values()).filter(is_peer).count() >= COMPILATIONS_WAITING_MAX {
             return Err(CompileError::queued(format!(
-                "{COMPILATIONS_WAITING_MAX} queries wait to be compiled; use parameters, so that queries share a plan"
+                "{COMPILATIONS_WAITING_MAX} queries are waiting to be compiled; use parameters, so that \
+                 queries share a plan"
             )));
         }
         state.numbers += 1;
@@ -405,9 +407,7 @@ fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) ->
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),
         // The query has run into a limit of plans, such as their depth. That is no bug.
         Err(error) if error.kind == ErrorKind::MemoryLimit => Err(CompileError::of_limit(&error)),
-        Err(error) => {
-            Err(CompileError::internal(format!("the planner made a plan that cannot be read: {error}")))
-        }
+        Err(error) => Err(CompileError::internal(format!("the planner produced an invalid plan: {error}"))),
     }
 }
 

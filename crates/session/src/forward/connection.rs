@@ -51,7 +51,7 @@ impl ForwardError {
             | ForwardError::Invalid(failure)
             | ForwardError::NoMemory(failure) => failure,
             ForwardError::Lost(why) => unreachable(node, &why),
-            ForwardError::Differs => unreachable(node, "another run gives another answer"),
+            ForwardError::Differs => unreachable(node, "the replay returned a different result"),
             ForwardError::CommittedElsewhere => unknown(),
         }
     }
@@ -61,7 +61,7 @@ fn unreachable(node: MemberId, why: &str) -> Failure {
     Failure::new(
         "Neo.TransientError.General.DatabaseUnavailable",
         "08N09",
-        format!("Node {node} led and cannot be reached from here: {why}. Nothing was done."),
+        format!("The leader, node {node}, is unreachable: {why}. Nothing was done."),
     )
 }
 
@@ -282,7 +282,7 @@ impl ForwardConnection {
         self.client.send_commit_forwarded(&Value::Null);
         match self.summary().await?.remove("bookmark") {
             Some(Value::String(bookmark)) => Ok(bookmark),
-            _ => Err(ForwardError::Lost("it answered COMMIT without a bookmark".into())),
+            _ => Err(ForwardError::Lost("it acknowledged COMMIT without a bookmark".into())),
         }
     }
 
@@ -336,12 +336,12 @@ pub(super) async fn answer<T>(
     tokio::select! {
         biased;
         response = response => response,
-        () = deposed => Err(ClientError::Protocol(format!("node {node} leads no more, and does not answer"))),
+        () = deposed => Err(ClientError::Protocol(format!("node {node} is no longer the leader and is not responding"))),
     }
 }
 
 fn out_of_step() -> ForwardError {
-    ForwardError::Lost("it gave an answer to another question".into())
+    ForwardError::Lost("its response does not match the request".into())
 }
 
 fn invalid(error: ClientError) -> ForwardError {

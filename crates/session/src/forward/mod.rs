@@ -109,7 +109,7 @@ impl Forwarder {
             return Ok(ForwardConnection::new(client, key, bookmark_prefix, leader, memory));
         }
         let Some(raft) = &self.raft else {
-            return Err(ForwardError::Lost("a database in memory has no other members".into()));
+            return Err(ForwardError::Lost("an in-memory database has no other members".into()));
         };
         let introduction = Introduction {
             versions: vec![version],
@@ -151,7 +151,7 @@ impl Forwarder {
         };
         match scoped_task::run_on(&Handle::current(), Box::pin(connecting)).await {
             Some(Ok(connected)) => connected,
-            _ => Err(io::Error::new(io::ErrorKind::TimedOut, "it does not answer").into()),
+            _ => Err(io::Error::new(io::ErrorKind::TimedOut, "it is not responding").into()),
         }
     }
 

@@ -74,7 +74,6 @@ impl Cursor {
 }
 
 pub fn invalid_identifier(why: &str) -> ExecError {
-    let message =
-        format!("The change identifier {why}. Begin again with db.cdc.earliest() or db.cdc.current().");
+    let message = format!("The change identifier {why}. Restart from db.cdc.earliest() or db.cdc.current().");
     ExecError::database_error("Neo.ClientError.ChangeDataCapture.InvalidIdentifier", "52N26", message)
 }

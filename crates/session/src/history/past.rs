@@ -115,9 +115,12 @@ fn build(
     let step = |graph: &Graph, inverse: &Effect| meter.step(graph.index_growth_bytes(inverse), limits);
     let view = graph_before(later, &segments, step).map_err(|error| match error {
         PastError::TooLarge(large) => gone(format!(
-            "Transaction {large} was too large for the history to keep its old values (history.bytes_max, limits.memory_bytes_max), so no earlier moment can be read."
+            "Transaction {large} was too large for the history to retain its old values (history.bytes_max, \
+             limits.memory_bytes_max), so no earlier state can be read."
         )),
-        PastError::Inconsistent(why) => ExecError::internal(format!("the history does not fit the graph: {why}")),
+        PastError::Inconsistent(why) => {
+            ExecError::internal(format!("the history is inconsistent with the graph: {why}"))
+        }
         PastError::Stopped(error) => error,
     })?;
     meter.check(0, limits)?;
@@ -163,7 +166,7 @@ fn unknown(message: String) -> ExecError {
 }
 
 pub fn gone(what: String) -> ExecError {
-    let message = format!("{what} `samyama restore --until` brings back any moment of an archive.");
+    let message = format!("{what} Use `samyama restore --until` for point-in-time recovery from an archive.");
     ExecError::database_error("Neo.ClientError.Transaction.HistoryNotKept", "22N52", message)
 }
 
@@ -171,7 +174,8 @@ pub fn not_kept(history: &History) -> ExecError {
     let base = history.base();
     let time = if base.commit_us == 0 { String::new() } else { format!(", at {}", text_of(base.commit_us)) };
     gone(format!(
-        "That moment is no longer kept: the history begins after transaction {}{time} (history.retention_ms, history.bytes_max).",
+        "That point in time is no longer retained: the history begins after transaction {}{time} \
+         (history.retention_ms, history.bytes_max).",
         base.number
     ))
 }

@@ -45,7 +45,8 @@ impl Moment {
 
     pub fn refusal(name: &str) -> String {
         format!(
-            "{name} is a transaction number, or a date-time with its offset, such as '2026-12-29T14:02:00Z'."
+            "{name} must be a transaction number, or a date-time with an offset, such as \
+             '2026-12-29T14:02:00Z'."
         )
     }
 }
@@ -74,7 +75,8 @@ impl HistoryRequest {
             }
             _ => {
                 return Err(invalid(format!(
-                    "{CHANGES_AFTER_KEY} is a change identifier, and needs {WAIT_KEY}, from 0 to {}. Neither goes with {AS_OF_KEY}.",
+                    "{CHANGES_AFTER_KEY} must be a change identifier, and needs {WAIT_KEY}, from 0 to {}. \
+                     Neither can be combined with {AS_OF_KEY}.",
                     CHANGES_WAIT_MAX.as_millis()
                 )));
             }

@@ -20,10 +20,10 @@ pub struct Selectors(Vec<Arc<Map>>);
 impl Selectors {
     pub fn parse(list: &[Value]) -> Result<Self, ExecError> {
         if list.iter().map(value_bytes).sum::<usize>() > SELECTORS_BYTES_MAX {
-            return Err(refused(&format!("all selectors together have at most {SELECTORS_BYTES_MAX} bytes")));
+            return Err(refused(&format!("selectors are limited to {SELECTORS_BYTES_MAX} bytes in total")));
         }
         let parse = |selector: &Value| {
-            let Value::Map(selector) = selector else { return Err(refused("a selector is a map")) };
+            let Value::Map(selector) = selector else { return Err(refused("a selector must be a map")) };
             let own: &[&str] = match text(selector.get("select")) {
                 Some("e") => &[],
                 Some("n") => &FOR_NODES,
@@ -49,7 +49,7 @@ fn check_fields(selector: &Map, known: &[&str]) -> Result<(), ExecError> {
         let (fits, expected) = match &**name {
             _ if !known.contains(&&**name) => {
                 return Err(refused(&format!(
-                    "`{name:.64}` is none of its fields, which are {}",
+                    "unknown field `{name:.64}`; valid fields are {}",
                     known.join(", ")
                 )));
             }
@@ -63,19 +63,19 @@ fn check_fields(selector: &Map, known: &[&str]) -> Result<(), ExecError> {
                 let node = map(Some(value))
                     .filter(|node| node.get("select").is_none_or(|kind| text(Some(kind)) == Some("n")));
                 node.map_or(Ok(()), |node| check_fields(node, &[&["select"][..], &FOR_NODES].concat()))?;
-                (node.is_some(), "a selector of nodes")
+                (node.is_some(), "a node selector")
             }
             _ => (matches!(value, Value::String(_)), "a string"),
         };
         if !fits {
-            return Err(refused(&format!("`{name}` is {expected}")));
+            return Err(refused(&format!("`{name}` must be {expected}")));
         }
     }
     Ok(())
 }
 
 fn refused(why: &str) -> ExecError {
-    ExecError::argument_error("InvalidArgumentValue", format!("A selector of db.cdc.query is wrong: {why}."))
+    ExecError::argument_error("InvalidArgumentValue", format!("Invalid db.cdc.query selector: {why}."))
 }
 
 /// `event` can also be the start or the end of a relationship's event.

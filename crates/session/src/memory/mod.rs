@@ -144,7 +144,7 @@ impl MemoryManager {
         if self.bytes_max < LARGE_NODE_BYTES_MIN
             && let Err(error) = rustix::thread::disable_transparent_huge_pages(true)
         {
-            tracing::warn!(%error, "huge pages stay on, so many statements at once can pass the limit of memory");
+            tracing::warn!(%error, "could not disable huge pages; concurrent statements may exceed the memory limit");
         }
     }
 

@@ -200,7 +200,7 @@ impl NodeContext {
             tracing::warn!(
                 ?members,
                 index,
-                "some members have not confirmed a change of users, privileges or databases"
+                "some members have not confirmed a change to users, privileges or databases"
             );
         }
         members
@@ -278,7 +278,7 @@ impl NodeContext {
         match self.raft.as_ref()?.membership_state() {
             MembershipState::Member => None,
             MembershipState::Waiting => {
-                Some("this node waits to be added to its cluster: `samyama cluster add`".into())
+                Some("this node is waiting to be added to its cluster: `samyama cluster add`".into())
             }
             MembershipState::Removed(why) => Some(why),
         }
@@ -311,7 +311,7 @@ impl NodeContext {
 
     /// Logs a fatal signal with the running statements, and warns the other members.
     pub fn report_crash(&self, signal: &str) {
-        tracing::error!("the node received {signal} and terminates; this is a bug, please report it");
+        tracing::error!("the node received {signal} and is terminating; this is a bug, please report it");
         self.registry.log_running();
         self.raft.iter().for_each(RaftProcess::announce_crash);
     }

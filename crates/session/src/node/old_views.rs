@@ -39,7 +39,7 @@ pub async fn limit_old_views(node_context: Arc<NodeContext>) {
             tracing::warn!(
                 database = &*ended[0].database,
                 transactions = ended.len(),
-                "memory is short, so transactions that keep old states of the graph are terminated"
+                "low memory: terminating transactions that hold old snapshots"
             );
             ended.iter().for_each(ViewHolder::terminate);
         }

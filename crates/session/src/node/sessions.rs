@@ -473,7 +473,7 @@ impl SessionRegistry {
         };
         let sessions: BTreeMap<_, _> = self.sessions().into_iter().filter_map(with_id).collect();
         let end = |id: &Value| {
-            let Value::String(id) = id else { return (id.clone(), "A transaction id is a text.") };
+            let Value::String(id) = id else { return (id.clone(), "A transaction id must be a string.") };
             let is_meant = |current: &Current| current.id() == id.as_ref();
             let is_found =
                 is_permitted(id) && sessions.get(&**id).is_some_and(|doing| doing.terminate_if(is_meant));

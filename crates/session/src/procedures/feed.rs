@@ -21,12 +21,13 @@ use crate::resources::SessionState;
 pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "db.cdc.earliest() :: (id :: STRING)",
-        description: "The change identifier before the oldest change that is kept.",
+        description: "The change identifier before the oldest retained change.",
         ..Native::read(earliest)
     },
     Native {
         signature: "db.cdc.current() :: (id :: STRING)",
-        description: "The change identifier after the last transaction. In a read transaction it fits exactly what that reads.",
+        description: "The change identifier after the last transaction. In a read transaction it matches the \
+             transaction's snapshot.",
         ..Native::read(current)
     },
     Native {
@@ -56,8 +57,9 @@ fn source(session: &SessionState) -> Result<Source, ExecError> {
 
 fn scan_failure(history: &History) -> ExecError {
     let message = format!(
-        "The changes up to transaction {} are not kept: they are too old or too large (history.retention_ms, history.bytes_max, \
-         limits.memory_bytes_max), or the feed was off. Take a new initial snapshot, or continue from db.cdc.earliest() without them.",
+        "The changes up to transaction {} are not retained: they are too old or too large \
+         (history.retention_ms, history.bytes_max, limits.memory_bytes_max), or the feed was off. Take a \
+         new initial snapshot, or continue from db.cdc.earliest() without them.",
         history.feed_base()
     );
     ExecError::database_error("Neo.DatabaseError.ChangeDataCapture.ScanFailure", "52N29", message)
@@ -93,14 +95,14 @@ fn query(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let (from, database) = (Cursor::parse(from)?, &session(context)?.database);
     let history = database.replica.history.lock();
     if from.source != source {
-        return Err(invalid_identifier("is of another database, or of this one before it was restored"));
+        return Err(invalid_identifier("belongs to another database, or to this one before it was restored"));
     }
     if from.next_number() <= history.feed_base() {
         return Err(scan_failure(&history));
     }
     // A member that does not have that transaction yet is behind, and has nothing to report.
     if history.position(from.number).is_some_and(|position| !from.fits(position)) {
-        return Err(invalid_identifier("is of a transaction that this database does not have"));
+        return Err(invalid_identifier("refers to a transaction that this database does not have"));
     }
     drop(history);
     let servers =

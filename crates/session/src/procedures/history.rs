@@ -29,7 +29,7 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "samyama.history.range() :: (earliest :: INTEGER, earliestTime :: ZONED DATETIME, latest :: INTEGER, \
             latestTime :: ZONED DATETIME)",
-        description: "The transaction before the oldest one that is kept, and the last one that this transaction sees.",
+        description: "The transaction before the oldest retained one, and the last one that this transaction sees.",
         ..Native::read(range)
     },
     Native {
@@ -37,13 +37,14 @@ pub const PROCEDURES: &[Native] = &[
             executingUser :: STRING, authenticatedUser :: STRING, txMetadata :: MAP, nodesCreated :: INTEGER, \
             nodesDeleted :: INTEGER, relationshipsCreated :: INTEGER, relationshipsDeleted :: INTEGER, \
             propertiesSet :: INTEGER, labelsChanged :: INTEGER, schemaChanges :: INTEGER)",
-        description: "The kept transactions after a number, oldest first. It needs the same privileges as db.cdc.query.",
+        description: "The retained transactions after the given number, oldest first. Requires the same privileges \
+             as db.cdc.query.",
         ..Native::read(transactions)
     },
     Native {
         signature: "samyama.history.changes(txId :: INTEGER) :: (seq :: INTEGER, event :: MAP)",
-        description: "What a kept transaction has changed, as events of db.cdc.query, also if the feed is off. It needs the same \
-            privileges.",
+        description: "The changes of a retained transaction as db.cdc.query events, even if change data capture is \
+             off. Requires the same privileges.",
         ..Native::read(changes_of)
     },
     Native {
@@ -64,9 +65,7 @@ pub(super) fn demand_whole_history(context: &dyn ProcedureContext) -> Result<(),
     if security.sees_all_of(context.graph_for(Read::Names)) {
         return Ok(());
     }
-    Err(ExecError::forbidden(format!(
-        "Permission denied: {name} is only for users who may read the whole graph."
-    )))
+    Err(ExecError::forbidden(format!("Permission denied: {name} requires read access to the whole graph.")))
 }
 
 /// Returns the last transaction that the caller sees. The graph of a transaction that may write is ahead of the committed one, and
@@ -93,7 +92,10 @@ fn range(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 fn transaction_number(arguments: &[Value]) -> Result<u64, ExecError> {
     match arguments {
         [Value::Integer(number @ 0..)] => Ok(number.unsigned_abs()),
-        _ => Err(ExecError::argument_error("InvalidArgumentValue", "A transaction number is 0 or more.")),
+        _ => Err(ExecError::argument_error(
+            "InvalidArgumentValue",
+            "A transaction number must not be negative.",
+        )),
     }
 }
 
@@ -152,7 +154,7 @@ fn changes_of(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
     let segment =
         segment.ok_or_else(|| not_kept(&history.lock()))?.without(|record| record.position.number < wanted);
     let too_large =
-        || gone(format!("Transaction {wanted} was too large for the history to keep its changes."));
+        || gone(format!("Transaction {wanted} was too large for the history to retain its changes."));
     let record = segment.records().next().ok_or_else(too_large)?;
     let bytes = match (record.changes, record.undo_log) {
         (Some(changes), _) if record.mode == CaptureMode::Full => changes.to_vec(),
@@ -199,8 +201,8 @@ fn seed_from(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened 
     };
     if let DatabaseLookup::Elsewhere(_) = node_context.database(name) {
         let message = format!(
-            "Node {} leads `system` and does not keep `{name}`, so it cannot copy it. Hand the leadership of `system` to a member \
-             that does, or use `samyama restore`.",
+            "Node {} leads `system` but does not host `{name}`, so it cannot copy it. Transfer the \
+             leadership of `system` to a member that does, or use `samyama restore`.",
             node_context.settings.node
         );
         return Err(ExecError::argument_error("InvalidArgumentValue", message));

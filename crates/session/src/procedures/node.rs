@@ -27,7 +27,7 @@ pub const PROCEDURES: &[Native] = &[
             problem :: STRING, change :: STRING, memoryUsed :: INTEGER, memoryLimit :: INTEGER, \
             residentMemory :: INTEGER, diskFree :: INTEGER, diskTotal :: INTEGER, logBytes :: INTEGER, \
             connections :: INTEGER, connectionsLimit :: INTEGER)",
-        description: "How this node is, and how much of its limits it uses.",
+        description: "The status and resource usage of this node.",
         privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| vec![node(&session.node_context)]))
     },
@@ -40,30 +40,30 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "samyama.elections() :: (database :: STRING, term :: INTEGER, atMillis :: INTEGER, \
             leader :: INTEGER, reason :: STRING)",
-        description: "The newest changes of leadership that this node has noticed, oldest first. The reason is known \
-            to the node that won.",
+        description: "Recent leader changes seen by this node, oldest first. Only the election winner knows the \
+             reason.",
         privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, elections)))
     },
     Native {
         signature: "samyama.replication() :: (database :: STRING, serverId :: INTEGER, voter :: BOOLEAN, \
             lagEntries :: INTEGER, lagMillis :: INTEGER, answeredMillis :: INTEGER)",
-        description: "How far the members are behind, for each database that this node leads, and how long ago they \
-            last answered.",
+        description: "Replication lag and time since last contact for each member of the databases that this node \
+             leads.",
         privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, replication)))
     },
     Native {
         signature: "samyama.archive() :: (database :: STRING, archivedTxId :: INTEGER, lagMillis :: INTEGER)",
-        description: "How far `samyama archive` has come with each database of this node, and the age of the oldest \
-            transaction that it lacks.",
+        description: "Archiving progress for each database on this node, and the age of the oldest unarchived \
+             transaction.",
         privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, archive)))
     },
     Native {
         signature: "samyama.flushTimes() :: (upToMicros :: INTEGER, count :: INTEGER)",
-        description: "How long this node's disk took to flush the log in the last five minutes. In the last row are \
-            all that took longer.",
+        description: "A histogram of log flush latency over the last five minutes. The last row is the overflow \
+             bucket.",
         privileges: &[Action::ShowServer],
         ..Native::dbms(|_, context| listed(context, |session| flush_times(&session.node_context)))
     },
@@ -71,8 +71,8 @@ pub const PROCEDURES: &[Native] = &[
         signature: "samyama.slowStatements() :: (atMillis :: INTEGER, elapsedMillis :: INTEGER, \
             planMillis :: INTEGER, rows :: INTEGER, database :: STRING, username :: STRING, query :: STRING, \
             error :: STRING)",
-        description: "The newest statements on this node that took log.slow_query_ms or longer, newest first. Each \
-            needs SHOW TRANSACTION for its database and its user.",
+        description: "Recent statements on this node that took log.slow_query_ms or longer, newest first. Each needs \
+             SHOW TRANSACTION for its database and its user.",
         ..Native::dbms(slow_statements)
     },
     Native {
@@ -87,7 +87,8 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: "dbms.components() :: (name :: STRING, versions :: LIST<STRING>, edition :: STRING)",
-        description: "The version of Neo4j whose syntax and protocol this server speaks; its own is samyama.version().",
+        description: "The Neo4j version that this server is compatible with. See samyama.version() for its own \
+             version.",
         ..Native::dbms(components)
     },
     Native {
@@ -220,9 +221,9 @@ fn elections(database: &Arc<Database>) -> Vec<Row> {
     let elections = database.raft.elections().into_iter().map(|election| {
         let reason = election.reason.map(|reason| match reason {
             Reason::First => "first election",
-            Reason::ProcessEnded => "process of the leader ended",
-            Reason::Silence => "leader was silent",
-            Reason::HandedOver => "handed over",
+            Reason::ProcessEnded => "leader process exited",
+            Reason::Silence => "leader timed out",
+            Reason::HandedOver => "leadership transfer",
         });
         vec![
             ("database", Value::String(Arc::clone(&database.name))),

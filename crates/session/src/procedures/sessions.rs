@@ -35,12 +35,12 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: "tx.getMetaData() :: (metadata :: MAP)",
-        description: "The metadata that the client gave to this transaction.",
+        description: "The metadata that the client attached to this transaction.",
         ..Native::dbms(|_, context| rows(vec![vec![Value::Map(session(context)?.transaction.metadata())]]))
     },
     Native {
         signature: "tx.setMetaData(data :: MAP)",
-        description: "Add to the metadata of this transaction; SHOW TRANSACTIONS shows them.",
+        description: "Add to the metadata of this transaction; SHOW TRANSACTIONS displays it.",
         ..Native::dbms(set_metadata)
     },
 ];

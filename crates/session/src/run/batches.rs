@@ -97,8 +97,8 @@ pub(super) fn after_some(mut failure: Failure) -> Failure {
     if is_retried || failure.is_terminated() {
         failure.code = "Neo.DatabaseError.Statement.ExecutionFailed".into();
     }
-    let mut message = failure.message.replace("Run the transaction again", "A batch has failed");
-    for claim in ["Nothing was done", "Nothing of this statement was done", "Nothing was committed"] {
+    let mut message = failure.message.replace("Run the transaction again", "A batch failed");
+    for claim in ["Nothing was done", "The statement had no effect", "Nothing was committed"] {
         message = message.replace(claim, "This batch was not committed");
     }
     let message = message.replace("nothing was committed", "this batch was not committed");
@@ -459,8 +459,8 @@ impl ClientSession {
         let max = self.client.node_context.settings.query_memory_bytes_max;
         if done.bytes > max {
             let what = format!(
-                "What CALL {{ }} IN TRANSACTIONS gave back needs more than limits.query_memory_bytes_max ({max} bytes). Batches \
-                 that were committed stay; return less, or nothing."
+                "The result of CALL {{ }} IN TRANSACTIONS needs more than limits.query_memory_bytes_max \
+                 ({max} bytes). Committed batches are not rolled back. Return less data."
             );
             return Err(of_execution(&ExecError::memory_limit(what), false));
         }

@@ -83,12 +83,12 @@ impl ClientSession {
 fn not_reached(members: &[MemberId]) -> Option<Box<Notification>> {
     let ids = members.iter().map(ToString::to_string).reduce(|all, id| format!("{all}, {id}"))?;
     let description = format!(
-        "Members that have not confirmed this change: {ids}. They follow when they are back. With authentication, they refuse \
-         all users after security.staleness_max_ms at the latest."
+        "Members that have not confirmed this change: {ids}. They will apply it when they reconnect. With \
+         authentication, they reject all users after security.staleness_max_ms at the latest."
     );
     Some(Box::new(Notification {
         code: "Samyama.ClientNotification.Cluster.MembersNotReached".into(),
-        title: "The change is committed, and may not hold on all members yet.".into(),
+        title: "The change is committed, but may not be in effect on all members yet.".into(),
         description: description.into(),
         severity: "WARNING".into(),
         category: "TOPOLOGY".into(),

@@ -129,7 +129,7 @@ impl Session for ClientSession {
 
     async fn begin(&mut self, options: TransactionOptions) -> Result<Map, Failure> {
         if self.open.is_some() {
-            return Err(failures::invalid("A transaction is open already on this connection."));
+            return Err(failures::invalid("A transaction is already open on this connection."));
         }
         self.client.note_impersonated(options.impersonated_user.as_deref());
         self.client.check_in()?;

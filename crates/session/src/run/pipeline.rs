@@ -166,7 +166,7 @@ pub(super) fn with_those_behind(mut failure: Failure, refusal: &Refusal, behind:
     if *refusal == Refusal::Unknown && behind > 0 {
         failure
             .message
-            .push_str(&format!(" The same holds for the next {behind} statements on this connection."));
+            .push_str(&format!(" The same applies to the next {behind} statements on this connection."));
     }
     failure
 }

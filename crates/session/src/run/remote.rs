@@ -243,7 +243,7 @@ impl ClientSession {
             WritePlace::Here => self.run_transcript_here(open, transcript).await.map(Moved::Here),
         };
         if moved.is_ok() {
-            tracing::debug!("a transaction whose leader was lost has run again");
+            tracing::debug!("replayed a transaction after losing its leader");
         }
         moved
     }

@@ -27,7 +27,7 @@ pub(super) fn answers(applied: &AppliedTransaction) -> Result<Vec<StoredResult>,
         Failure::new(
             "Neo.DatabaseError.General.UnknownError",
             "50N42",
-            "What was answered under this key cannot be read; this is a bug.",
+            "Could not decode the result stored under this key; this is a bug.",
         )
     })
 }

@@ -161,8 +161,8 @@ fn too_many_waiting(tenant: &Tenant) -> ExecError {
         error_type: "",
         detail: "",
         message: format!(
-            "Too many large results are open and are not being read; the limit of this node is {STREAMS_WAITING_MAX}. Read them \
-             to their end, or close their sessions.{}",
+            "Too many large results are open and are not being read; the limit of this node is \
+             {STREAMS_WAITING_MAX}. Consume them, or close their sessions.{}",
             tenant.describe_shares().unwrap_or_default()
         ),
     }
@@ -175,6 +175,6 @@ fn pool_died() -> ExecError {
         gql_status: "50N00",
         error_type: "",
         detail: "",
-        message: "the thread that ran the query has ended; this is a bug, the node's log says more".into(),
+        message: "the query thread exited unexpectedly; this is a bug, see the server log".into(),
     }
 }

@@ -137,8 +137,7 @@ impl Security {
         // The user may have got a role on another node a moment ago.
         let is_welcome = may_log_on() || (self.authority.catch_up(CATCH_UP_TIMEOUT).await && may_log_on());
         if !is_welcome {
-            let why =
-                "the user is suspended, or has no role: neither in the database, nor by oidc.group_roles";
+            let why = "the user is suspended, or has no role in the database or through oidc.group_roles";
             self.audit.note(Event::LogonFailed, Actor::new(&user.name, client.address), why);
             return Err(failures::wrong_token());
         }

@@ -217,7 +217,7 @@ fn lower_priority() {
     // On other systems this would concern the whole process.
     #[cfg(target_os = "linux")]
     if let Err(error) = rustix::process::nice(NICENESS) {
-        tracing::debug!(%error, "the thread for passwords has a normal priority");
+        tracing::debug!(%error, "could not lower the priority of the password hashing thread");
     }
 }
 

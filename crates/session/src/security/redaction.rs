@@ -27,7 +27,7 @@ pub fn of_refused(query: &str) -> String {
     let first =
         query.split_whitespace().next().filter(|word| word.len() < query.trim().len()).unwrap_or_default();
     let word: String = first.chars().take_while(char::is_ascii_alphabetic).take(12).collect();
-    format!("{word}… (refused, {} bytes)", query.len())
+    format!("{word}… (rejected, {} bytes)", query.len())
 }
 
 /// Returns where the password begins in the first URL that has one, such as `https://user:password@host/file.csv`.

@@ -95,7 +95,7 @@ impl Connections {
     fn note_refusal(&self, why: &str) {
         self.metrics.refused.fetch_add(1, Ordering::Relaxed);
         if let Some(suppressed) = self.refusals.due() {
-            tracing::warn!(suppressed, "a connection was refused: {why}");
+            tracing::warn!(suppressed, "a connection was rejected: {why}");
         }
     }
 

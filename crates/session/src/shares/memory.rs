@@ -198,7 +198,10 @@ impl TenantMemory {
             |held: u64| size + next <= database.share_of((size + held).saturating_add_signed(headroom));
         // What statements hold is given back soon, and must not stop a graph.
         (!fits(0) && !fits(memory_usage.lock().total + self.reserve_for(size))).then(|| {
-            format!("{} % of the memory that other databases leave (settings `shares`)", database.percent)
+            format!(
+                "{} % of the memory not used by other databases (see the `shares` settings)",
+                database.percent
+            )
         })
     }
 }
@@ -242,8 +245,8 @@ impl SharedMemory for TenantMemory {
         }
         let Some(limit) = self.exceeded_size_limit(growth) else { return Ok(()) };
         let message = format!(
-            "The graph may not grow: this database may have {limit}. Nothing of this statement was done. Delete what is not \
-             needed, or ask the operator for a larger share."
+            "The graph cannot grow: this database is limited to {limit}. The statement had no effect. \
+             Delete data, or ask the operator for a larger share."
         );
         Err(ExecError { message, ..refusal() })
     }

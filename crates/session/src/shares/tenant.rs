@@ -46,8 +46,12 @@ impl Tenant {
         };
         let shares: Vec<_> =
             ["user", "database"].into_iter().zip(self.holders()).filter_map(describe).collect();
-        (!shares.is_empty())
-            .then(|| format!(" The settings `shares` allow {} of what others leave.", shares.join(" and ")))
+        (!shares.is_empty()).then(|| {
+            format!(
+                " The `shares` settings allow {} of the capacity not used by others.",
+                shares.join(" and ")
+            )
+        })
     }
 }
 

@@ -36,22 +36,23 @@ impl Files {
         };
         let Some(directory) = &self.directory else {
             return Err(refused(
-                "LOAD CSV is off: set load.csv_directory to the directory whose files queries may read"
+                "LOAD CSV is disabled: set load.csv_directory to the directory whose files queries may read"
                     .into(),
             ));
         };
-        let decoded = percent_decoded(path)
-            .ok_or_else(|| refused(format!("`{url}` is no valid URL: its escapes are no UTF-8 text")))?;
+        let decoded = percent_decoded(path).ok_or_else(|| {
+            refused(format!("`{url}` is not a valid URL: its percent-encoding is not valid UTF-8"))
+        })?;
         let relative = Path::new(decoded.trim_start_matches('/'));
         if relative.components().any(|part| !matches!(part, Component::Normal(_) | Component::CurDir)) {
-            return Err(refused(format!("`{url}` does not stay below load.csv_directory")));
+            return Err(refused(format!("`{url}` is outside load.csv_directory")));
         }
         let unreadable = |error: std::io::Error| unreadable(url, error);
         // A symbolic link may lead out of the directory, so the file at its end is checked.
         let root = directory.canonicalize().map_err(unreadable)?;
         let found = root.join(relative).canonicalize().map_err(unreadable)?;
         if !found.starts_with(&root) {
-            return Err(refused(format!("`{url}` does not stay below load.csv_directory")));
+            return Err(refused(format!("`{url}` is outside load.csv_directory")));
         }
         let file = File::open(&found).map_err(unreadable)?;
         if !file.metadata().map_err(unreadable)?.is_file() {
@@ -86,7 +87,7 @@ mod tests {
         for url in ["../secret.csv", "file:///deep/../../secret.csv", "file:///%2e%2e/secret.csv", "link.csv"]
         {
             let refused = text(&files, url).expect_err("it lies outside");
-            assert!(refused.contains("does not stay below"), "{url}: {refused}");
+            assert!(refused.contains("is outside"), "{url}: {refused}");
         }
         assert!(text(&files, "ftp://h/a.csv").expect_err("a scheme").contains("ftp:// is not supported"));
         assert!(text(&files, "deep").expect_err("a directory").contains("is not a file"));

@@ -37,9 +37,9 @@ struct Address {
 impl Address {
     /// Parses an address. The error says why it is not one that may be read.
     fn of(text: &str) -> Result<Self, &'static str> {
-        let uri: Uri = text.parse().map_err(|_| "it is no valid URL")?;
+        let uri: Uri = text.parse().map_err(|_| "it is not a valid URL")?;
         let (Some(scheme), Some(authority)) = (uri.scheme_str(), uri.authority()) else {
-            return Err("it is no whole URL");
+            return Err("it is not an absolute URL");
         };
         if authority.as_str().contains('@') {
             return Err("credentials in a URL are not supported");
@@ -52,9 +52,9 @@ impl Address {
             _ => return Err("its scheme is not http or https"),
         };
         // It is not known how a server reads invalid escapes, or `.` and `..`, so such paths are refused.
-        let path = percent_decoded(uri.path()).ok_or("its escapes are no UTF-8 text")?;
+        let path = percent_decoded(uri.path()).ok_or("its percent-encoding is not valid UTF-8")?;
         if path.split(['/', '\\']).any(|part| matches!(part, "." | "..")) {
-            return Err("its path has . or .. in it");
+            return Err("its path contains . or .. segments");
         }
         let host = authority.host().trim_end_matches('.').to_ascii_lowercase();
         Ok(Self { scheme, host, port, path })
@@ -123,7 +123,7 @@ impl Web {
             }
             let location = response.headers().get(header::LOCATION).and_then(|value| value.to_str().ok());
             at = location.and_then(|location| redirected(&at, location)).ok_or_else(|| {
-                unreadable(url, format!("a redirect ({}) leads nowhere", response.status()))
+                unreadable(url, format!("a redirect ({}) has no valid location", response.status()))
             })?;
         }
         Err(unreadable(url, format!("more than {CSV_REDIRECTS_MAX} redirects")))
@@ -136,7 +136,7 @@ impl Web {
     pub fn admit(&self, url: &str, at: &str) -> Result<(), ExecError> {
         if self.allowed.is_empty() {
             return Err(refused(format!(
-                "LOAD CSV reads nothing from the web: `{url}` is not in load.csv_web_allowed, which is empty"
+                "LOAD CSV downloads are disabled: `{url}` is not in load.csv_web_allowed, which is empty"
             )));
         }
         let address = Address::of(at).map_err(|why| refused(format!("Cannot read `{at}`: {why}")))?;
@@ -144,18 +144,18 @@ impl Web {
             return Ok(());
         }
         let led = if url == at { String::new() } else { format!(" (`{url}` was redirected there)") };
-        Err(refused(format!("`{at}` is not below an address of load.csv_web_allowed{led}")))
+        Err(refused(format!("`{at}` does not match a prefix in load.csv_web_allowed{led}")))
     }
 
     fn body(&self, url: &str, response: Response<Body>) -> Result<Box<dyn Read + Send>, ExecError> {
         let status = response.status();
         if status != StatusCode::OK {
-            return Err(unreadable(url, format!("the server answered {status}")));
+            return Err(unreadable(url, format!("the server returned {status}")));
         }
         let coding =
             response.headers().get(header::CONTENT_ENCODING).map(|coding| coding.to_str().unwrap_or("?"));
         if let Some(coding) = coding.filter(|coding| !coding.eq_ignore_ascii_case("identity")) {
-            return Err(unreadable(url, format!("it comes as {coding}, which was not asked for")));
+            return Err(unreadable(url, format!("unsupported content encoding {coding}")));
         }
         let body = response.into_body();
         if body.content_length().is_some_and(|bytes| bytes > self.bytes_max) {
@@ -173,12 +173,12 @@ impl Web {
     }
 
     fn too_large(&self) -> String {
-        format!("it has more than load.csv_web_bytes_max ({}) bytes", self.bytes_max)
+        format!("it exceeds load.csv_web_bytes_max ({} bytes)", self.bytes_max)
     }
 
     fn late(&self) -> String {
         format!(
-            "it takes longer than load.csv_web_timeout_ms ({}), or than the transaction may",
+            "the download exceeded load.csv_web_timeout_ms ({}) or the transaction timeout",
             self.timeout.as_millis()
         )
     }

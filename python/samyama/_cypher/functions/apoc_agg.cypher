@@ -4,7 +4,7 @@
 `agg.known values`(rows :: ANY) :: ANY
     [row IN rows WHERE row[0] IS NOT NULL | row[0]]
 
-// The items of the rows with a value, at most as many as the rows say.
+// The items of the rows with a value, up to the requested limit.
 `agg.items with`(rows :: ANY, value :: ANY) :: ANY
     {value: value, items: [row IN rows WHERE row[0] IS NOT NULL AND row[1] = value | row[0]]
         [..CASE WHEN rows[0][2] >= 0 THEN rows[0][2] ELSE size(rows) END]}
@@ -21,7 +21,7 @@ apoc.agg.last(value :: ANY) :: ANY
 apoc.agg.nth(value :: ANY, offset :: INTEGER) :: ANY
     CASE WHEN rows[0][1] >= -1 THEN `agg.known values`(rows)[rows[0][1]] END
 
-// From a position on, as many of the values that are not null as `to` says; -1 means all.
+// Up to `to` non-null values, starting at a position; -1 means all.
 apoc.agg.slice(value :: ANY, from = 0 :: INTEGER, to = -1 :: INTEGER) :: LIST<ANY>
     coalesce(`agg.known values`(rows)[rows[0][1]..][..CASE WHEN rows[0][2] < 0 THEN size(rows) ELSE rows[0][2] END], [])
 
@@ -37,6 +37,6 @@ apoc.agg.median(value :: FLOAT) :: FLOAT
 apoc.agg.maxItems(item :: ANY, value :: ANY, groupLimit = -1 :: INTEGER) :: MAP
     `agg.items with`(rows, apoc.coll.max([row IN rows WHERE row[0] IS NOT NULL | row[1]]))
 
-// The least `value`, and the `items` that have it.
+// The smallest `value`, and the `items` that have it.
 apoc.agg.minItems(item :: ANY, value :: ANY, groupLimit = -1 :: INTEGER) :: MAP
     `agg.items with`(rows, apoc.coll.min([row IN rows WHERE row[0] IS NOT NULL | row[1]]))

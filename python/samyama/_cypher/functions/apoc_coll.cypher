@@ -1,4 +1,4 @@
-// Whether the second list has nothing that the first one lacks.
+// Whether the first list contains every element of the second.
 apoc.coll.containsAll(coll1 :: LIST<ANY>, coll2 :: LIST<ANY>) :: BOOLEAN
     coalesce(size(coll1) > 0 AND size(apoc.coll.subtract(coll2, coll1)) = 0, false)
 
@@ -18,11 +18,11 @@ apoc.coll.containsDuplicates(coll :: LIST<ANY>) :: BOOLEAN
 apoc.coll.different(coll :: LIST<ANY>) :: BOOLEAN
     size(apoc.coll.toSet(coll)) = size(coll)
 
-// What is in only one of the lists, each once.
+// Distinct elements that are in exactly one of the lists.
 apoc.coll.disjunction(list1 :: LIST<ANY>, list2 :: LIST<ANY>) :: LIST<ANY>
     coalesce(apoc.coll.subtract(list1, list2) + apoc.coll.subtract(list2, list1), list1, list2)
 
-// Of equal elements that follow each other, only the first.
+// Removes consecutive duplicates.
 apoc.coll.dropDuplicateNeighbors(list :: LIST<ANY>) :: LIST<ANY>
     CASE WHEN list IS NOT NULL
     THEN [i IN range(0, size(list) - 1) WHERE size(apoc.coll.toSet([CASE WHEN i > 0 THEN list[i - 1] END, list[i]])) = 2 | list[i]] END
@@ -31,11 +31,11 @@ apoc.coll.dropDuplicateNeighbors(list :: LIST<ANY>) :: LIST<ANY>
 apoc.coll.duplicates(coll :: LIST<ANY>) :: LIST<ANY>
     [one IN apoc.coll.duplicatesWithCount(coll) | one.item]
 
-// The same as maps of `item` and `count`.
+// The duplicate elements as maps of `item` and `count`.
 apoc.coll.duplicatesWithCount(coll :: LIST<ANY>) :: LIST<ANY>
     [one IN apoc.coll.frequencies(coll) WHERE one.count > 1]
 
-// A list that has the item so many times.
+// A list that repeats the item.
 apoc.coll.fill(item :: STRING, count :: INTEGER) :: LIST<ANY>
     [i IN range(1, count) | item]
 
@@ -63,12 +63,12 @@ apoc.coll.isEqualCollection(coll :: LIST<ANY>, values :: LIST<ANY>) :: BOOLEAN
 apoc.coll.occurrences(coll :: LIST<ANY>, item :: ANY) :: INTEGER
     coalesce(size(coll) - size(apoc.coll.removeAll(coll, [item])), 0)
 
-// Each element with the one that is so many positions later, or with null.
+// Pairs each element with the one at the given offset, or with null.
 apoc.coll.pairWithOffset(coll :: LIST<ANY>, offset :: INTEGER) :: LIST<ANY>
     CASE WHEN coll IS NOT NULL
     THEN [i IN range(0, size(coll) - 1) | [coll[i], CASE WHEN i + offset >= 0 THEN coll[i + offset] END]] END
 
-// The list in pieces of this size.
+// Splits the list into chunks of the given size.
 apoc.coll.partition(coll :: LIST<ANY>, batchSize :: INTEGER) :: LIST<ANY>
     CASE WHEN batchSize > 0 THEN [i IN range(0, coalesce(size(coll), 0) - 1, batchSize) | coll[i..i + batchSize]]
     ELSE `apoc.fail with`('apoc.coll.partition', '`batchSize` must be positive') END
@@ -83,7 +83,7 @@ apoc.coll.randomItems(coll :: LIST<ANY>, itemCount :: INTEGER, allowRepick = fal
     WHEN allowRepick THEN [i IN range(1, itemCount) | apoc.coll.randomItem(coll)]
     ELSE apoc.coll.shuffle(coll)[..itemCount] END
 
-// The list without so many elements from a position on.
+// Removes a range of elements.
 apoc.coll.remove(coll :: LIST<ANY>, index :: INTEGER, length = 1 :: INTEGER) :: LIST<ANY>
     CASE WHEN index >= 0 AND length > 0 THEN coll[..index] + coll[index..][length..] ELSE coll END
 
@@ -115,7 +115,7 @@ apoc.coll.sortMulti(coll :: LIST<ANY>, orderFields = [] :: LIST<ANY>, limit = -1
 apoc.coll.sumLongs(coll :: LIST<ANY>) :: INTEGER
     reduce(sum = 0, one IN coll | sum + toInteger(one * 1))
 
-// Each element of the first list with that of the second one at the same position.
+// Pairs the elements of two lists by position.
 apoc.coll.zip(list1 :: LIST<ANY>, list2 :: LIST<ANY>) :: LIST<ANY>
     CASE WHEN list1 IS NULL OR list2 IS NULL THEN null
     WHEN isEmpty(list2) THEN [] ELSE [i IN range(0, size(list1) - 1) | [list1[i], list2[i]]] END

@@ -2,7 +2,7 @@
 apoc.convert.toList(value :: ANY) :: LIST<ANY>
     CASE WHEN value IS :: LIST<ANY> THEN value WHEN value IS :: PATH THEN apoc.path.elements({path: value}['path']) ELSE [value] END
 
-// Each element of a list once.
+// The distinct elements of a list.
 apoc.convert.toSet(list :: ANY) :: LIST<ANY>
     apoc.coll.toSet(apoc.convert.toList(list))
 
@@ -31,7 +31,7 @@ apoc.convert.getJsonPropertyMap(node :: NODE, key :: STRING) :: MAP -- PROPERTIE
     [name IN [split(replace(valueType([value][0]), ' NOT NULL', ''), '<')[0]] | coalesce(
         {`ZONED DATETIME`: 'DATE_TIME', `LOCAL DATETIME`: 'LOCAL_DATE_TIME', `ZONED TIME`: 'TIME', `LOCAL TIME`: 'LOCAL_TIME'}[name], name)][0]
 
-// The type of a value, such as `LIST OF INTEGER`. Of a list, the first ten elements count.
+// The type of a value, such as `LIST OF INTEGER`. Only the first ten elements of a list are inspected.
 apoc.meta.cypher.type(value :: ANY) :: STRING
     CASE WHEN value IS :: LIST<ANY> NOT NULL
     THEN [names IN [apoc.coll.toSet([one IN value[..10] | `meta.type name`(one)])] |
@@ -73,11 +73,11 @@ apoc.date.fromISO8601(time :: STRING) :: INTEGER
 apoc.date.toISO8601(time :: INTEGER, unit = 'ms' :: STRING) :: STRING
     apoc.date.format(time, unit, "yyyy-MM-dd'T'HH:mm:ss.SSSXXX")
 
-// Always `UTC`, which is the time zone of a value that names none.
+// Always `UTC`, which is the time zone used by default.
 apoc.date.systemTimezone() :: STRING
     'UTC'
 
-// A date, a time or both by a pattern of Java's letters, or by the name of a format of ISO 8601.
+// Formats a temporal value with a Java date pattern or a named ISO 8601 format.
 apoc.temporal.format(temporal :: ANY, format = 'yyyy-MM-dd' :: STRING) :: STRING
     CASE WHEN lower(format) = 'iso_date' AND temporal IS :: ZONED DATETIME THEN `apoc.format temporal`(temporal, 'uuuu-MM-ddXXXXX')
     WHEN lower(format) STARTS WITH 'iso_' THEN apoc.date.convertFormat(toString(temporal), CASE
@@ -86,6 +86,6 @@ apoc.temporal.format(temporal :: ANY, format = 'yyyy-MM-dd' :: STRING) :: STRING
         ELSE 'iso_zoned_date_time' END, CASE lower(format) WHEN 'iso_date' THEN 'iso_local_date' ELSE format END)
     ELSE `apoc.format temporal`(temporal, format) END
 
-// The datetime that a string in a pattern of Java's letters says.
+// Parses a datetime with a Java date pattern.
 apoc.temporal.toZonedTemporal(time :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = 'UTC' :: STRING) :: ZONED DATETIME
     [ms IN [apoc.date.parse(time, 'ms', format, timezone)] WHERE ms IS NOT NULL | datetime({epochMillis: ms, timezone: timezone})][0]

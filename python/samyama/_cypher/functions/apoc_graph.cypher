@@ -49,7 +49,7 @@ apoc.rel.endNode(rel :: RELATIONSHIP) :: NODE
 apoc.path.elements(path :: PATH) :: LIST<ANY>
     nodes(path)[..1] + apoc.coll.flatten(apoc.coll.zip(relationships(path), tail(nodes(path))))
 
-// The values in the first column of a query that only reads. The parameters are also its variables.
+// The values in the first column of a read-only query. The parameters are also its variables.
 apoc.cypher.runFirstColumnMany(statement :: STRING, params :: MAP) :: LIST<ANY> -- ROW, LABELS, PROPERTIES, RELATIONSHIPS
     `first column`(statement, params)
 
@@ -61,6 +61,6 @@ apoc.cypher.runFirstColumnSingle(statement :: STRING, params :: MAP) :: ANY -- R
 apoc.create.uuid() :: STRING -- ROW
     randomUUID()
 
-// The version of APOC whose answers these functions and procedures give.
+// The APOC version that these functions and procedures are compatible with.
 apoc.version() :: STRING
     '5.26.19'

@@ -17,11 +17,11 @@ apoc.map.submap(map :: MAP, keys :: LIST<ANY>, values = [] :: LIST<ANY>, fail = 
     CASE WHEN map IS NOT NULL AND keys IS NOT NULL
     THEN apoc.map.fromLists(keys, apoc.map.mget(map, keys, values, fail)) END
 
-// Maps or entities by their value for a key. Of several, the last one counts.
+// Maps or entities by their value for a key. The last duplicate wins.
 apoc.map.groupBy(values :: LIST<ANY>, key :: STRING) :: MAP -- PROPERTIES
     apoc.map.fromPairs([one IN values | [one[key], one]])
 
-// The same with lists of all that have a value.
+// Groups maps or entities into lists by their value for a key.
 apoc.map.groupByMulti(values :: LIST<ANY>, key :: STRING) :: MAP -- PROPERTIES
     apoc.map.fromPairs([same IN `apoc.grouped by`(values, [one IN values | toString(one[key])]) | [same[0][key], same]])
 

@@ -2,15 +2,15 @@
 apoc.math.maxLong() :: INTEGER
     9223372036854775807
 
-// The least integer.
+// The smallest integer.
 apoc.math.minLong() :: INTEGER
     -9223372036854775808
 
-// The greatest integer of 32 bits.
+// The greatest 32-bit integer.
 apoc.math.maxInt() :: INTEGER
     2147483647
 
-// The least integer of 32 bits.
+// The smallest 32-bit integer.
 apoc.math.minInt() :: INTEGER
     -2147483648
 
@@ -18,7 +18,7 @@ apoc.math.minInt() :: INTEGER
 apoc.math.maxDouble() :: FLOAT
     1.7976931348623157e308
 
-// The least float above 0.
+// The smallest float above 0.
 apoc.math.minDouble() :: FLOAT
     4.9e-324
 

@@ -26,7 +26,7 @@ apoc.text.upperCamelCase(text :: STRING) :: STRING
 apoc.text.toUpperCase(text :: STRING) :: STRING
     apoc.text.join([word IN apoc.text.regexGroups(text, '[A-Z][a-z0-9ßıſﬀ-ﬆ]*|[a-z0-9ßıſﬀ-ﬆ]+') | upper(word[0])], '_')
 
-// Upper case for lower case, and the other way round.
+// Swaps upper and lower case.
 apoc.text.swapCase(text :: STRING) :: STRING
     apoc.text.join([one IN split(text, '') |
         CASE WHEN one <> lower(one) THEN left(lower(one), 1) WHEN size(upper(one)) = 1 THEN upper(one) ELSE one END], '')
@@ -49,15 +49,15 @@ apoc.text.slug(text :: STRING, delimiter = '-' :: STRING) :: STRING
 apoc.text.regreplace(text :: STRING, regex :: STRING, replacement :: STRING) :: STRING
     apoc.text.replace(text, regex, replacement)
 
-// The string so many times.
+// Repeats the string.
 apoc.text.repeat(item :: STRING, count :: INTEGER) :: STRING
     CASE WHEN item IS NOT NULL THEN apoc.text.join([i IN range(1, count) | item], '') END
 
-// The string with the first character of `delimiter` before it, until it has `count` characters.
+// Left-pads the string to `count` characters with the first character of `delimiter`.
 apoc.text.lpad(text :: STRING, count :: INTEGER, delimiter = ' ' :: STRING) :: STRING
     CASE WHEN size(text) < count THEN apoc.text.repeat(left(delimiter, 1), count - size(text)) + text ELSE text END
 
-// The same with the characters after it.
+// Right-pads the string to `count` characters.
 apoc.text.rpad(text :: STRING, count :: INTEGER, delimiter = ' ' :: STRING) :: STRING
     CASE WHEN size(text) < count THEN text + apoc.text.repeat(left(delimiter, 1), count - size(text)) ELSE text END
 

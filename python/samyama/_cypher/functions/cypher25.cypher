@@ -1,8 +1,8 @@
-// Each element once, where it stood first.
+// Removes duplicates, keeping the first occurrence.
 coll.distinct(list :: LIST<ANY>) :: LIST<ANY>
     apoc.coll.toSet(list)
 
-// Replaces the lists among the elements by their elements, so many levels deep.
+// Flattens nested lists to the given depth.
 coll.flatten(list :: LIST<ANY>, depth = 1 :: INTEGER) :: LIST<ANY>
     CASE WHEN list IS NULL OR depth IS NULL THEN null
         WHEN NOT 0 <= depth <= 2147483647 THEN `fail on argument`('The depth of coll.flatten() must be from 0 to 2147483647')
@@ -14,7 +14,7 @@ coll.indexOf(list :: LIST<ANY>, value :: ANY) :: INTEGER
     CASE WHEN list IS NOT NULL AND value IS NOT NULL
         THEN coalesce(head([at IN range(0, size(list) - 1) WHERE list[at] = value]), -1) END
 
-// The list with a further value at a position.
+// Inserts a value at a position.
 coll.insert(list :: LIST<ANY>, index :: INTEGER, value :: ANY) :: LIST<ANY>
     CASE WHEN list IS NULL OR index IS NULL THEN null WHEN 0 <= index <= size(list) THEN list[..index] + [value] + list[index..]
         ELSE `fail on argument`('The index of coll.insert() must be from 0 to the size of the list') END

@@ -1,4 +1,4 @@
-// The version of GDS whose interface the procedures `gds.*` have.
+// The GDS version that the `gds.*` procedures are compatible with.
 gds.version() :: STRING
     '2.13.9'
 
@@ -10,11 +10,11 @@ gds.isLicensed() :: BOOLEAN
 gds.util.asNodes(nodeIds :: LIST<ANY>) :: LIST<ANY> -- LABELS
     [node IN [id IN nodeIds | gds.util.asNode(id)] WHERE node IS NOT NULL]
 
-// The float that is no number.
+// NaN.
 gds.util.NaN() :: FLOAT
     0.0 / 0.0
 
-// The float that is greater than all others.
+// Positive infinity.
 gds.util.infinity() :: FLOAT
     1.0 / 0.0
 

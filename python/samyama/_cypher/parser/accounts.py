@@ -42,7 +42,7 @@ class Accounts(Privileges):
             to = self.account_name(f"the new name of the {kind}")
             return ast.RenameAccount(start, self.end(), kind, name, to, if_exists)
         if word == "ALTER" and kind == "role":
-            self.fail("A role has nothing to alter; use RENAME ROLE, GRANT and REVOKE", at=start)
+            self.fail("ALTER ROLE is not supported; use RENAME ROLE, GRANT and REVOKE", at=start)
         return self._define(start, kind, name, word, is_replaced=place == 3)
 
     def _define(

@@ -149,7 +149,7 @@ class Atoms(Patterns, Types):
 
     def test_of(self, subject: ast.Expr) -> ast.Expr:
         """Parses the operators after an operand that the caller gives. ``Expressions`` implements it."""
-        raise AssertionError(f"the expression parser brings what is asked of {subject}")
+        raise AssertionError(f"the expression parser implements predicates on {subject}")
 
     def atom(self) -> ast.Expr:
         """Parses one part of an expression, without the operators around it."""
@@ -591,4 +591,4 @@ class Atoms(Patterns, Types):
 
     def subquery_body(self) -> ast.Query:
         """Parses the inside of EXISTS { }, COUNT { } or COLLECT { }. ``query.Parser`` implements it."""
-        raise AssertionError("the query parser brings this")
+        raise AssertionError("implemented by the query parser")

@@ -295,7 +295,7 @@ class Clauses(Matching):
         while (clause := self.clause()) is not None:
             if not isinstance(clause, ast.Create | ast.Merge | ast.Set | ast.Delete | ast.Foreach):
                 self.fail(
-                    "FOREACH may hold only clauses that write",
+                    "FOREACH can contain only updating clauses",
                     e.WRITES_ONLY,
                     clause.start,
                 )
@@ -303,7 +303,7 @@ class Clauses(Matching):
         self.leave()
         self.expect_op(")")
         if not body:
-            self.fail_expected("a clause that writes")
+            self.fail_expected("an updating clause")
         return ast.Foreach(0, 0, variable, source, body)
 
     def _load_csv(self) -> ast.Clause:
@@ -388,7 +388,7 @@ class Clauses(Matching):
             limit = None if self.is_word("CONCURRENT") else self.atom()
             if isinstance(limit, ast.Literal) and (type(limit.value) is not int or limit.value < 1):
                 self.fail(
-                    "The number of concurrent transactions is a positive integer", e.WRONG_TYPE
+                    "The number of concurrent transactions must be a positive integer", e.WRONG_TYPE
                 )
             self.expect_word("CONCURRENT")
         self.expect_word("TRANSACTIONS")
@@ -430,7 +430,7 @@ class Clauses(Matching):
         self.fail_expected("CONTINUE, BREAK or FAIL")
 
     def query(self) -> ast.Query:
-        raise AssertionError("the query parser brings this")
+        raise AssertionError("implemented by the query parser")
 
 
 #: The method that parses a clause, by the clause's first word.

@@ -109,7 +109,7 @@ class Commands(Databases):
         self.expect_word("LABELS" if entity == "node" else "TYPE")
         self.expect_op("(")
         if self.expect_name("a variable") != variable:
-            self.fail(f"Only `{variable}` can stand here", e.UNDEFINED_VARIABLE)
+            self.fail(f"Only `{variable}` is allowed here", e.UNDEFINED_VARIABLE)
         self.expect_op(")")
 
     def _name_and_condition(self) -> tuple[str | None, bool]:
@@ -169,7 +169,7 @@ class Commands(Databases):
             start = self.start()
             if self.expect_name("a variable") != variable:
                 self.fail(
-                    f"Only properties of `{variable}` can stand here", e.UNDEFINED_VARIABLE, start
+                    f"Only properties of `{variable}` are allowed here", e.UNDEFINED_VARIABLE, start
                 )
             self.expect_op(".")
             keys.append(self.expect_name("a property key"))
@@ -187,7 +187,7 @@ class Commands(Databases):
             self.expect_word("ON")
         entity, variable, labels = self._element()
         if len(labels) > 1:
-            self.fail("A constraint is about one label or type", at=start)
+            self.fail("A constraint applies to exactly one label or type", at=start)
         if not self.accept_word("REQUIRE"):
             self.expect_word("ASSERT")
         kind, value_type = "exists", None
@@ -200,7 +200,7 @@ class Commands(Databases):
             self.expect_word("IS")
             kind, value_type = self._constraint_kind(entity)
         if kind in ("exists", "type") and len(keys) > 1:
-            self.fail("A constraint of this kind is about one property", at=start)
+            self.fail("A constraint of this kind applies to exactly one property", at=start)
         self._options()
         return ast.CreateConstraint(
             start,
@@ -228,7 +228,7 @@ class Commands(Databases):
         ):
             if self.is_word(word) and meant != entity:
                 self.fail(
-                    f"This constraint is about a {entity}: write {entity.upper()} instead of {word}"
+                    f"This constraint applies to a {entity}: write {entity.upper()} instead of {word}"
                 )
             self.accept_word(word)
         if self.accept_word("KEY"):
@@ -282,7 +282,7 @@ class Commands(Databases):
             if not self.is_name() or self.uppers[self.at] in ("YIELD", "WHERE", "RETURN"):
                 things = "aliases, constraints, databases, functions, indexes, privileges, procedures, roles"
                 message = (
-                    f"{' '.join(['SHOW', *words])} is not supported; what can be shown:"
+                    f"{' '.join(['SHOW', *words])} is not supported; SHOW supports"
                     f" {things}, servers, settings, transactions, users"
                 )
                 self.fail(message, e.NOT_SUPPORTED, start)
@@ -314,7 +314,7 @@ class Commands(Databases):
         show = ast.Show(start, 0, "TERMINATED", None, False, None, [], thing="TERMINATED")
         show.names = self._shown_names()
         if not show.names:
-            self.fail_expected("the id of a transaction, as a text")
+            self.fail_expected("a transaction id as a string")
         return self._finish_show(show)
 
     def _shown_names(self) -> list[ast.Expr]:

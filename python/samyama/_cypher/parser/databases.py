@@ -45,9 +45,7 @@ class Databases(Accounts):
         if kind not in ("DATABASE", "ALIAS") or not is_named:
             return None
         if is_composite and (kind == "ALIAS" or word in ("ALTER", "START", "STOP")):
-            message = (
-                "A composite database can be created and dropped. It has nothing else to change"
-            )
+            message = "A composite database can only be created or dropped"
             self.fail(message, at=start)
         self.at += place + is_composite + 1
         if kind == "ALIAS":
@@ -111,7 +109,7 @@ class Databases(Accounts):
         """Parses the number after CYPHER."""
         version = str(self.values[self.at]) if self.kinds[self.at] == INTEGER else ""
         if version not in VERSIONS:
-            self.fail(f"The version of Cypher is {' or '.join(VERSIONS)}", e.BAD_OPTION)
+            self.fail(f"The Cypher version must be {' or '.join(VERSIONS)}", e.BAD_OPTION)
         self.at += 1
         return version
 
@@ -141,13 +139,15 @@ class Databases(Accounts):
         if keys & {"seed", "copyOf"} and command.mode != "create":
             self.fail("Only a plain CREATE DATABASE can have a seed, or be a copy", at=at)
         if {"seed", "copyOf"} <= keys or len(keys) < len(options.keys):
-            self.fail("An option stands once, and a database has either a seed or copyOf", at=at)
+            self.fail(
+                "Options cannot be repeated, and a seed cannot be combined with copyOf", at=at
+            )
         for key, needed in (("uuid", "seed"), ("asOf", "copyOf")):
             if key in keys and needed not in keys:
                 self.fail(f"The option {key} needs {needed}", e.NOT_SUPPORTED, at)
         for key, value in zip(options.keys, options.values, strict=True):
             if not isinstance(value, ast.Literal | ast.Parameter):
-                self.fail(f"The option {key} is a literal or a parameter", at=at)
+                self.fail(f"The option {key} must be a literal or a parameter", at=at)
             setattr(command, OPTIONS[key], value)
 
     def _topology(self, command: ast.DefineDatabase) -> None:

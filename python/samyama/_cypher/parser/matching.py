@@ -40,7 +40,8 @@ class Matching(Expressions):
         for path in paths:
             if is_repeatable and path.mode not in ("", "walk"):
                 self.fail(
-                    f"{path.mode.upper()} cannot stand with REPEATABLE ELEMENTS", at=path.start
+                    f"{path.mode.upper()} cannot be combined with REPEATABLE ELEMENTS",
+                    at=path.start,
                 )
             if is_acyclic and path.mode != "acyclic":
                 self.fail("If one path of a MATCH is ACYCLIC, all must be", at=path.start)
@@ -66,7 +67,9 @@ class Matching(Expressions):
             if (
                 part.high if isinstance(part, ast.Quantified) else (part.length or (1, 1))[1]
             ) is None:
-                message = "With REPEATABLE ELEMENTS this pattern has no end; give it an upper bound"
+                message = (
+                    "With REPEATABLE ELEMENTS this pattern is unbounded; give it an upper bound"
+                )
                 self.fail(message, at=part.start)
 
     def search(self, paths: list[ast.PathPattern]) -> ast.Search | None:
@@ -135,8 +138,8 @@ class Matching(Expressions):
 
     def _refuse_condition(self, variable: str, condition: ast.Expr) -> NoReturn:
         message = (
-            f"Inside SEARCH, WHERE compares properties of `{variable}` with values, joined by AND;"
-            " write other conditions behind it"
+            f"Inside SEARCH, WHERE can only compare properties of `{variable}` with values, joined by AND;"
+            " write other conditions after it"
         )
         self.fail(message, at=condition.start)
 

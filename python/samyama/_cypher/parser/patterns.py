@@ -14,10 +14,10 @@ class Patterns(Cursor):
     """The part of the parser for patterns."""
 
     def expression(self) -> ast.Expr:
-        raise AssertionError("the expression parser brings this")
+        raise AssertionError("implemented by the expression parser")
 
     def map_literal(self) -> ast.MapLiteral:
-        raise AssertionError("the expression parser brings this")
+        raise AssertionError("implemented by the expression parser")
 
     def looks_like_pattern(self, ahead: int) -> bool:
         """Returns whether the parenthesis at the token ``ahead`` is the first node of a pattern with a relationship."""
@@ -130,7 +130,7 @@ class Patterns(Cursor):
         )
 
     def atom(self) -> ast.Expr:
-        raise AssertionError("the expression parser brings this")
+        raise AssertionError("implemented by the expression parser")
 
     def _elements(self, path: ast.PathPattern) -> None:
         """Parses nodes, relationships and parenthesized paths into ``path``.
@@ -149,7 +149,7 @@ class Patterns(Cursor):
                 self.fail_expected("'('")
             if self.is_op("-") or self.is_op("<"):
                 if len(path.nodes) == len(path.relationships):
-                    self.fail_expected("a node behind the quantified pattern")
+                    self.fail_expected("a node after the quantified pattern")
                 path.relationships.append(self.relationship_pattern())
                 if not self.is_op("("):
                     self.fail_expected("'('")
@@ -188,9 +188,7 @@ class Patterns(Cursor):
             or inner.selector
             or any(isinstance(r, ast.Quantified) for r in inner.relationships)
         ):
-            message = (
-                "A quantified pattern inside another, or with a path of its own, is not supported"
-            )
+            message = "Nested quantified patterns and path variables inside them are not supported"
             self.fail(message, e.NOT_SUPPORTED, start)
         if len(path.nodes) == len(path.relationships):
             path.nodes.append(ast.NodePattern(start, start, None))
@@ -271,7 +269,7 @@ class Patterns(Cursor):
         quantifier = self._quantifier_bounds()
         if quantifier is not None:
             if pattern.length is not None:
-                self.fail("A relationship has either a length or a quantifier", at=start)
+                self.fail("A relationship cannot have both a length and a quantifier", at=start)
             pattern.length = quantifier
         pattern.end = self.end()
         return pattern
@@ -303,7 +301,7 @@ class Patterns(Cursor):
         """Parses one limit of a length, and returns None if there is none."""
         # `*1..2` is read as `1`, `..` and `2`, so a float here is one that the user wrote.
         if self.kinds[self.at] == FLOAT:
-            self.fail("A length is an integer", e.BAD_RELATIONSHIP_PATTERN)
+            self.fail("A length must be an integer", e.BAD_RELATIONSHIP_PATTERN)
         if self.kinds[self.at] != INTEGER:
             return None
         value = self.values[self.at]
@@ -376,7 +374,7 @@ class Patterns(Cursor):
         word = "all" if self.is_op("$") else str(self.values[self.at]).lower()
         self.at += 1
         if word not in ("all", "any") or not self.is_op("("):
-            self.fail("A label or type that is a value is written $(...)", at=start)
+            self.fail("A dynamic label or type must be written as $(...)", at=start)
         self.at += 1
         value = self.expression()
         self.expect_op(")")

@@ -153,7 +153,7 @@ class Privileges(Clauses):
         while self.accept_op(","):
             names.append(self.expect_name(what))
         if "*" in names:
-            self.fail("A privilege cannot be about the name `*`", e.BAD_NAME)
+            self.fail("A privilege cannot apply to the name `*`", e.BAD_NAME)
         return names
 
     def _users(self) -> list[Segment]:
@@ -220,7 +220,7 @@ class Privileges(Clauses):
         if "entities" in privilege.takes:
             word = self.uppers[self.at].removesuffix("S")
             if word == "FOR":
-                message = "Privileges for a pattern with properties are not supported"
+                message = "Property-based privileges are not supported"
                 self.fail(message, e.NOT_SUPPORTED)
             if word in ELEMENTS:
                 self.at += 1

@@ -14,7 +14,7 @@ from samyama._cypher.parser.commands import Commands
 __all__ = ["TOO_DEEP", "parse", "parse_expression"]
 
 #: The error message if Python's recursion limit is reached before the parser's own limits.
-TOO_DEEP = "The query nests too deep; split it into several clauses"
+TOO_DEEP = "The query nests too deeply; split it into several clauses"
 RUNTIMES = ("slotted", "interpreted", "legacy", "pipelined", "parallel", "default")
 #: These options tune Neo4j's planner and runtime, and cannot change an answer. In lower case.
 TUNING_OPTIONS = (
@@ -47,7 +47,7 @@ class Parser(Commands):
             # USE can also appear inside braces, or after `WITH *`.
             use = body.parts[0].use
         elif use is not None and use.name is None:
-            self.fail("A command needs the name of its graph behind USE", at=use.start)
+            self.fail("A command requires a literal graph name after USE", at=use.start)
         self.accept_op(";")
         if self.kinds[self.at] != EOF:
             self.fail_expected("a clause or the end of the query")
@@ -83,14 +83,14 @@ class Parser(Commands):
             at = self.start()
             versions.add(self.version())
             if len(versions) > 1:
-                self.fail("A statement has one version of Cypher", e.BAD_OPTION, at)
+                self.fail("A statement can specify only one Cypher version", e.BAD_OPTION, at)
         while self.is_name() and self.is_op("=", 1):
             at, option = self.start(), self.expect_name().lower()
             self.at += 1
             value = self.expect_name("the value of the option").lower()
             if option == "runtime":
                 if value not in RUNTIMES:
-                    self.fail(f"The runtimes are {', '.join(RUNTIMES)}", e.BAD_OPTION, at)
+                    self.fail(f"Supported runtimes are {', '.join(RUNTIMES)}", e.BAD_OPTION, at)
                 runtime = value
             elif option not in TUNING_OPTIONS:
                 self.fail(f"Unsupported option `{option}`", e.BAD_OPTION, at)
@@ -104,7 +104,7 @@ class Parser(Commands):
         self.expect_word("USE")
         at = self.start()
         name = self.database_name()
-        assert isinstance(name, ast.Literal), "a name stands here, not a parameter"
+        assert isinstance(name, ast.Literal), "expected a name, not a parameter"
         graph = str(name.value)
         if not self.accept_op("("):
             return ast.Use(start, self.end(), graph)
@@ -132,7 +132,7 @@ class Parser(Commands):
     def _as_clauses(self, query: ast.Query) -> list[ast.Clause]:
         """Returns the clauses of a query that is an operand of NEXT or follows THEN."""
         if (use := _first_use(query)) is not None:
-            message = "USE is not supported beside NEXT or in WHEN; write USE name { ... } around the whole query"
+            message = "USE is not supported with NEXT or in WHEN; write USE name { ... } around the whole query"
             self.fail(message, e.NOT_SUPPORTED, use.start)
         return _unwrapped(query).clauses
 
@@ -274,7 +274,7 @@ def parse(text: str, literals: Sequence[tuple[int, int]] = ()) -> ast.Statement:
         # The plan cache has a lexer of its own. Where the two disagreed, the plan would contain the
         # literal's value and be reused for a text with another value.
         ends = dict(zip(tokens.starts, tokens.ends, strict=True))
-        assert all(ends.get(start) == end for start, end in literals), "what is stripped is a token"
+        assert all(ends.get(start) == end for start, end in literals), "only tokens are stripped"
     numbers = {start: number for number, (start, _) in enumerate(literals)}
     try:
         return with_room(lambda: Parser(tokens, numbers).statement())

@@ -95,7 +95,7 @@ def _words(command: ast.Command) -> list[str]:
         case ast.DropAlias():
             return ["DROP ALIAS"]
         case _:
-            raise AssertionError(f"no administrative command: {command}")
+            raise AssertionError(f"not an administrative command: {command}")
 
 
 def _fields(node: ast.Node) -> dict[str, Any]:

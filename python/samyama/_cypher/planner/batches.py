@@ -150,7 +150,7 @@ class _Stages:
         self._add_alone(self._passing_on(part, yielded))
 
     def add_batches(self, before: list[ast.Clause], call: ast.CallSubquery, used: set[str]) -> None:
-        assert call.batches is not None, "the caller has looked"
+        assert call.batches is not None, "checked by the caller"
         outer = self._passing_on(self._planned(before), used)
         inner, names = _inner(self.context, self.names or [], call)
         status, rows = call.batches.report, _rows(self.context, call.batches)

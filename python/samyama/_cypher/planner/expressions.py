@@ -217,7 +217,7 @@ class Lowering:
             case ast.LabelOr():
                 return p.Or([self.has_labels(entity, operand) for operand in labels.operands])
             case _:
-                raise AssertionError(f"no label expression: {labels}")
+                raise AssertionError(f"not a label expression: {labels}")
 
     def _case(self, node: ast.Case) -> p.Expression:
         return p.Case(
@@ -240,7 +240,7 @@ class Lowering:
         if name in DEFINED:
             return self._expanded(node, DEFINED[name])
         if is_aggregate(node):
-            assert self.aggregate is not None, "the static pass lets aggregates stand only here"
+            assert self.aggregate is not None, "semantic analysis allows aggregates only here"
             return self.aggregate(node)
         if name == FIRST_COLUMN:
             return self._first_column(node)

@@ -48,7 +48,7 @@ def plan_on_graph(
     of the statement can come before it. Only then may a single result, fetched before ``source`` runs, serve all
     rows.
     """
-    assert part.use is not None, "the caller has looked"
+    assert part.use is not None, "checked by the caller"
     graph = part.use.argument or ast.Literal(part.use.start, part.use.end, part.use.name)
     lowering = Lowering(context, names, Patterns)
     for node in walk(part):
@@ -80,7 +80,7 @@ def plan_on_graph(
 
 def _is_same_for_all_rows(part: ast.SingleQuery) -> bool:
     """Returns whether a read-only query's result is independent of the input row."""
-    assert part.use is not None, "the caller has looked"
+    assert part.use is not None, "checked by the caller"
     if part.imports or (part.use.argument and any(map(_is_variable, walk(part.use.argument)))):
         return False
     return not any(
@@ -117,7 +117,7 @@ def _text(context: Context, part: ast.SingleQuery, columns: list[str]) -> list[s
 
 def _body(context: Context, part: ast.SingleQuery) -> list[str | int]:
     """Returns the text after USE. A USE further inside names the same graph, and is left out."""
-    assert part.use is not None, "the caller has looked"
+    assert part.use is not None, "checked by the caller"
     uses = [node.use for node in walk(part) if isinstance(node, ast.SingleQuery) and node.use]
     pieces: list[str | int] = []
     at = part.use.end

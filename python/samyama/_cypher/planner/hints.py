@@ -20,7 +20,7 @@ def usable_hints(context: Context, names: Names, hints: Sequence[ast.Hint]) -> d
                 hint,
                 "Neo.ClientNotification.Statement.JoinHintUnfulfillableWarning",
                 "The join hint was not followed.",
-                "There is no join on a hinted variable here: the order of the plan is chosen by cost.",
+                "Join hints are ignored: the planner chooses the join order by cost.",
                 "HINT",
                 "01N30",
             )

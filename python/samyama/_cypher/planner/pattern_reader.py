@@ -206,7 +206,7 @@ class PatternReader:
     ) -> list[p.Expression]:
         if properties is None:
             return []
-        assert isinstance(properties, ast.MapLiteral), "a parameter is refused by the static pass"
+        assert isinstance(properties, ast.MapLiteral), "semantic analysis rejects a parameter here"
         pairs = zip(properties.keys, properties.values, strict=True)
         return [
             p.Comparison([p.Property(p.Slot(slot), key), lowering.lower(value)], ["="])

@@ -82,7 +82,9 @@ class Patterns:
 
         Returns the operator, and the slots of all variables after the clause.
         """
-        assert len(paths) == 1 or not any(path.selector for path in paths), "a selector is alone"
+        assert len(paths) == 1 or not any(path.selector for path in paths), (
+            "a path with a selector is the only pattern"
+        )
         self.mode = paths[0].mode
         if paths[0].selector and paths[0].relationships:
             return plan_selected(self, source, outer, paths[0], where)
@@ -155,7 +157,7 @@ class Patterns:
                 break
             source = self._filter(source, graph, bound)
         source = self._filter(source, graph, bound | {AT_THE_END})
-        assert not graph.predicates, "every predicate has found its place"
+        assert not graph.predicates, "every predicate has been placed"
         return source
 
     def _filter(self, source: p.Operator, graph: QueryGraph, bound: set[int]) -> p.Operator:

@@ -24,7 +24,7 @@ def is_write(context: Context, clause: ast.Clause) -> bool:
 
 def _find(context: Context, clause: ast.ProcedureCall) -> Procedure:
     procedure = context.registry.find(clause.name)
-    assert procedure is not None, "the static pass has found it"
+    assert procedure is not None, "resolved by semantic analysis"
     return procedure
 
 
@@ -45,8 +45,8 @@ def _plan_call(
     procedure = _find(context, clause)
     context.require("execute", name=procedure.name)
     context.require(*procedure.privileges)
-    assert clause.arguments is not None, "the static pass completes calls"
-    assert clause.yields is not None, "the static pass completes calls"
+    assert clause.arguments is not None, "semantic analysis completes calls"
+    assert clause.yields is not None, "semantic analysis completes calls"
     arguments = Lowering(context, names, Patterns).all(clause.arguments)
     if procedure.commits and (clause is not context.committing_call or context.catalog.composite):
         where = "the first clause of a statement without UNION, on a database that is not composite"

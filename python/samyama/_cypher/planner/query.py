@@ -121,7 +121,7 @@ class Part:
             case ast.LoadCsv():
                 self._load_csv(clause)
             case _:
-                raise AssertionError(f"no clause: {clause}")
+                raise AssertionError(f"unknown clause: {clause}")
         self.reads = self.reads or is_read
         self.context.name_slots(self.names)
 

@@ -42,7 +42,7 @@ def plan_selected(
     where: ast.Expr | None,
 ) -> tuple[p.Operator, Names]:
     """Returns the operator, and the slots of all variables after the clause."""
-    assert path.selector is not None, "the caller has looked"
+    assert path.selector is not None, "checked by the caller"
     context, bound = patterns.context, set(outer.values())
     graph, lowering, nodes = _read(Lowering(context, outer, type(patterns)), path)
     own = {*nodes, *lowering.names.values(), *(rel.slot for rel in graph.relationships)} - bound

@@ -18,7 +18,7 @@ __all__ = ["plan_show"]
 
 
 def plan_show(context: Context, command: ast.Show) -> tuple[p.Operator, list[Column]]:
-    assert command.yields is not None, "the static pass has looked"
+    assert command.yields is not None, "checked by semantic analysis"
     shown = SHOWN[command.thing]
     context.require(*shown.requires)
     context.reads_system = command.thing in OF_SYSTEM

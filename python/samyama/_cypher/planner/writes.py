@@ -35,7 +35,7 @@ def plan_write(
         case ast.Foreach():
             return _plan_foreach(context, source, names, clause), names
         case _:
-            raise AssertionError(f"no clause that writes: {clause}")
+            raise AssertionError(f"not an updating clause: {clause}")
 
 
 def _plan_create(
@@ -129,7 +129,7 @@ class _NewPattern:
     def add(self, path: ast.PathPattern) -> None:
         self.slots.append(self._node(path.nodes[0]))
         for pattern, node in zip(path.relationships, path.nodes[1:], strict=True):
-            assert isinstance(pattern, ast.RelationshipPattern), "quantified parts are refused"
+            assert isinstance(pattern, ast.RelationshipPattern), "quantified parts are rejected"
             right = self._node(node)
             slot = self._relationship(pattern, self.slots[-1], right)
             self.slots += [slot, right]

@@ -81,7 +81,7 @@ def parse_signature(text: str) -> tuple[str, tuple[Field, ...], tuple[Field, ...
     found = _SIGNATURE.fullmatch(text)
     if found is None:
         raise ValueError(
-            f"`{text}` is no signature: write name(argument :: TYPE, ...) :: (column :: TYPE, ...)"
+            f"`{text}` is not a valid signature: write name(argument :: TYPE, ...) :: (column :: TYPE, ...)"
         )
     arguments = tuple(
         Field(_unquote(field["name"]), field["type"], field["default"])
@@ -100,7 +100,9 @@ def parse_signature(text: str) -> tuple[str, tuple[Field, ...], tuple[Field, ...
 def _fields(text: str, part: str) -> list[re.Match[str]]:
     found = [_FIELD.fullmatch(piece) for piece in part.split(",")] if part.strip() else []
     if None in found:
-        raise ValueError(f"`{text}` is no signature: `{part}` is not a list of name :: TYPE")
+        raise ValueError(
+            f"`{text}` is not a valid signature: `{part}` is not a list of name :: TYPE"
+        )
     return [field for field in found if field is not None]
 
 

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
 __all__ = ["argument", "check_beside", "find_aggregate", "is_aggregate", "is_simple_key"]
 
-_INSIDE_ANOTHER = "inside of another"
+_INSIDE_ANOTHER = "inside another aggregate"
 #: An aggregate inside one of these works on the rows of the subquery, not on those of the clause.
 _OWN_ROWS = (ast.Subquery, ast.PatternComprehension, ast.PatternPredicate)
 
@@ -50,7 +50,7 @@ def find_aggregate(node: ast.Node) -> ast.Call | None:
 def argument(analyser: Analyser, call: ast.Call) -> Iterator[None]:
     """Checks that the aggregate can appear here and, while the context is open, rejects aggregates inside it."""
     if analyser.no_aggregates == _INSIDE_ANOTHER:
-        message = f"Aggregating functions cannot be nested: {call.name}() stands {_INSIDE_ANOTHER}"
+        message = f"Aggregating functions cannot be nested: {call.name}() is {_INSIDE_ANOTHER}"
         analyser.fail(call, e.AGGREGATE_NESTED, message)
     if analyser.no_aggregates:
         message = f"Invalid use of the aggregating function {call.name}() {analyser.no_aggregates}"
@@ -60,7 +60,7 @@ def argument(analyser: Analyser, call: ast.Call) -> Iterator[None]:
         node = waiting.pop()
         if isinstance(node, ast.Call) and node.name.lower() in _RANDOM:
             message = (
-                f"{node.name}() gives a new value for every row and cannot stand inside of"
+                f"{node.name}() is non-deterministic and cannot be used inside"
                 f" {call.name}(): use WITH {node.name}() AS x first"
             )
             analyser.fail(node, e.AGGREGATE_OF_RANDOM, message)
@@ -103,8 +103,8 @@ def check_beside(analyser: Analyser, node: ast.Node, keys: set[Any], outside: se
     if name in outside:
         what = f"{shown(name)}.{node.key}" if isinstance(node, ast.Property) else shown(name)
         message = (
-            f"`{what}` stands beside an aggregate and is no grouping key;"
-            f" project it as an item of its own, or use WITH {what} AS x first"
+            f"`{what}` is "
+            f"used with an aggregate but is not a grouping key; project it separately, or use WITH {what} AS x first"
         )
         analyser.fail(node, e.AMBIGUOUS_GROUPING, message)
     for child in children(node):

@@ -68,7 +68,7 @@ class Analyser:
         """Counts variables that reach a clause or an inner scope, and fails if the statement has too many of those."""
         self._variables_passed += count
         if self._variables_passed > VARIABLES_PASSED_MAX:
-            message = "The query takes too many variables through too many clauses; keep fewer with WITH, or split it"
+            message = "The query carries too many variables through too many clauses; keep fewer with WITH, or split it"
             self.fail(node, e.TOO_MANY_VARIABLES, message)
 
     def fail_shadowed(self, node: ast.Node, name: str) -> NoReturn:

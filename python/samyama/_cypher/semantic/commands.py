@@ -25,7 +25,7 @@ def analyse_command(queries: Queries, command: ast.Command) -> None:
     if isinstance(command, ast.Administration):
         for node in walk(command):
             if isinstance(node, ast.Expr) and not isinstance(node, CONSTANTS):
-                message = "Only literals and parameters can stand in this command"
+                message = "Only literals and parameters are allowed in this command"
                 queries.analyser.fail(node, e.UNEXPECTED_SYNTAX, message)
             if isinstance(node, ast.Parameter):
                 queries.expressions.value(node, Scope())
@@ -54,7 +54,7 @@ def _show(queries: Queries, command: ast.Show) -> None:
     ended = False
     for clause in command.tail:
         if ended:
-            message = "Nothing can stand behind RETURN"
+            message = "No clause can follow RETURN"
             queries.analyser.fail(clause, e.BEHIND_RETURN, message)
         if clause is command.tail[0] and isinstance(clause, ast.Projection) and not clause.items:
             scope.fixed = renamed

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 __all__ = ["Composition"]
 
-_NOT_RETURNED = "is not visible after NEXT; return it from the query before"
+_NOT_RETURNED = "is not visible after NEXT; return it from the preceding query"
 
 
 class Composition:

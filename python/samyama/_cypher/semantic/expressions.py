@@ -284,15 +284,11 @@ class Expressions:
     def _check_form(self, node: ast.Call, function: Function) -> None:
         if node.star:
             if function.name != "count":
-                message = (
-                    f"Invalid input '*': only count can be of all rows, {function.name}(*) cannot"
-                )
+                message = f"Invalid input '*': only count(*) is allowed, not {function.name}(*)"
                 self.analyser.fail(node, e.UNEXPECTED_SYNTAX, message)
             return
         if node.distinct and not function.is_aggregating:
-            message = (
-                f"DISTINCT cannot stand in {function.name}(), which is no aggregating function"
-            )
+            message = f"DISTINCT cannot be used in {function.name}(), which is not an aggregating function"
             self.analyser.fail(node, e.DISTINCT_NOT_AGGREGATING, message)
         count = len(node.arguments)
         if function.least <= count and (function.most is None or count <= function.most):
@@ -303,7 +299,7 @@ class Expressions:
         elif function.most != function.least:
             wanted += f" to {function.most}"
         noun = "argument" if wanted.endswith("1") and " to " not in wanted else "arguments"
-        message = f"{function.name}() takes {wanted} {noun} and got {count}: {function.signature}"
+        message = f"{function.name}() takes {wanted} {noun}, got {count}: {function.signature}"
         self.analyser.fail(node, e.WRONG_ARGUMENT_COUNT, message)
 
     # -------------------------------------------------------------------------------------------- comprehensions
@@ -352,8 +348,8 @@ class Expressions:
         if node.explicit:
             return self._existence(node, scope)
         message = (
-            "A pattern can only be tested for existence, where true or false is expected;"
-            " use a pattern comprehension or COUNT { } for more"
+            "A pattern can only be tested for existence, where a Boolean is expected;"
+            " use a pattern comprehension or COUNT { } instead"
         )
         self.analyser.fail(node, e.PATTERN_AS_VALUE, message)
 

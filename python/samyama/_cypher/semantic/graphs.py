@@ -78,7 +78,7 @@ def _shown(text: str, use: ast.Use) -> UsedGraph:
 def _fail_without_graph(analyser: Analyser, node: ast.Node) -> None:
     message = (
         "Graph access operations are not supported on composite databases;"
-        " put them behind USE, which names the graph"
+        " select a graph with USE first"
     )
     analyser.fail(node, e.NO_GRAPH_HERE, message)
 
@@ -112,7 +112,7 @@ class _Composite:
             self._check_batches(node)
             if not isinstance(node, ast.SingleQuery) or node.use is None or node is part:
                 continue
-            assert part.use is not None, "the caller has looked"
+            assert part.use is not None, "checked by the caller"
             if node.use.name is None or node.use.name != part.use.name:
                 message = (
                     "Nested subqueries must use the same graph as their parent query."

@@ -71,8 +71,8 @@ class Patterns:
             name = None if isinstance(part, ast.Quantified) else part.variable
             if name is not None and scope.find(name) is None and name not in scope.hidden:
                 message = (
-                    f"Variable `{name}` not defined: a pattern that is tested for existence cannot"
-                    " bring new variables; use EXISTS { }"
+                    f"Variable `{name}` not defined: a pattern "
+                    "predicate cannot introduce new variables; use EXISTS { }"
                 )
                 at = self.analyser.spot(part, name)
                 self.analyser.fail(at, e.NEW_VARIABLE_IN_PREDICATE, message)
@@ -123,7 +123,7 @@ class Patterns:
                 self.analyser.spot(pattern, name), e.SAME_RELATIONSHIP_TWICE, message
             )
         elif may_repeat and pattern.length and before.find(name) is not None:
-            message = f"With REPEATABLE ELEMENTS, the list `{name}` cannot stand in a pattern; compare it in WHERE"
+            message = f"With REPEATABLE ELEMENTS, the list `{name}` cannot be used in a pattern; compare it in WHERE"
             self.analyser.fail(self.analyser.spot(pattern, name), e.NOT_SUPPORTED, message)
         self.check_kind(pattern, name, known, kind)
         pattern.variable = known.name
@@ -132,7 +132,7 @@ class Patterns:
         """Reports an error if the variable cannot have the type ``wanted``."""
         if not fits(symbol.type, wanted):
             message = (
-                f"Type mismatch: `{name}` is {symbol.type} and stands where {wanted} is expected"
+                f"Type mismatch: `{name}` is {symbol.type} but is used where {wanted} is expected"
             )
             self.analyser.fail(self.analyser.spot(node, name), e.TYPE_CONFLICT, message)
 
@@ -161,7 +161,7 @@ class Patterns:
         self.analyser.analysis.has_pattern = True
         for part in path_parts(path):
             if isinstance(part, ast.Quantified):
-                why = "is not visible inside of a quantified pattern, which sees what stood before the MATCH"
+                why = "is not visible inside a quantified pattern, which sees only variables bound before the MATCH"
                 new = [name for name in scope.names if before.find(name) is None]
                 inner = self._inside(part, before.without(new, e.OUT_OF_PATTERN, why))
                 self._conditions(part.path, inner, before)
@@ -190,7 +190,7 @@ class Patterns:
 
     def _part(self, part: ast.NodePattern | ast.RelationshipPattern, scope: Scope) -> None:
         if isinstance(part.properties, ast.Parameter):
-            message = "A parameter cannot stand for the properties of a pattern in MATCH; write {key: $value}"
+            message = "A parameter cannot be used as the properties of a pattern in MATCH; write {key: $value}"
             self.analyser.fail(part.properties, e.PARAMETER_MAP, message)
         if part.properties is not None:
             self.expressions.value(part.properties, scope)

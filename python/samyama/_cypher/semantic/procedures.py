@@ -40,7 +40,7 @@ class Calls:
         """
         procedure = self._find(clause)
         if procedure.is_write and self.analyser.no_writes:
-            message = f"{self.analyser.no_writes} cannot contain clauses that write"
+            message = f"{self.analyser.no_writes} cannot contain updating clauses"
             self.analyser.fail(clause, e.WRITE_IN_EXPRESSION, message)
         self._arguments(clause, procedure, scope, is_alone=is_alone)
         yields = self._yields(clause, procedure, is_alone=is_alone)
@@ -91,14 +91,16 @@ class Calls:
         if not least <= len(given) <= most:
             wanted = f"{most}" if least == most else f"{least} to {most}"
             noun = "argument" if wanted == "1" else "arguments"
-            message = f"{procedure.name} takes {wanted} {noun} and got {len(given)}: {procedure.signature}"
+            message = (
+                f"{procedure.name} takes {wanted} {noun}, got {len(given)}: {procedure.signature}"
+            )
             self.analyser.fail(clause, e.WRONG_ARGUMENT_COUNT, message)
         checked: list[ast.Expr] = []
         for node, found, argument in zip(given, types, procedure.arguments, strict=False):
             checked.append(self._checked(node, found, argument, procedure))
         clause.arguments = checked
         for argument in procedure.arguments[len(given) :]:
-            assert argument.default is not None, "what may be left out has a default"
+            assert argument.default is not None, "an optional argument has a default"
             clause.arguments.append(parse_expression(argument.default))
 
     def _checked(
@@ -149,7 +151,7 @@ class Calls:
         every = [(name, name) for name in procedure.column_names]
         if clause.star:
             if not is_alone:
-                message = "YIELD * can only stand in a standalone CALL"
+                message = "YIELD * can only be used in a standalone CALL"
                 self.analyser.fail(clause, e.YIELD_STAR_INSIDE, message)
             return every
         if clause.yields is not None:
@@ -159,6 +161,6 @@ class Calls:
             return clause.yields
         if every and not is_alone:
             columns = ", ".join(procedure.column_names)
-            message = f"{procedure.name} has columns; say which with YIELD: {columns}"
+            message = f"{procedure.name} returns columns; select them with YIELD: {columns}"
             self.analyser.fail(clause, e.YIELD_MISSING, message)
         return every

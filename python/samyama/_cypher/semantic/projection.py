@@ -205,14 +205,14 @@ class Projections:
         if not shape.hides:
             return Scope({**scope.names, **names}, scope.fixed, scope.hidden)
         what = "DISTINCT" if shape.clause.distinct else "an aggregate"
-        why = f"is not visible behind a {shape.word} with {what}, which projects something else"
+        why = f"is not visible after a {shape.word} with {what}, which does not project it"
         return scope.behind(names, e.INACCESSIBLE_VARIABLE, why)
 
     def _order(self, shape: _Shape, sorted_in: Scope) -> None:
         for item in shape.clause.order:
             aggregate = aggregation.find_aggregate(item.expression)
             if aggregate is not None and not shape.is_grouped:
-                message = f"{aggregate.name}() cannot stand in ORDER BY: the {shape.word} has no aggregate"
+                message = f"{aggregate.name}() cannot be used in ORDER BY: the {shape.word} has no aggregate"
                 self.analyser.fail(aggregate, e.AGGREGATE_HERE, message)
             strict = aggregate is not None
             item.expression = self._projected(shape, item.expression, strict=strict)
@@ -229,7 +229,7 @@ class Projections:
             return
         for given in aggregate.arguments:
             self.expressions.value(given, sorted_in)
-        message = f"{aggregate.name}() in ORDER BY must also stand in the {shape.word}"
+        message = f"{aggregate.name}() in ORDER BY must also appear in the {shape.word}"
         self.analyser.fail(aggregate, e.AGGREGATE_NOT_PROJECTED, message)
 
     def _projected(
@@ -258,19 +258,19 @@ class Projections:
                 aggregation.is_simple_key(part) or aggregation.find_aggregate(part)  # type: ignore[arg-type]
             ):
                 message = (
-                    "Beside an aggregate in ORDER BY only projected variables and properties can stand;"
+                    "ORDER BY can combine an aggregate only with projected variables and properties;"
                     " project this expression with an alias and use that"
                 )
                 self.analyser.fail(part, e.AMBIGUOUS_GROUPING, message)
             return ast.Variable(part.start, part.end, item.name)
 
         found = transform(node, replace)
-        assert isinstance(found, ast.Expr), "an expression stays one"
+        assert isinstance(found, ast.Expr), "rewriting an expression yields an expression"
         return found
 
     def _where(self, shape: _Shape, sorted_in: Scope) -> None:
         where = shape.clause.where
-        assert where is not None, "the caller has looked"
+        assert where is not None, "checked by the caller"
         with self.analyser.aggregates("in WHERE: project it with an alias first, and use that"):
             aggregate = aggregation.find_aggregate(where)
             if aggregate is not None:
@@ -291,7 +291,7 @@ class Projections:
             and isinstance(node.operand, ast.Literal)
             and isinstance(node.operand.value, int)
         ):
-            message = f"Invalid input for {word}: expected an integer that is not negative"
+            message = f"Invalid input for {word}: expected a non-negative integer"
             self.analyser.fail(node, e.NEGATIVE_COUNT, message)
         try:
             with self.analyser.aggregates(f"in {word}"):

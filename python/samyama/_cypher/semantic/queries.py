@@ -70,7 +70,7 @@ class Queries:
                 )
                 continue
             if ended_by:
-                message = f"Nothing can stand behind {ended_by}; use WITH to go on"
+                message = f"No clause can follow {ended_by}; use WITH to continue"
                 self.analyser.fail(clause, e.BEHIND_RETURN, message)
             is_alone = top and last == 0
             # Scripts have thousands of CREATE clauses, which keep no such list.
@@ -113,8 +113,8 @@ class Queries:
             return
         if is_alone and isinstance(clause, ast.ProcedureCall):
             return
-        what = "a CALL that gives columns" if is_call else "this clause"
-        message = f"A query cannot end with {what}; it needs RETURN, FINISH or a clause that writes"
+        what = "a CALL that yields columns" if is_call else "this clause"
+        message = f"A query cannot end with {what}; it needs RETURN, FINISH or an updating clause"
         self.analyser.fail(clause, e.NO_END, message)
 
     def clause(
@@ -142,7 +142,7 @@ class Queries:
             case ast.Finish():
                 return scope, []
             case _:
-                with self.analyser.aggregates("in a clause that writes; use WITH first"):
+                with self.analyser.aggregates("in an updating clause; use WITH first"):
                     return self.updates.run(clause, scope), []
 
     def _match(self, clause: ast.Match, scope: Scope) -> Scope:
@@ -182,14 +182,12 @@ class Queries:
                 found = ", ".join(f"`{name}`" for name, _ in columns) or "none"
                 wanted = ", ".join(f"`{name}`" for name in names) or "none"
                 message = (
-                    "All parts of a UNION must have the same columns, behind USE in the same order:"
+                    "All parts of a UNION must have the same columns (in the same order after USE):"
                     f" the first has {wanted}, this one has {found}"
                 )
                 self.analyser.fail(part, e.OTHER_COLUMNS, message)
         if len(set(query.all)) > 1:
-            message = (
-                "UNION and UNION ALL cannot be mixed in one query; put one of them into braces"
-            )
+            message = "UNION and UNION ALL cannot be mixed in one query; put one of them in braces"
             self.analyser.fail(query, e.MIXED_UNION, message)
         by_name = [dict(columns) for columns in parts]
         return [

@@ -51,33 +51,33 @@ percentileDisc | Aggregating | input :: FLOAT, percentile :: FLOAT | FLOAT | Per
 stDev | Aggregating | input :: FLOAT | FLOAT | Standard deviation of a sample.
 stDevP | Aggregating | input :: FLOAT | FLOAT | Standard deviation of a whole population.
 sum | Aggregating | input :: INTEGER, FLOAT or DURATION | INTEGER, FLOAT or DURATION | Sum of values.
-apoc.coll.avg | List | coll :: LIST<ANY> | FLOAT | Average of numbers; null of an empty list.
-apoc.coll.contains | List | coll :: LIST<ANY>, value :: ANY | BOOLEAN | Whether the value is there; never for null.
-apoc.coll.indexOf | List | coll :: LIST<ANY>, value :: ANY | INTEGER | Where the value stands first, from 0; -1 if it does not.
-apoc.coll.intersection | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | What stands in both lists, each once.
+apoc.coll.avg | List | coll :: LIST<ANY> | FLOAT | Average of numbers; null for an empty list.
+apoc.coll.contains | List | coll :: LIST<ANY>, value :: ANY | BOOLEAN | Whether the list contains the value; false for null.
+apoc.coll.indexOf | List | coll :: LIST<ANY>, value :: ANY | INTEGER | Zero-based index of the first occurrence, or -1.
+apoc.coll.intersection | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | Distinct elements that are in both lists.
 apoc.coll.max | List | values :: LIST<ANY> | ANY | Greatest value that is not null.
 apoc.coll.min | List | values :: LIST<ANY> | ANY | Least value that is not null.
-apoc.coll.pairs | List | list :: LIST<ANY> | LIST<ANY> | Each element with the next one; the last with null.
-apoc.coll.pairsMin | List | list :: LIST<ANY> | LIST<ANY> | Each element with the next one.
-apoc.coll.removeAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | The first list without what stands in the second.
+apoc.coll.pairs | List | list :: LIST<ANY> | LIST<ANY> | Pairs each element with the next; the last with null.
+apoc.coll.pairsMin | List | list :: LIST<ANY> | LIST<ANY> | Pairs each element with the next.
+apoc.coll.removeAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | The first list without the elements of the second.
 apoc.coll.sort | List | coll :: LIST<ANY> | LIST<ANY> | Sorted by the order of ORDER BY.
-apoc.coll.subtract | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | The same, each element once.
-apoc.coll.sum | List | coll :: LIST<ANY> | FLOAT | Sum of numbers; null of an empty list.
-apoc.coll.union | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | What stands in either list, each once.
-apoc.coll.unionAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | One list behind the other.
-apoc.coll.flatten | List | coll :: LIST<ANY>, recursive = false :: BOOLEAN | LIST<ANY> | Lists among the elements give way to their elements.
-apoc.coll.toSet | List | coll :: LIST<ANY> | LIST<ANY> | Each element once, where it stood first.
+apoc.coll.subtract | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | Distinct elements of the first list that are not in the second.
+apoc.coll.sum | List | coll :: LIST<ANY> | FLOAT | Sum of numbers; null for an empty list.
+apoc.coll.union | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | Distinct elements that are in either list.
+apoc.coll.unionAll | List | list1 :: LIST<ANY>, list2 :: LIST<ANY> | LIST<ANY> | Concatenation of two lists.
+apoc.coll.flatten | List | coll :: LIST<ANY>, recursive = false :: BOOLEAN | LIST<ANY> | Flattens nested lists.
+apoc.coll.toSet | List | coll :: LIST<ANY> | LIST<ANY> | Removes duplicates, keeping the first occurrence.
 keys | List | input :: NODE, RELATIONSHIP or MAP | LIST<STRING> | Names of all properties. | PROPERTIES
 labels | List | input :: NODE | LIST<STRING> | Labels of a node. | LABELS
 nodes | List | input :: PATH | LIST<NODE> | Nodes of a path.
 relationships | List | input :: PATH | LIST<RELATIONSHIP> | Relationships of a path.
 range | List | start :: INTEGER, end :: INTEGER, step = 1 :: INTEGER | LIST<INTEGER> | Integers, both ends included.
-reverse | List | input :: LIST<ANY> or STRING | LIST<ANY> or STRING | The same in reverse order.
+reverse | List | input :: LIST<ANY> or STRING | LIST<ANY> or STRING | Reverses a list or string.
 tail | List | input :: LIST<ANY> | LIST<ANY> | All but the first element.
-toBooleanList | List | input :: LIST<ANY> | LIST<BOOLEAN> | Each as Boolean; null where that is not possible.
-toFloatList | List | input :: LIST<ANY> or VECTOR | LIST<FLOAT> | Each as Float; null where that is not possible.
-toIntegerList | List | input :: LIST<ANY> or VECTOR | LIST<INTEGER> | Each as Integer; null where that is not possible.
-toStringList | List | input :: LIST<ANY> | LIST<STRING> | Each as String; null where that is not possible.
+toBooleanList | List | input :: LIST<ANY> | LIST<BOOLEAN> | Converts each element to Boolean; null where that is not possible.
+toFloatList | List | input :: LIST<ANY> or VECTOR | LIST<FLOAT> | Converts each element to Float; null where that is not possible.
+toIntegerList | List | input :: LIST<ANY> or VECTOR | LIST<INTEGER> | Converts each element to Integer; null where that is not possible.
+toStringList | List | input :: LIST<ANY> | LIST<STRING> | Converts each element to String; null where that is not possible.
 e | Logarithmic | | FLOAT | Base of the natural logarithm.
 exp | Logarithmic | input :: FLOAT | FLOAT | e to the power of a number.
 log | Logarithmic | input :: FLOAT | FLOAT | Natural logarithm.
@@ -90,31 +90,31 @@ isNaN | Numeric | input :: INTEGER or FLOAT | BOOLEAN | Whether it is not a numb
 rand | Numeric | | FLOAT | Random number from 0 up to 1. | ROW
 round | Numeric | value :: FLOAT, precision = 0 :: INTEGER or FLOAT, mode = 'HALF_UP' :: STRING | FLOAT | Rounded.
 sign | Numeric | input :: INTEGER or FLOAT | INTEGER | -1, 0 or 1.
-all | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether it holds for all elements.
-any | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether it holds for any element.
-none | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether it holds for no element.
-single | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether it holds for exactly one element.
+all | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether the predicate holds for all elements.
+any | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether the predicate holds for any element.
+none | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether the predicate holds for no element.
+single | Predicate | variable IN list WHERE predicate | BOOLEAN | Whether the predicate holds for exactly one element.
 exists | Predicate | input :: ANY | BOOLEAN | Whether a pattern has a match, or a property is not null.
-apoc.util.validatePredicate | Predicate | predicate :: BOOLEAN, message :: STRING, params :: LIST<ANY> | BOOLEAN | An error with that message if the predicate holds (or is null), else true.
+apoc.util.validatePredicate | Predicate | predicate :: BOOLEAN, message :: STRING, params :: LIST<ANY> | BOOLEAN | Raises an error if the predicate is true or null; otherwise returns true.
 isEmpty | Predicate | input :: LIST<ANY>, MAP or STRING | BOOLEAN | Whether it has no elements.
 coalesce | Scalar | input :: ANY | ANY | The first value that is not null.
-apoc.any.property | Scalar | entity :: ANY, key :: STRING | ANY | A property of a node, relationship or map, those of the schema among them. | LABELS, PROPERTIES, RELATIONSHIPS
-apoc.create.vRelationship | Scalar | from :: NODE, relType :: STRING, props :: MAP, to :: NODE | RELATIONSHIP | A relationship that is only in the result, not in the graph. | ROW
-apoc.convert.fromJsonList | Scalar | list :: STRING | LIST<ANY> | The list that a JSON text holds.
-apoc.convert.fromJsonMap | Scalar | map :: STRING | MAP | The map that a JSON text holds.
+apoc.any.property | Scalar | entity :: ANY, key :: STRING | ANY | A property of a node, relationship or map, including virtual entities. | LABELS, PROPERTIES, RELATIONSHIPS
+apoc.create.vRelationship | Scalar | from :: NODE, relType :: STRING, props :: MAP, to :: NODE | RELATIONSHIP | A virtual relationship, which is not stored in the graph. | ROW
+apoc.convert.fromJsonList | Scalar | list :: STRING | LIST<ANY> | Parses a JSON list.
+apoc.convert.fromJsonMap | Scalar | map :: STRING | MAP | Parses a JSON object.
 apoc.convert.toJson | Scalar | value :: ANY | STRING | A value as JSON; nodes and relationships with labels, type and properties. | LABELS, PROPERTIES
 apoc.map.fromLists | Scalar | keys :: LIST<ANY>, values :: LIST<ANY> | MAP | A map of keys and values.
-apoc.map.fromPairs | Scalar | pairs :: LIST<ANY> | MAP | A map of lists of a key and a value.
-apoc.map.merge | Scalar | map1 :: MAP, map2 :: MAP | MAP | Both; where they have a key in common, the second's value.
-apoc.map.mergeList | Scalar | maps :: LIST<ANY> | MAP | All of them; of a common key, the last's value.
-apoc.map.flatten | Scalar | map :: MAP, delimiter = '.' :: STRING | MAP | Maps among the values give way to their entries, with joined keys.
-apoc.map.setKey | Scalar | map :: MAP, key :: STRING, value :: ANY | MAP | The map with that value.
+apoc.map.fromPairs | Scalar | pairs :: LIST<ANY> | MAP | A map built from key-value pairs.
+apoc.map.merge | Scalar | map1 :: MAP, map2 :: MAP | MAP | Merges two maps; the second takes precedence.
+apoc.map.mergeList | Scalar | maps :: LIST<ANY> | MAP | Merges maps; later ones take precedence.
+apoc.map.flatten | Scalar | map :: MAP, delimiter = '.' :: STRING | MAP | Flattens nested maps, joining their keys.
+apoc.map.setKey | Scalar | map :: MAP, key :: STRING, value :: ANY | MAP | The map with the key set to the value.
 apoc.node.degree | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships, of those types and directions: 'KNOWS>\|<LIKES'. | RELATIONSHIPS
-apoc.node.degree.in | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships that end there. | RELATIONSHIPS
-apoc.node.degree.out | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of relationships that begin there. | RELATIONSHIPS
+apoc.node.degree.in | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of incoming relationships. | RELATIONSHIPS
+apoc.node.degree.out | Scalar | node :: NODE, relTypes = '' :: STRING | INTEGER | Number of outgoing relationships. | RELATIONSHIPS
 apoc.map.clean | Scalar | map :: MAP, keys :: LIST<STRING>, values :: LIST<ANY> | MAP | Without nulls and without those keys and values.
 elementId | Scalar | input :: NODE or RELATIONSHIP | STRING | The element id.
-endNode | Scalar | input :: RELATIONSHIP | NODE | Where a relationship ends.
+endNode | Scalar | input :: RELATIONSHIP | NODE | The end node.
 head | Scalar | list :: LIST<ANY> | ANY | The first element.
 id | Scalar | input :: NODE or RELATIONSHIP | INTEGER | The id as a number; prefer elementId.
 last | Scalar | list :: LIST<ANY> | ANY | The last element.
@@ -123,34 +123,34 @@ nullIf | Scalar | v1 :: ANY, v2 :: ANY | ANY | Null if the two are equal, else t
 properties | Scalar | input :: NODE, RELATIONSHIP or MAP | MAP | All properties as a map. | PROPERTIES
 db.nameFromElementId | Database | elementId :: STRING | STRING | The name of the database to which an element id belongs. | STATEMENT
 graph.names | Graph | | LIST<STRING> | The graphs of a composite database that the user may use. | STATEMENT
-graph.propertiesByName | Graph | graphName :: STRING | MAP | The properties of the alias that stands for a graph of a composite database. | STATEMENT
+graph.propertiesByName | Graph | graphName :: STRING | MAP | The properties of the alias for a graph of a composite database. | STATEMENT
 randomUUID | Scalar | | STRING | A random version 4 UUID. | ROW
 reduce | Scalar | accumulator = initial, variable IN list \| expression | ANY | Folds a list into one value.
 size | Scalar | input :: LIST<ANY>, STRING or VECTOR | INTEGER | Number of elements, characters or coordinates.
-startNode | Scalar | input :: RELATIONSHIP | NODE | Where a relationship begins.
+startNode | Scalar | input :: RELATIONSHIP | NODE | The start node.
 timestamp | Scalar | | INTEGER | Milliseconds since 1970-01-01, the same within a statement. | STATEMENT
-toBoolean | Scalar | input :: ANY | BOOLEAN | As Boolean.
-toBooleanOrNull | Scalar | input :: ANY | BOOLEAN | As Boolean, or null.
-toFloat | Scalar | input :: ANY | FLOAT | As Float.
-toFloatOrNull | Scalar | input :: ANY | FLOAT | As Float, or null.
-toInteger | Scalar | input :: ANY | INTEGER | As Integer.
-toIntegerOrNull | Scalar | input :: ANY | INTEGER | As Integer, or null.
+toBoolean | Scalar | input :: ANY | BOOLEAN | Converts to Boolean.
+toBooleanOrNull | Scalar | input :: ANY | BOOLEAN | Converts to Boolean, or null.
+toFloat | Scalar | input :: ANY | FLOAT | Converts to Float.
+toFloatOrNull | Scalar | input :: ANY | FLOAT | Converts to Float, or null.
+toInteger | Scalar | input :: ANY | INTEGER | Converts to Integer.
+toIntegerOrNull | Scalar | input :: ANY | INTEGER | Converts to Integer, or null.
 type | Scalar | input :: RELATIONSHIP | STRING | Type of a relationship.
 valueType | Scalar | input :: ANY | STRING | The most precise type of a value.
 char_length | Scalar | input :: STRING | INTEGER | Number of characters.
 character_length | Scalar | input :: STRING | INTEGER | Number of characters.
 point | Spatial | input :: MAP, NODE or RELATIONSHIP | POINT | A point, from x, y and z or longitude, latitude and height. | PROPERTIES
 point.distance | Spatial | from :: POINT, to :: POINT | FLOAT | Distance; in metres for WGS-84.
-point.withinBBox | Spatial | point :: POINT, lowerLeft :: POINT, upperRight :: POINT | BOOLEAN | Is it in the box?
-apoc.text.join | String | texts :: LIST<ANY>, delimiter :: STRING | STRING | Texts with a delimiter between them.
+point.withinBBox | Spatial | point :: POINT, lowerLeft :: POINT, upperRight :: POINT | BOOLEAN | Whether the point is inside the bounding box.
+apoc.text.join | String | texts :: LIST<ANY>, delimiter :: STRING | STRING | Joins strings with a delimiter.
 gds.util.asNode | Scalar | nodeId :: INTEGER \| FLOAT | NODE | The node with an id, or null. | LABELS
-apoc.number.format | String | number :: ANY, pattern = '' :: STRING, language = '' :: STRING | STRING | A number by a pattern such as `#,##0.00`, with the separators of a language such as `de`.
+apoc.number.format | String | number :: ANY, pattern = '' :: STRING, language = '' :: STRING | STRING | Formats a number with a pattern such as `#,##0.00`, with the separators of a language such as `de`.
 apoc.number.parseFloat | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | FLOAT | The number at the start of a string in that form, or null.
 apoc.number.parseInt | Numeric | text :: STRING, pattern = '' :: STRING, language = '' :: STRING | INTEGER | The same, without the fraction.
-apoc.text.base64Decode | String | text :: STRING | STRING | The string that Base64 stands for.
-apoc.text.base64Encode | String | text :: STRING | STRING | The bytes of UTF-8 in Base64.
-apoc.text.base64UrlDecode | String | url :: STRING | STRING | The string that Base64 in the alphabet for URLs stands for.
-apoc.text.base64UrlEncode | String | url :: STRING | STRING | The bytes of UTF-8 in Base64, in the alphabet for URLs.
+apoc.text.base64Decode | String | text :: STRING | STRING | Decodes Base64.
+apoc.text.base64Encode | String | text :: STRING | STRING | Encodes as Base64.
+apoc.text.base64UrlDecode | String | url :: STRING | STRING | Decodes URL-safe Base64.
+apoc.text.base64UrlEncode | String | url :: STRING | STRING | Encodes as URL-safe Base64.
 apoc.text.charAt | String | text :: STRING, index :: INTEGER | INTEGER | The code point at a position, counted from 0.
 apoc.text.code | String | codepoint :: INTEGER | STRING | The character with a code point up to 65535.
 apoc.text.distance | String | text1 :: STRING, text2 :: STRING | INTEGER | The Levenshtein distance.
@@ -159,8 +159,8 @@ apoc.text.jaroWinklerDistance | String | text1 :: STRING, text2 :: STRING | FLOA
 apoc.text.regexGroups | String | text :: STRING, regex :: STRING | LIST<ANY> | For each match, the list of itself and its groups.
 apoc.text.replace | String | text :: STRING, regex :: STRING, replacement :: STRING | STRING | Each match replaced; $1 stands for a group.
 apoc.text.split | String | text :: STRING, regex :: STRING, limit = 0 :: INTEGER | LIST<STRING> | The parts between the matches.
-apoc.text.urldecode | String | text :: STRING | STRING | The string that a value of an HTML form stands for.
-apoc.text.urlencode | String | text :: STRING | STRING | Escaped as a value of an HTML form.
+apoc.text.urldecode | String | text :: STRING | STRING | Decodes a URL-encoded string.
+apoc.text.urlencode | String | text :: STRING | STRING | URL-encodes a string.
 apoc.util.md5 | String | values :: LIST<ANY> | STRING | MD5 of the joined values, in hexadecimal.
 apoc.util.sha1 | String | values :: LIST<ANY> | STRING | SHA-1 of the joined values, in hexadecimal.
 apoc.util.sha256 | String | values :: LIST<ANY> | STRING | SHA-256 of the joined values, in hexadecimal.
@@ -170,31 +170,31 @@ btrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Witho
 left | String | original :: STRING, length :: INTEGER | STRING | The first characters.
 lower | String | original :: STRING | STRING | In lower case.
 ltrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at the beginning.
-normalize | String | input :: STRING, normalForm = NFC :: STRING | STRING | In a normal form of Unicode: NFC, NFD, NFKC or NFKD.
+normalize | String | input :: STRING, normalForm = NFC :: STRING | STRING | Applies Unicode normalization: NFC, NFD, NFKC or NFKD.
 replace | String | original :: STRING, search :: STRING, replacement :: STRING, limit = -1 :: INTEGER | STRING | Each occurrence replaced.
 right | String | original :: STRING, length :: INTEGER | STRING | The last characters.
 rtrim | String | original :: STRING, characters = ' ' :: STRING | STRING | Without those characters at the end.
 split | String | original :: STRING, delimiter :: STRING or LIST<STRING> | LIST<STRING> | Parts between delimiters.
 substring | String | original :: STRING, start :: INTEGER, length = null :: INTEGER | STRING | A part, counted from 0.
 toLower | String | input :: STRING | STRING | In lower case.
-toString | String | input :: ANY | STRING | As String.
-toStringOrNull | String | input :: ANY | STRING | As String, or null.
+toString | String | input :: ANY | STRING | Converts to String.
+toStringOrNull | String | input :: ANY | STRING | Converts to String, or null.
 toUpper | String | input :: STRING | STRING | In upper case.
 trim | String | original :: STRING | STRING | Without white space at both ends.
 upper | String | original :: STRING | STRING | In upper case.
-apoc.date.convertFormat | Temporal | temporal :: STRING, currentFormat :: STRING, convertTo = 'yyyy-MM-dd' :: STRING | STRING | Temporal text from one ISO format into another, such as iso_zoned_date_time and iso_offset_date_time.
-apoc.date.format | Temporal | time :: INTEGER, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | STRING | Time since 1970, by a pattern of Java's letters.
-apoc.date.parse | Temporal | time :: STRING, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | INTEGER | The time since 1970 that a text says.
-date | Temporal | input = now :: ANY, pattern = null :: STRING | DATE | A date, from a text, a map or another temporal value.
+apoc.date.convertFormat | Temporal | temporal :: STRING, currentFormat :: STRING, convertTo = 'yyyy-MM-dd' :: STRING | STRING | Converts a temporal string from one ISO format to another, such as iso_zoned_date_time and iso_offset_date_time.
+apoc.date.format | Temporal | time :: INTEGER, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | STRING | Formats a Unix time with a Java date pattern.
+apoc.date.parse | Temporal | time :: STRING, unit = 'ms' :: STRING, format = 'yyyy-MM-dd HH:mm:ss' :: STRING, timezone = '' :: STRING | INTEGER | Parses a string into a Unix time.
+date | Temporal | input = now :: ANY, pattern = null :: STRING | DATE | A date, from a string, a map or another temporal value.
 datetime | Temporal | input = now :: ANY, pattern = null :: STRING | ZONED DATETIME | A date and time with a zone.
-datetime.fromEpoch | Temporal | seconds :: INTEGER, nanoseconds :: INTEGER | ZONED DATETIME | So long after 1970.
-datetime.fromEpochMillis | Temporal | milliseconds :: INTEGER | ZONED DATETIME | So long after 1970.
-format | Temporal | value :: DATE, LOCAL TIME, ZONED TIME, LOCAL DATETIME, ZONED DATETIME or DURATION, pattern = null :: STRING | STRING | As text, by a pattern such as dd.MM.yyyy.
-duration | Temporal | input :: ANY, pattern = null :: STRING | DURATION | A duration, from a text or a map.
-duration.between | Temporal | from :: ANY, to :: ANY | DURATION | From one instant to the other.
-duration.inDays | Temporal | from :: ANY, to :: ANY | DURATION | The same in whole days.
-duration.inMonths | Temporal | from :: ANY, to :: ANY | DURATION | The same in whole months.
-duration.inSeconds | Temporal | from :: ANY, to :: ANY | DURATION | The same in seconds.
+datetime.fromEpoch | Temporal | seconds :: INTEGER, nanoseconds :: INTEGER | ZONED DATETIME | The datetime at this Unix time.
+datetime.fromEpochMillis | Temporal | milliseconds :: INTEGER | ZONED DATETIME | The datetime at this Unix time.
+format | Temporal | value :: DATE, LOCAL TIME, ZONED TIME, LOCAL DATETIME, ZONED DATETIME or DURATION, pattern = null :: STRING | STRING | Formats a value with a pattern such as dd.MM.yyyy.
+duration | Temporal | input :: ANY, pattern = null :: STRING | DURATION | A duration, from a string or a map.
+duration.between | Temporal | from :: ANY, to :: ANY | DURATION | The duration between two instants.
+duration.inDays | Temporal | from :: ANY, to :: ANY | DURATION | The duration between two instants in whole days.
+duration.inMonths | Temporal | from :: ANY, to :: ANY | DURATION | The duration between two instants in whole months.
+duration.inSeconds | Temporal | from :: ANY, to :: ANY | DURATION | The duration between two instants in seconds.
 localdatetime | Temporal | input = now :: ANY, pattern = null :: STRING | LOCAL DATETIME | A date and time without a zone.
 localtime | Temporal | input = now :: ANY, pattern = null :: STRING | LOCAL TIME | A time of day without a zone.
 time | Temporal | input = now :: ANY, pattern = null :: STRING | ZONED TIME | A time of day with an offset.
@@ -215,7 +215,7 @@ sinh | Trigonometric | input :: FLOAT | FLOAT | Hyperbolic sine.
 tan | Trigonometric | input :: FLOAT | FLOAT | Tangent.
 tanh | Trigonometric | input :: FLOAT | FLOAT | Hyperbolic tangent.
 vector.similarity.cosine | Vector | a :: LIST<FLOAT> or VECTOR, b :: LIST<FLOAT> or VECTOR | FLOAT | Cosine similarity, 0 to 1.
-vector.similarity.euclidean | Vector | a :: LIST<FLOAT> or VECTOR, b :: LIST<FLOAT> or VECTOR | FLOAT | From the distance, from 0 to 1.
+vector.similarity.euclidean | Vector | a :: LIST<FLOAT> or VECTOR, b :: LIST<FLOAT> or VECTOR | FLOAT | Euclidean similarity, 0 to 1.
 vector | Vector | vectorValue :: LIST<FLOAT> or STRING, dimension :: INTEGER, coordinateType :: ANY | VECTOR | A vector; the type is a word such as FLOAT32 or INTEGER8.
 vector_dimension_count | Vector | input :: VECTOR | INTEGER | Number of coordinates.
 vector_distance | Vector | a :: VECTOR, b :: VECTOR, metric :: ANY | FLOAT | Distance by EUCLIDEAN, EUCLIDEAN_SQUARED, MANHATTAN, COSINE, DOT or HAMMING.
@@ -243,7 +243,7 @@ class Varies(Enum):
     STATEMENT = "from statement to statement"
     #: The function depends on the position of LOAD CSV, which is the same for all rows that a
     #: clause makes of one input row.
-    INPUT = "with the row that comes in"
+    INPUT = "with the input row"
     ROW = "with every call"
 
 
@@ -387,9 +387,9 @@ def _clocks() -> list[Function]:
         "time": "ZONED TIME",
     }
     clocks = {
-        "realtime": "Now, read from the system clock at each call.",
-        "statement": "Now, the same for the whole statement.",
-        "transaction": "Now, the same for the whole transaction.",
+        "realtime": "The current time, read from the system clock at each call.",
+        "statement": "The current time, fixed for the whole statement.",
+        "transaction": "The current time, fixed for the whole transaction.",
     }
     for name, result in kinds.items():
         for clock, about in clocks.items():
@@ -398,7 +398,7 @@ def _clocks() -> list[Function]:
             varies = "ROW" if clock == "realtime" else "STATEMENT"
             found.append(_function(call, "Temporal", arguments, result, about, varies))
         arguments = "unit :: STRING, input = now :: ANY, fields = null :: MAP"
-        about = "Cut to a unit; the fields set what is below it."
+        about = "Truncate to a unit; the fields override smaller components."
         found.append(_function(f"{name}.truncate", "Temporal", arguments, result, about))
     return found
 

@@ -76,7 +76,7 @@ class Subqueries:
 
     def _mentioned(self, part: ast.SingleQuery, names: list[str]) -> list[str]:
         """Returns those of the names that occur after the USE of a query."""
-        assert part.use is not None, "the caller has looked"
+        assert part.use is not None, "checked by the caller"
         # A name that appears only in a string or label counts as used, which is harmless.
         text = self.analyser.text[part.use.end : part.end]
         words = {*re.findall(r"\w+", text), *tokenize(text).values}
@@ -93,7 +93,7 @@ class Subqueries:
         """Returns the scope at the beginning of the subquery."""
         if clause.import_all:
             return scope.enclosing()
-        why = "is not visible inside of CALL { }; import it with CALL (name) { }"
+        why = "is not visible inside CALL { }; import it with CALL (name) { }"
         hidden = {**scope.hidden, **dict.fromkeys(scope.visible(), (e.UNDEFINED_VARIABLE, why))}
         if clause.imports is not None:
             fixed: dict[str, Symbol] = {}
@@ -134,33 +134,36 @@ class Subqueries:
         for item in clause.items:
             if not isinstance(item.expression, ast.Variable) or item.expression.name != item.name:
                 message = (
-                    "The WITH that imports variables can only name them;"
+                    "An importing WITH can only list variables;"
                     " use CALL (name) { } or a second WITH for expressions"
                 )
                 self.analyser.fail(item, e.BAD_IMPORT, message)
         more = clause.where or clause.skip or clause.limit or clause.order or clause.distinct
         if more:
             message = (
-                "The WITH that imports variables cannot have DISTINCT, WHERE, ORDER BY, SKIP or LIMIT;"
+                "An importing WITH cannot have DISTINCT, WHERE, ORDER BY, SKIP or LIMIT;"
                 " use CALL (name) { }"
             )
             self.analyser.fail(clause, e.BAD_IMPORT, message)
 
     def _check_batches(self, clause: ast.CallSubquery, *, top: bool) -> None:
         batches = clause.batches
-        assert batches is not None, "the caller has looked"
+        assert batches is not None, "checked by the caller"
         if not top:
-            message = "CALL { } IN TRANSACTIONS can only stand at the top of a query, not in a subquery or a UNION"
+            message = (
+                "CALL { } IN TRANSACTIONS can only be used at the top level of a query, "
+                "not in a subquery or a UNION"
+            )
             self.analyser.fail(clause, e.BATCHES_NOT_ON_TOP, message)
         if not isinstance(batches.retry_seconds, ast.Literal | ast.Parameter | None):
-            message = "The time of RETRY is a number or a parameter"
+            message = "The RETRY duration must be a number or a parameter"
             self.analyser.fail(batches.retry_seconds, e.UNEXPECTED_SYNTAX, message)
         rows = batches.rows
         if rows is None or isinstance(rows, ast.Parameter):
             return
         if not isinstance(rows, ast.Literal):
-            message = "The number of rows of a transaction is an integer or a parameter"
+            message = "The number of rows per transaction must be an integer or a parameter"
             self.analyser.fail(rows, e.UNEXPECTED_SYNTAX, message)
         if not isinstance(rows.value, int) or rows.value < 1:
-            message = "The number of rows of a transaction is a positive integer"
+            message = "The number of rows per transaction must be a positive integer"
             self.analyser.fail(rows, e.WRONG_TYPE, message)

@@ -193,7 +193,7 @@ def parse(text: str) -> Type:
         return NUMBER
     if name in _ALL:
         return of(name)
-    raise ValueError(f"`{text}` is no type")
+    raise ValueError(f"`{text}` is not a valid type")
 
 
 def _alternatives(text: str) -> list[str]:

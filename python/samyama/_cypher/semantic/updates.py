@@ -32,7 +32,7 @@ class Updates:
     def run(self, clause: ast.Clause, scope: Scope) -> Scope:
         """Checks a clause and returns the scope after it."""
         if self.analyser.no_writes:
-            message = f"{self.analyser.no_writes} cannot contain clauses that write"
+            message = f"{self.analyser.no_writes} cannot contain updating clauses"
             self.analyser.fail(clause, e.WRITE_IN_EXPRESSION, message)
         match clause:
             case ast.Create():
@@ -51,31 +51,33 @@ class Updates:
             case ast.Foreach():
                 self._foreach(clause, scope)
             case _:
-                raise AssertionError(f"no clause that writes: {clause}")
+                raise AssertionError(f"not an updating clause: {clause}")
         return scope
 
     # ------------------------------------------------------------------------------------------- CREATE and MERGE
 
     def _new_pattern(self, path: ast.PathPattern, scope: Scope, word: str) -> None:
         if path.shortest or path.selector:
-            message = f"Shortest paths cannot stand in {word}"
+            message = f"Shortest paths cannot be used in {word}"
             self.analyser.fail(path, e.UNEXPECTED_SYNTAX, message)
         if path.where is not None:
-            self.analyser.fail(path.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot stand in {word}")
+            self.analyser.fail(path.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {word}")
         is_alone = not path.relationships
         names = [
             part.variable for part in path_parts(path) if scope.find(part.variable or "") is None
         ]
-        why = f"is made by this very {word}, whose properties see what was there before"
+        why = f"is created by the same {word}, so its properties cannot refer to it"
         # MERGE also searches by these properties, so they can only use variables from before the
         # clause.
         before = scope.copy().without(names, e.CREATED_HERE, why)
         for part in path_parts(path):
             if isinstance(part, ast.Quantified):
-                message = f"Quantified patterns cannot stand in {word}"
+                message = f"Quantified patterns cannot be used in {word}"
                 self.analyser.fail(part, e.UNEXPECTED_SYNTAX, message)
             if part.where is not None:
-                self.analyser.fail(part.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot stand in {word}")
+                self.analyser.fail(
+                    part.where, e.UNEXPECTED_SYNTAX, f"WHERE cannot be used in {word}"
+                )
             seen = before if word == "MERGE" else scope.without(names, e.CREATED_HERE, why)
             if isinstance(part, ast.NodePattern):
                 self._new_node(part, scope, seen, word, is_alone=is_alone)
@@ -92,8 +94,8 @@ class Updates:
             self.patterns.check_kind(node, node.variable, known, NODE)
             if node.labels is not None or node.properties is not None or is_alone:
                 message = (
-                    f"Variable `{node.variable}` already declared: {word} can only use it as it is,"
-                    " as an end of a relationship"
+                    f"Variable `{node.variable}` already declared: {word} can only use it unchanged, "
+                    "as a relationship endpoint"
                 )
                 at = self.analyser.spot(node, node.variable)
                 self.analyser.fail(at, e.ALREADY_BOUND_NODE, message)
@@ -101,7 +103,7 @@ class Updates:
             return
         _, _, other = label_parts(node.labels)
         if other is not None:
-            message = "What is created has plain labels or $(...), joined by ':'"
+            message = "A created node can only have plain labels or $(...), joined by ':'"
             self.analyser.fail(other, e.UNEXPECTED_SYNTAX, message)
         self.expressions.label_values(node.labels, seen)
         self._properties(node.properties, seen, word)
@@ -114,7 +116,7 @@ class Updates:
         name = pattern.variable
         if name is not None and (known := scope.find(name)) is not None:
             self.patterns.check_kind(pattern, name, known, RELATIONSHIP)
-            message = f"Variable `{name}` already declared: {word} makes new relationships"
+            message = f"Variable `{name}` already declared: {word} creates new relationships"
             self.analyser.fail(self.analyser.spot(pattern, name), e.ALREADY_BOUND, message)
         if pattern.length is not None:
             message = f"Variable length relationships cannot be used in {word}"
@@ -136,8 +138,8 @@ class Updates:
             return
         if word == "MERGE" and isinstance(properties, ast.Parameter):
             message = (
-                "A parameter cannot stand for the properties in MERGE; write {key: $value},"
-                " or MERGE without and SET n += $map"
+                "A parameter cannot be used as the properties in MERGE; write {key: $value},"
+                " or MERGE without it and SET n += $map"
             )
             self.analyser.fail(properties, e.PARAMETER_MAP, message)
         self.expressions.value(properties, seen)

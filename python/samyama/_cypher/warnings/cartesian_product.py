@@ -52,8 +52,8 @@ def _look(context: Context, clause: ast.Match, seen: set[str]) -> None:
         clause,
         CODE,
         TITLE,
-        f"The patterns of this MATCH fall into {len(parts)} parts{where} that nothing joins: each row of one is "
-        "combined with each row of the others. If that is not meant, join them by a relationship, a shared variable "
+        f"The patterns of this MATCH form {len(parts)} parts{where} that are disconnected: each row of one is "
+        "combined with each row of the others. If that is not intended, join them by a relationship, a shared variable "
         "or an equality in WHERE.",
         "PERFORMANCE",
         GQL_STATUS,

@@ -17,8 +17,8 @@ TITLE = "This feature is deprecated and will be removed in future versions."
 GQL_STATUS = "01N01"
 
 FUNCTIONS = {
-    "id": "id() is an old form; use elementId()",
-    "exists": "exists(n.key) is an old form; use n.key IS NOT NULL, or EXISTS { } for a pattern",
+    "id": "id() is deprecated; use elementId()",
+    "exists": "exists(n.key) is deprecated; use n.key IS NOT NULL, or EXISTS { } for a pattern",
 }
 
 
@@ -46,13 +46,13 @@ def _found(context: Context, node: ast.Node) -> str:
         case ast.Call():
             return FUNCTIONS.get(node.name.lower(), "")
         case ast.PatternPredicate() if node.explicit:
-            return "exists(pattern) is an old form; use EXISTS { }"
+            return "exists(pattern) is deprecated; use EXISTS { }"
         case ast.CallSubquery() if node.imports is None and not node.import_all:
-            return "CALL { } that imports by WITH is an old form; name what it takes: CALL (x) { }, CALL () { }"
+            return "CALL { } without a variable scope clause is deprecated; list the imports: CALL (x) { }, CALL () { }"
         case ast.RelationshipPattern() if _has_two_colons(context, node.types):
-            return "A colon before each type is an old form; write [:A|B]"
+            return "A colon before each type is deprecated; write [:A|B]"
         case ast.SetProperties() if _is_entity(context, node.value):
-            return "SET from a node or relationship is an old form; use properties()"
+            return "SET from a node or relationship is deprecated; use properties()"
         case _:
             return ""
 

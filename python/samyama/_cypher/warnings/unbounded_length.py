@@ -39,8 +39,8 @@ def warn_of_lengths(context: Context, nodes: Nodes) -> None:
                 node,
                 CODE,
                 TITLE,
-                "This pattern has no upper bound: every trail of any length is followed. Write one, such as *..5 or "
-                "{1,5}, if you know it.",
+                "This pattern has no upper bound: every trail of any length is followed. Consider "
+                "adding one, such as *..5 or {1,5}.",
                 "PERFORMANCE",
                 GQL_STATUS,
                 severity="INFORMATION",

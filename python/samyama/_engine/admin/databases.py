@@ -35,7 +35,7 @@ def _check_new_name(operation: Operation) -> None:
         raise operation.failed("A name must have from 3 to 63 characters.")
     if not re.fullmatch("[a-z][a-z0-9.-]*", operation.name):
         raise operation.failed(
-            "A name consists of ascii letters, numbers, dots and dashes, and begins with a letter."
+            "A name must consist of ASCII letters, numbers, dots and dashes, and begin with a letter."
         )
     if operation.name.startswith(SYSTEM):
         raise operation.failed("Names that begin with `system` are reserved.")
@@ -63,9 +63,9 @@ def _check_topology(
     elif secondaries < 0:
         reason = "The number of secondaries must not be negative."
     elif primaries > voters:
-        reason = f"It would need {primaries} members that vote, and there are {voters}."
+        reason = f"It would need {primaries} voting members, but there are {voters}."
     elif primaries + secondaries > members:
-        reason = f"It would need {primaries + secondaries} members, and there are {members}."
+        reason = f"It would need {primaries + secondaries} members, but there are {members}."
     else:
         return
     raise operation.failed(reason, (ARGUMENT_ERROR, "51N53"))
@@ -77,7 +77,7 @@ def _unused_id(
     try:
         id = str(UUID(text))
     except ValueError:
-        raise operation.failed(f"The option `{key}` is a UUID.") from None
+        raise operation.failed(f"The option `{key}` must be a UUID.") from None
     if any(getattr(db, key) == id for db in cluster.databases.values()):
         raise operation.failed(f"Another database has this {key}.")
     return id
@@ -91,7 +91,7 @@ def _option(
         raise operation.failed("It is a composite database, which has no data.")
     if value not in choices:
         *others, last = map(repr, choices)
-        raise operation.failed(f"The option {name} is {', '.join(others)} or {last}.")
+        raise operation.failed(f"The option {name} must be {', '.join(others)} or {last}.")
     return None if value == choices[0] else value
 
 
@@ -202,7 +202,7 @@ def drop_database(
     _check_existing(operation, cluster, is_composite=is_composite)
     if (aliases := cluster.aliases_for(name)) and not drops_aliases:
         advice = "Drop the alias first, or write CASCADE ALIASES."
-        raise operation.failed(f"The alias '{aliases[0]}' stands for it. {advice}")
+        raise operation.failed(f"The alias '{aliases[0]}' refers to it. {advice}")
     _drop(context, cluster, name, aliases)
     cluster.save()
     return 1

@@ -174,11 +174,11 @@ def _stored(row: dict[str, str], change: str, cluster: Cluster) -> dict[str, str
     """Returns the properties for an ``ast.PrivilegeRow``. A parameter must not widen it to all databases or users."""
     if "*" in row.get("database", ""):
         raise StatusError(
-            INVALID, "A parameter must name one database. Write * into the command for all."
+            INVALID, "A parameter must name one database. Use a literal * for all databases."
         )
     if row.get("user") == "*":
         raise StatusError(
-            INVALID, "A parameter must name one user. Write (*) into the command for all."
+            INVALID, "A parameter must name one user. Use a literal (*) for all users."
         )
     # The audit log gets the row after this, so the row itself is changed.
     if "database" in row:

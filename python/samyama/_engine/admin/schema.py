@@ -42,23 +42,25 @@ def index_options(context: Context, kind: str, options: Any) -> Iterator[IndexSe
     _require(isinstance(options, dict), f"OPTIONS takes a map, got {reprlib.repr(options)}")
     for name in options:
         is_known = name in ("indexConfig", "indexProvider")
-        _require(is_known, f"unknown option `{name}`: there are indexConfig and indexProvider")
+        _require(is_known, f"unknown option `{name}`: expected indexConfig or indexProvider")
     config, settings = options.get("indexConfig", {}), dict[str, object]()
-    _require(isinstance(config, dict), f"indexConfig is a map, got {reprlib.repr(config)}")
+    _require(isinstance(config, dict), f"indexConfig must be a map, got {reprlib.repr(config)}")
     for name, value in config.items():
         match kind, name, value:
             case "fulltext", "fulltext.analyzer", str():
                 settings["analyzer"] = value
             case "vector", "vector.dimensions", int() if not isinstance(value, bool):
-                problem = f"vector.dimensions is 1 to {VECTOR_DIMENSIONS_MAX}, got {value}"
+                problem = (
+                    f"vector.dimensions must be from 1 to {VECTOR_DIMENSIONS_MAX}, got {value}"
+                )
                 _require(1 <= value <= VECTOR_DIMENSIONS_MAX, problem)
                 settings["dimensions"] = value
             case "vector", "vector.similarity_function", str():
-                problem = f"unknown similarity function `{value}`: there are cosine and euclidean"
+                problem = f"unknown similarity function `{value}`: expected cosine or euclidean"
                 _require(value.lower() in ("cosine", "euclidean"), problem)
                 settings["isEuclidean"] = value.lower() == "euclidean"
             case _:
-                problem = f"`{name}` is no setting of this kind of index, or cannot be {reprlib.repr(value)}"
+                problem = f"`{name}` is not a setting for this kind of index, or cannot be {reprlib.repr(value)}"
                 _require(name.startswith(_WITHOUT_EFFECT), problem)
     yield IndexSettings(settings)
 

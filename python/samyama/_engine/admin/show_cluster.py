@@ -51,7 +51,7 @@ def _status(replica: Map, *, is_stopped: bool, has_leader: bool) -> tuple[str, s
     """Returns the status of the replica on one node, and a message that explains it."""
     match state := replica.get("state", "in memory"):
         case "unknown":
-            return state, "the node does not answer"
+            return state, "the node is not responding"
         case "quarantined":
             return state, replica["problem"]
         case _ if is_stopped:
@@ -61,7 +61,7 @@ def _status(replica: Map, *, is_stopped: bool, has_leader: bool) -> tuple[str, s
         case "online" | "in memory":
             return "online", ""
         case "absent":
-            return "starting", "the node has no copy yet"
+            return "starting", "the node has no replica yet"
     return "starting", "the node is opening or receiving it"
 
 

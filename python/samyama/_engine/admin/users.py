@@ -100,7 +100,7 @@ def define_user(
     if password is not None and not _is_hash(password):
         raise StatusError(
             INVALID,
-            "An encrypted password has the form $argon2id$v=19$m=...,t=...,p=...$salt$hash,"
+            "An encrypted password must have the form $argon2id$v=19$m=...,t=...,p=...$salt$hash,"
             " with m up to 65536 and t up to 10."
             " Passwords that Neo4j has encrypted cannot be used.",
         )
@@ -128,7 +128,7 @@ def set_own_password(context: Context, *, old_password: Any, password: Any) -> i
     name = current_user(context) or ""
     failed = f"User '{name}' failed to alter their own password"
     if not (user := find_user(context, name)):
-        why = "Only a user who is logged on with a password can do this."
+        why = "Only a user who is logged in with a password can do this."
         raise StatusError((ARGUMENT_ERROR, "51N2A"), f"{failed}: {why}")
     if user["password"] != old_password:
         raise StatusError((ARGUMENT_ERROR, "42NFF"), f"{failed}: Invalid principal or credentials.")

@@ -171,7 +171,7 @@ def _cluster(settings: Settings) -> Iterator[str]:
     if settings.node.id not in ids:
         yield (
             f"cluster.members: this node's id {settings.node.id} (node.id) is not in the list;"
-            " a node that comes later joins with cluster.join (samyama server --join)"
+            " to join an existing cluster, use cluster.join (samyama server --join)"
         )
 
 

@@ -138,14 +138,16 @@ def _require_known(section: str, key: str, origin: str) -> None:
     known = _known()
     if section not in known:
         near = difflib.get_close_matches(section, known, 1)
-        hint = f"; did you mean `{near[0]}`?" if near else f"; there are {', '.join(known)}"
+        hint = (
+            f"; did you mean `{near[0]}`?" if near else f"; valid sections are {', '.join(known)}"
+        )
         raise ConfigError(f"{origin}: no section `{section}`{hint}")
     if key not in known[section]:
         near = difflib.get_close_matches(key, known[section], 1)
         hint = (
             f"; did you mean `{section}.{near[0]}`?"
             if near
-            else f"; it has {', '.join(known[section])}"
+            else f"; valid keys are {', '.join(known[section])}"
         )
         raise ConfigError(f"{origin}: no key `{section}.{key}`{hint}")
 

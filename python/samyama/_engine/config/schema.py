@@ -551,7 +551,7 @@ class Security(_Section, frozen=True):
         Meta(
             ge=1_000,
             le=365 * 86_400_000,
-            description="A member that has not heard from the leader of `system` for this long refuses users,"
+            description="A member that has not heard from the leader of `system` for this long rejects users,"
             " because they may have been dropped. Raise it for stale reads through longer partitions.",
         ),
     ] = 30_000

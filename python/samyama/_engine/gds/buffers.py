@@ -90,7 +90,7 @@ def _arrays(caller: Caller, request: ReadProjection) -> ProjectionBuffers:
 def _buffer(array: Array, name: str) -> Buffer:
     if not (views := _views(array)):
         raise ProcedureError(
-            f"`{name}` has lists that are no embeddings, so it is no array. Read it with a query"
+            f"`{name}` contains lists that are not embeddings, so it cannot be read as an array. Use a query"
         )
     if item_type := {"Integer": "int64", "Float": "float64"}.get(array.type_name):
         return item_type, (array.count,), views[0]

@@ -77,7 +77,7 @@ class Caller:
         # Clients match on the first sentence, which is the same as in GDS.
         return ProcedureError(
             f"Graph with name `{name[:100]}` does not exist on database `{self.database}`. A projection belongs to one"
-            " user, and is lost when the database gets another leader or restarts. Project it again"
+            " user, and is lost when the database changes leader or restarts. Project it again"
         )
 
     def check_new(self, name: str) -> None:
@@ -92,7 +92,7 @@ class Caller:
             >= PROJECTIONS_MAX
         ):
             raise ProcedureError(
-                f"a user can have {PROJECTIONS_MAX} projections of a database. Drop one"
+                f"a user can have at most {PROJECTIONS_MAX} projections per database. Drop one"
             )
 
     def add(self, name: str, projection: Projection) -> None:

@@ -51,7 +51,7 @@ class _Iterative(Weighted, kw_only=True):
 
     def iterate(self, graph: Subgraph, operation: ops.PageRank | ops.Eigenvector) -> Outcome:
         if isinstance(self.scaler, dict) and self.scaler.keys() != {"type"}:
-            raise ProcedureError("`scaler` is a name, or a map with only the key `type`")
+            raise ProcedureError("`scaler` must be a name, or a map with only the key `type`")
         self.scaler = choice(
             self.scaler if isinstance(self.scaler, str) else self.scaler["type"], _SCALERS, "scaler"
         )

@@ -77,19 +77,19 @@ def read_all(given: Map | None, *kinds: type[Keys]) -> list[Any]:
             names = sorted(name for _, name in known.values())
             similar = difflib.get_close_matches(key[:100], names, 1)
             advice = (
-                f"Did you mean {similar[0]}?" if similar else f"The keys are {', '.join(names)}"
+                f"Did you mean {similar[0]}?" if similar else f"Valid keys are {', '.join(names)}"
             )
             raise ProcedureError(f"Unexpected configuration key: {key[:100]}. {advice}")
         kind, name = known[key.lower()]
         if name in parts[kind]:
-            raise ProcedureError(f"the configuration has `{name}` twice")
+            raise ProcedureError(f"duplicate configuration key `{name}`")
         if value is not None:
             parts[kind][name] = value
     try:
         # JavaScript sends whole numbers as floats.
         return [msgspec.convert(parts[kind], kind, strict=False) for kind in kinds]
     except msgspec.ValidationError as error:
-        raise ProcedureError(f"the configuration is wrong: {str(error)[:500]}") from None
+        raise ProcedureError(f"invalid configuration: {str(error)[:500]}") from None
 
 
 def read(given: Map | None, kind: type[K]) -> K:

@@ -24,10 +24,10 @@ _TIMES = (
     " configuration :: MAP"
 )
 _PURPOSES = {
-    "stream": "It returns the result.",
-    "stats": "It returns a summary.",
-    "mutate": "It adds the result to the projection.",
-    "write": "It writes the result to the database, in transactions of its own.",
+    "stream": "Returns the result.",
+    "stats": "Returns a summary.",
+    "mutate": "Adds the result to the projection.",
+    "write": "Writes the result to the database in separate transactions.",
 }
 
 
@@ -48,7 +48,7 @@ def _native(
 ) -> tuple[NativeProjection, list[Any]]:
     if not isinstance(given, Mapping):
         raise ProcedureError(
-            "the graph is a name, or a map with `nodeProjection` and `relationshipProjection`"
+            "the graph must be a name, or a map with `nodeProjection` and `relationshipProjection`"
         )
     what, keys, *others = read_all(given, _AnonymousKeys, NativeKeys, *kinds)
     return NativeProjection(
@@ -88,7 +88,7 @@ def _run(
 ) -> Iterator[Map]:
     stopwatch, (algorithm, own, selection, job) = Stopwatch(), _read(kind, mode, given)
     if mode == "mutate" and not isinstance(graph, str):
-        raise ProcedureError("the mode mutate needs a projection with a name")
+        raise ProcedureError("mutate mode requires a named projection")
     with caller.job(kind.NAME, job):
         subgraph = subgraph_of(caller, graph, selection)
         if mode == "write":

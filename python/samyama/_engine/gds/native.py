@@ -34,9 +34,7 @@ _PROPERTIES_MAX = 2_000
 def choice(given: str, choices: tuple[str, ...], what: str) -> str:
     """Returns a word in upper case, which must be among the choices."""
     if given.upper() not in choices:
-        raise ProcedureError(
-            f"`{what}` must be one of {', '.join(choices)}, and is `{given[:100]}`"
-        )
+        raise ProcedureError(f"`{what}` must be one of {', '.join(choices)}, got `{given[:100]}`")
     return given.upper()
 
 
@@ -151,7 +149,7 @@ class NativeProjection:
         )
         if not self._labels or not self._types:
             raise ProcedureError(
-                "a projection needs at least one label and one type. `*` stands for all"
+                "a projection needs at least one label and one type. `*` selects all"
             )
         self._values = 0
         for label in self._labels.values():
@@ -185,7 +183,7 @@ class NativeProjection:
         )
         if self._values > _PROPERTIES_MAX:
             raise ProcedureError(
-                f"all labels and types together have at most {_PROPERTIES_MAX} properties"
+                f"all labels and types together can have at most {_PROPERTIES_MAX} properties"
             )
         return properties
 

@@ -78,7 +78,7 @@ def _of_rows(
     ids, labels, properties, types = outputs
     if unknown := set(undirected) - {"*", *(name for name, *_ in types)}:
         raise ProcedureError(
-            f"`undirectedRelationshipTypes` has {sorted(unknown)[:10]}, and no row has"
+            f"`undirectedRelationshipTypes` lists {sorted(unknown)[:10]}, which no row contains"
         )
     relationships = {
         name: Relationships(

@@ -76,7 +76,7 @@ class Projection:
     def __post_init__(self) -> None:
         if max(map(len, (self.labels, self.node_properties, self.relationships))) > NAMES_MAX:
             raise ProcedureError(
-                f"a projection has at most {NAMES_MAX} labels, types and properties"
+                f"a projection can have at most {NAMES_MAX} labels, types and properties"
             )
 
     @property
@@ -103,7 +103,7 @@ class Projection:
         if name in table or name == "*":
             raise ProcedureError(f"{what} `{name}` already exists in the in-memory graph.")
         if len(table) >= NAMES_MAX:
-            raise ProcedureError(f"a projection has at most {NAMES_MAX} types and properties")
+            raise ProcedureError(f"a projection can have at most {NAMES_MAX} types and properties")
 
     def positions_of(self, engine: Engine, labels: Collection[str]) -> Array | None:
         """Returns the positions of the nodes that have one of the labels, or None if these are all."""
@@ -121,7 +121,7 @@ def chosen(names: Iterable[str], table: Mapping[str, T], what: str) -> dict[str,
     table, names = dict(table), list(names)
     if missing := [name for name in names if name not in table and name != "*"]:
         raise ProcedureError(
-            f"Could not find the specified {what} of {missing[:10]}. Available are {sorted(table)[:50]}"
+            f"Could not find the specified {what} of {missing[:10]}. Available values are {sorted(table)[:50]}"
         )
     return table if "*" in names else {name: table[name] for name in names}
 
@@ -191,7 +191,7 @@ class Subgraph:
             )
         if type_names and found.values.type_name not in type_names:
             raise ProcedureError(
-                f"`{key}` must have the type {' or '.join(type_names)}, and has {found.values.type_name}"
+                f"`{key}` must have the type {' or '.join(type_names)}, got {found.values.type_name}"
             )
         return self.engine.gather(found.values, self.positions)
 

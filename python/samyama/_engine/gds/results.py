@@ -119,7 +119,7 @@ class NodeResult:
         graph, projection = self.graph, self.graph.projection
         if self.kept is not None:
             raise ProcedureError(
-                "a least size of communities only applies to the modes stream and write"
+                "a minimum community size applies only to the stream and write modes"
             )
         for prefix in self.properties:
             projection.check_new(projection.node_properties, prefix + keys.mutate_property)

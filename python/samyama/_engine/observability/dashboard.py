@@ -124,12 +124,12 @@ PANELS = (
     ),
     Panel(
         "Writes",
-        "Refused entries, unknown outcomes",
+        "Rejected entries, unknown outcomes",
         "none",
         (
             Query(
                 f"increase(samyama_writer_refused_entries_total{_OF}[$__rate_interval])",
-                f"{_NODE} refused",
+                f"{_NODE} rejected",
             ),
             Query(
                 f"increase(samyama_writer_unknown_outcomes_total{_OF}[$__rate_interval])",

@@ -123,12 +123,12 @@ METRICS = (
         "milliseconds",
         "How long the log has been waiting for its oldest unfinished sync, in ms; 0 if there is none.",
     ),
-    _gauge("Log", "log_has_room", "0 or 1", "0 while the disk is full and writes are refused."),
+    _gauge("Log", "log_has_room", "0 or 1", "0 while the disk is full and writes are rejected."),
     _counter(
         "Writes",
         "writer_statements_total",
         "statements",
-        "Statements and commits handed to the writer.",
+        "Statements and commits submitted to the writer.",
     ),
     _counter("Writes", "writer_transactions_total", "transactions", "Transactions proposed."),
     _counter("Writes", "writer_entries_total", "entries", "Log entries proposed."),
@@ -228,7 +228,7 @@ METRICS = (
         "Queries",
         "plan_cache_lookups_total",
         "look-ups",
-        "Look-ups of plans by outcome.",
+        "Plan cache lookups by outcome.",
         outcome="`hit_raw` (exact match), `hit_stripped` (match ignoring literals), `miss`",
     ),
     _counter(
@@ -321,7 +321,7 @@ METRICS = (
         "Clients",
         "bolt_connections_refused_total",
         "connections",
-        "Bolt connections refused at the limit.",
+        "Bolt connections rejected at the limit.",
     ),
     _counter(
         "Clients",
@@ -381,7 +381,7 @@ METRICS = (
         "memory_used_bytes",
         "bytes",
         "Used and reserved memory, as counted against the limit.",
-        "Above nine tenths of the limit the graph may not grow: [memory](memory.md).",
+        "Above 90 % of the limit the graph cannot grow: [memory](memory.md).",
     ),
     _gauge(
         "Process",

@@ -147,7 +147,7 @@ class ProcedureContext:
             See :class:`GraphArrays`, whose example calls ``context.projection(name)``.
         """
         if any(isinstance(names, str) for names in (labels, types, properties)):
-            raise TypeError("labels, types and properties are lists of names")
+            raise TypeError("labels, types and properties must be lists of names")
         arrays, values, are_stored = self._send(
             ReadProjection(name, labels, types, properties, weight)
         )

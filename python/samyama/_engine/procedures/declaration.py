@@ -87,7 +87,9 @@ class PythonProcedure:
             arguments.append(self.for_null[argument.name] if value is None else value)
         for row in self.function(context, *arguments) or ():
             if type(row) is not self.row_type:
-                raise TypeError(f"a row is a {type(row).__name__}, and no {self.row_type.__name__}")
+                raise TypeError(
+                    f"a row must be a {self.row_type.__name__}, got {type(row).__name__}"
+                )
             yield msgspec.structs.astuple(row)
 
 
@@ -216,5 +218,5 @@ def _cypher_type(name: str, hint: object) -> str:
     if origin in (list, Sequence) and inner:
         return f"LIST<{_cypher_type(name, inner[0])}>"
     if origin not in _TYPES:
-        raise TypeError(f"`{name}` needs a type hint for which Cypher has a type, not {hint}")
+        raise TypeError(f"`{name}` needs a type hint that maps to a Cypher type, not {hint}")
     return _TYPES[origin]

@@ -69,7 +69,9 @@ def procedure_of(definition: Definition) -> Procedure:
     """
     name, arguments, columns = parse_signature(definition.signature)
     if definition.mode not in MODES:
-        raise ValueError(f"`{definition.mode}` is no mode of a procedure: READ or WRITE")
+        raise ValueError(
+            f"`{definition.mode}` is not a valid procedure mode: expected READ or WRITE"
+        )
     return Procedure(name, arguments, columns, definition.description, cast(Mode, definition.mode))
 
 
@@ -133,7 +135,7 @@ def constant(value: object) -> str:
             pairs = (f"{quoted_name(str(key))}: {constant(item)}" for key, item in value.items())
             return f"{{{', '.join(pairs)}}}"
         case _:
-            raise ValueError(f"{value!r} cannot stand in the table of a procedure")
+            raise ValueError(f"{value!r} cannot be used in the table of a procedure")
 
 
 def read_file(path: Path, hosted: Sequence[Procedure] = ()) -> list[Definition]:
@@ -147,7 +149,7 @@ def read_file(path: Path, hosted: Sequence[Procedure] = ()) -> list[Definition]:
     try:
         document = tomllib.loads(path.read_text("utf-8"))
         if set(document) - {"procedure"}:
-            raise ValueError("there is only [[procedure]]")
+            raise ValueError("only [[procedure]] tables are allowed")
         definitions = msgspec.convert(document.get("procedure", []), list[Definition])
         encode(definitions, hosted)
     except OSError as error:
@@ -187,7 +189,7 @@ def _query(procedure: Procedure, body: str, registry: Registry) -> str:
     """Returns the body as a query that takes the arguments as parameters, and returns the columns in their order."""
     parsed = parse(body).body
     if not isinstance(parsed, ast.Query):
-        raise ValueError(f"{procedure.signature}: the body must be a query, and no command")
+        raise ValueError(f"{procedure.signature}: the body must be a query, not a command")
     analyse_body(procedure, body, parsed, registry)
     # The arguments are bound inside the subquery, because a column may have the name of one.
     arguments = [quoted_name(argument.name) for argument in procedure.arguments]

@@ -34,13 +34,13 @@ def check_declaration(code: object) -> None:
     declaration = code.declaration
     name = declaration.name
     if not re.fullmatch(r"[^\W\d]\w*(\.[^\W\d]\w*)+", name):
-        raise ValueError(f"`{name}` is no name with a namespace, such as `shop.price`")
+        raise ValueError(f"`{name}` must be a namespaced name, such as `shop.price`")
     if name.lower() in BY_NAME or name.lower().startswith("graph.by"):
         raise ValueError(f"there is already a function with the name `{name}`")
     if declaration.is_internal:
         raise ValueError(f"{name}: only a built-in procedure can be internal")
     if declaration.mode not in ("READ", "WRITE"):
-        raise ValueError(f"{name}: the mode is READ or WRITE")
+        raise ValueError(f"{name}: the mode must be READ or WRITE")
     if declaration.commits and declaration.mode != "WRITE":
         raise ValueError(f"{name}: a procedure that commits needs the mode WRITE")
 

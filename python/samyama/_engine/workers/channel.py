@@ -29,7 +29,7 @@ class _Unpickler(pickle.Unpickler):
     def find_class(self, module: str, name: str) -> Any:
         # ZoneInfo is pickled as a call of one of its methods.
         if module not in _MODULES and (module, name) != ("builtins", "getattr"):
-            raise pickle.UnpicklingError(f"{module}.{name} is no value of Cypher")
+            raise pickle.UnpicklingError(f"{module}.{name} is not a Cypher value")
         return super().find_class(module, name)
 
 

@@ -84,7 +84,7 @@ def wipe_member(run: Run) -> None:
     old.kill()
     shutil.rmtree(data)
     old.start()
-    refusals = (f"node {old.id} was here before with another disk", "ids cannot be reused")
+    refusals = (f"node {old.id} previously connected with a different disk", "ids cannot be reused")
     run.wait(
         "a wiped node is not refused",
         lambda: None if any(one in old.log_text() for one in refusals) else old.log_tail(),

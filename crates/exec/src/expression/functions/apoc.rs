@@ -90,7 +90,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("apoc.text.join", 2..=2, join),
     strict("apoc.map.frompairs", 1..=1, |a, c| {
         let pair = |pair: &Value| match list("apoc.map.fromPairs", pair)? {
-            [] => Err(wrong_type("apoc.map.fromPairs", "pairs of a key and a value", pair)),
+            [] => Err(wrong_type("apoc.map.fromPairs", "key-value pairs", pair)),
             [key, rest @ ..] => Ok((key.clone(), rest.first().cloned().unwrap_or_default())),
         };
         let pairs: Vec<_> = list("apoc.map.fromPairs", &a[0])?.iter().map(pair).collect::<Result<_, _>>()?;

@@ -65,11 +65,18 @@ impl NumberPattern {
             "" | "en" | "ja" | "ko" | "zh" => (',', '.'),
             "da" | "de" | "es" | "it" | "nl" | "pt" | "tr" => ('.', ','),
             "fr" => ('\u{202F}', ','),
-            _ => return Err(refuse("the languages are da, de, en, es, fr, it, ja, ko, nl, pt, tr and zh")),
+            _ => {
+                return Err(refuse(
+                    "supported languages are da, de, en, es, fr, it, ja, ko, nl, pt, tr and zh",
+                ));
+            }
         };
         let pattern = Some(text(1)?).filter(|text| !text.is_empty()).unwrap_or(DEFAULT_PATTERN);
         Self::parse(pattern, separators).ok_or_else(|| {
-            refuse("a pattern has the form of `$#,##0.0#%` or `#.00;(#)`, without exponent, quotes, ‰ and ¤")
+            refuse(
+                "expected a pattern such as `$#,##0.0#%` or `#.00;(#)`; exponents, quotes, ‰ and ¤ are not \
+                 supported",
+            )
         })
     }
 

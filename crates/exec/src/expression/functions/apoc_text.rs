@@ -154,7 +154,8 @@ fn format(mut rest: &str, values: &[Value], context: &Context<'_>) -> Result<Val
         };
         let why = || {
             format!(
-                "`%{options}{letter}` has no value of its type, or is none of %s, %d, %f, %x, %X, %b, %n and %%"
+                "`%{options}{letter}` has no matching argument, or is not one of %s, %d, %f, %x, %X, %b, %n \
+                 and %%"
             )
         };
         out.push_str(&piece.ok_or_else(|| ExecError::call_failed("function", "apoc.text.format", &why()))?);

@@ -244,7 +244,7 @@ fn has_labels(arguments: &[Value], context: &mut Context<'_>, of_them: OfThem) -
             }
             of_them(names.iter(), &|name| own.contains(name))
         }
-        other => return Err(wrong_type("a test of labels", "a Node or Relationship", other)),
+        other => return Err(wrong_type("label test", "a Node or Relationship", other)),
     };
     Ok(Value::Boolean(found))
 }
@@ -256,7 +256,7 @@ pub fn names_in(value: &Value) -> Result<Vec<Arc<str>>, ExecError> {
         Value::String(name) if !name.is_empty() => Ok(Arc::clone(name)),
         Value::String(_) => Err(ExecError::type_error(
             "InvalidArgumentValue",
-            "Labels and types are names, and the empty string is none",
+            "A label or relationship type cannot be an empty string",
         )),
         other => Err(ExecError::type_error(
             "InvalidArgumentType",

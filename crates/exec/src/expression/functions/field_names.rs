@@ -26,7 +26,7 @@ pub(super) fn with_canonical_keys<'m>(map: &'m Map, names: &[&[&str]]) -> Result
         .iter()
         .map(|(key, value)| (respelled(key).map_or_else(|| Arc::clone(key), Arc::from), value.clone()));
     Map::from_distinct(entries.collect()).map(Cow::Owned).map_err(|key| {
-        let message = format!("The field `{key}` is given twice: field names are case-insensitive");
+        let message = format!("Duplicate field `{key}`: field names are case-insensitive");
         ExecError::argument_error("InvalidArgumentValue", message)
     })
 }

@@ -52,7 +52,11 @@ pub(crate) fn parse(function: &str, text: &Value, fits: fn(&Value) -> bool) -> R
     let refuse = |why: &str| ExecError::call_failed("function", function, why);
     let parsed: serde_json::Value = serde_json::from_str(text).map_err(|error| refuse(&error.to_string()))?;
     let value = from_json(parsed).map_err(|why| refuse(&why))?;
-    if fits(&value) { Ok(value) } else { Err(refuse(&format!("the text holds a {}", value.type_name()))) }
+    if fits(&value) {
+        Ok(value)
+    } else {
+        Err(refuse(&format!("the JSON string contains a {}", value.type_name())))
+    }
 }
 
 /// Converts a JSON value.
@@ -76,7 +80,7 @@ pub fn from_json(json: serde_json::Value) -> Result<Value, String> {
         Json::Number(number) => match (number.as_i64(), number.as_f64()) {
             (Some(integer), _) => Value::Integer(integer),
             (None, Some(float)) if number.is_f64() => Value::Float(float),
-            _ => return Err(format!("{number} is out of the range of an Integer")),
+            _ => return Err(format!("{number} is out of range for an Integer")),
         },
     })
 }

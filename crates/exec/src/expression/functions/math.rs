@@ -71,7 +71,7 @@ fn round(x: f64, digits: i64, mode: Option<&str>) -> Result<Value, ExecError> {
     let Ok(digits) = usize::try_from(digits) else {
         return Err(ExecError::argument_error(
             "NumberOutOfRange",
-            "round() takes no negative number of digits",
+            "round() does not accept a negative precision",
         ));
     };
     if !x.is_finite() {
@@ -99,7 +99,8 @@ fn round(x: f64, digits: i64, mode: Option<&str>) -> Result<Value, ExecError> {
             return Err(ExecError::argument_error(
                 "InvalidArgumentValue",
                 format!(
-                    "Unknown rounding mode '{other}': UP, DOWN, CEILING, FLOOR, HALF_UP, HALF_DOWN or HALF_EVEN"
+                    "Unknown rounding mode '{other}': expected UP, DOWN, CEILING, FLOOR, HALF_UP, HALF_DOWN \
+                     or HALF_EVEN"
                 ),
             ));
         }

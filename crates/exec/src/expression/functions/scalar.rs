@@ -39,7 +39,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
             _ => Err(ExecError::type_error(
                 "InvalidArgumentType",
                 format!(
-                    "{} takes {wanted} as `{}` and got {}",
+                    "{} expected {wanted} for `{}`, got {}",
                     plain(procedure),
                     plain(name),
                     value.type_name()
@@ -109,7 +109,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let id = string_argument("db.nameFromElementId", &a[0])?;
         let (names, uuid) = (c.caller.resources.database_names.as_ref(), id.split(':').nth(1));
         let name = names.zip(uuid).and_then(|(names, uuid)| names.name_of(uuid, c.caller.security));
-        let why = || format!("`{id}` is no element id of a database");
+        let why = || format!("`{id}` is not a valid element id");
         name.map(Value::String).ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", why()))
     }),
     lenient("valuetype", 1..=1, |a, c| {
@@ -126,7 +126,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
 fn graphs(context: &Context<'_>) -> Result<Vec<(Value, Value)>, ExecError> {
     let constituents = context.caller.resources.constituents.as_ref();
     let graphs = constituents
-        .ok_or_else(|| ExecError::only_on_composite("A list of graphs"))?
+        .ok_or_else(|| ExecError::only_on_composite("Listing graphs"))?
         .list(context.caller.security);
     Ok(graphs.into_iter().map(|(name, properties)| (Value::String(name), Value::Map(properties))).collect())
 }

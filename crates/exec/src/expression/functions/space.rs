@@ -63,7 +63,7 @@ pub fn point(map: &Map) -> Result<Point, ExecError> {
     let z = part("z")?.map_or_else(|| part("height"), |z| Ok(Some(z)))?;
     let srid = srid(map, geographic, z.is_some())?;
     if geographic && matches!(u32::try_from(srid), Ok(Point::CARTESIAN | Point::CARTESIAN_3D)) {
-        return Err(invalid("longitude and latitude are not of a cartesian system: give x and y"));
+        return Err(invalid("longitude and latitude are not valid in a cartesian system: use x and y"));
     }
     Point::new(srid, x, y, z).map_err(|why| invalid(why.to_string()))
 }

@@ -87,7 +87,7 @@ fn normal(text: &str, form: Option<&Value>, context: &Context<'_>) -> Result<Str
         "NFKD" => collect(&mut text.nfkd()),
         other => Err(ExecError::argument_error(
             "InvalidArgumentValue",
-            format!("Unknown normal form '{other}': NFC, NFD, NFKC or NFKD"),
+            format!("Unknown normal form '{other}': expected NFC, NFD, NFKC or NFKD"),
         )),
     }
 }
@@ -109,7 +109,7 @@ fn count(function: &str, value: &Value) -> Result<usize, ExecError> {
     usize::try_from(whole_argument(function, value)?).map_err(|_| {
         ExecError::argument_error(
             "NumberOutOfRange",
-            format!("{function}() takes no negative position or length"),
+            format!("{function}() does not accept a negative position or length"),
         )
     })
 }

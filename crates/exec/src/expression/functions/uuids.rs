@@ -46,7 +46,7 @@ pub fn uuid_of_text(text: &str) -> Result<Value, ExecError> {
         let example = "550e8400-e29b-41d4-a716-446655440000";
         ExecError::argument_error(
             "InvalidArgumentValue",
-            format!("'{text:.80}' is no UUID such as {example}"),
+            format!("invalid UUID '{text:.80}': expected a form such as {example}"),
         )
     })?;
     Ok(Value::Uuid(parsed.into_uuid().into_bytes()))

@@ -25,7 +25,7 @@ pub fn validate(what: &str, name: &str, arguments: &[Value]) -> Result<(), ExecE
     match predicate {
         Value::Boolean(false) => return Ok(()),
         Value::Boolean(true) => {}
-        other => return Err(wrong_type(name, "a Boolean that is not null", other)),
+        other => return Err(wrong_type(name, "a non-null Boolean", other)),
     }
     let message = string_argument(name, message)?;
     let parameters = match parameters {

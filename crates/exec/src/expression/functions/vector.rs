@@ -41,16 +41,18 @@ fn check_dimensions(name: &str, one: usize, other: usize) -> Result<(), ExecErro
     if one == other {
         return Ok(());
     }
-    Err(invalid(format!("{name}() takes vectors of one length, got {one} and {other}")))
+    Err(invalid(format!("{name}() requires vectors of equal length, got {one} and {other}")))
 }
 
 /// Computes `vector(numbers, dimension, coordinateType)`.
 fn construct(a: &[Value]) -> Result<Value, ExecError> {
     let (dimension, name) = (integer_argument("vector", &a[1])?, string_argument("vector", &a[2])?);
-    let coordinate_type = CoordinateType::from_name(name)
-        .ok_or_else(|| invalid(format!("{name} is no type of coordinates")))?;
+    let coordinate_type =
+        CoordinateType::from_name(name).ok_or_else(|| invalid(format!("unknown coordinate type {name}")))?;
     if !usize::try_from(dimension).is_ok_and(|dimension| VECTOR_DIMENSIONS.contains(&dimension)) {
-        return Err(invalid(format!("The dimension of a vector is between 1 and 4096, not {dimension}")));
+        return Err(invalid(format!(
+            "The dimension of a vector must be between 1 and 4096, got {dimension}"
+        )));
     }
     let numbers = match &a[0] {
         Value::List(items) => items,
@@ -58,7 +60,7 @@ fn construct(a: &[Value]) -> Result<Value, ExecError> {
         other => return Err(wrong_type("vector", "a List of numbers or a String", other)),
     };
     if numbers.len() as i64 != dimension {
-        let message = format!("vector() expected {dimension} coordinates, and did not get as many");
+        let message = format!("vector() expected exactly {dimension} coordinates");
         return Err(ExecError::type_error("InvalidArgumentValue", message));
     }
     TypedVector::from_numbers(coordinate_type, numbers).map(Value::from).map_err(|why| match why {
@@ -90,7 +92,7 @@ fn distance(metric: &str, pairs: &[(f64, f64)]) -> Result<Value, ExecError> {
         "COSINE" => 1.0 - sum(|x, y| x * y) / (sum(|x, _| x * x) * sum(|_, y| y * y)).sqrt(),
         "DOT" => -sum(|x, y| x * y),
         "HAMMING" => sum(|x, y| f64::from(x != y)),
-        _ => return Err(invalid(format!("{metric} is no metric for vectors"))),
+        _ => return Err(invalid(format!("unknown vector metric {metric}"))),
     }))
 }
 

@@ -333,7 +333,9 @@ impl<'p> OperatorBuilder<'p> {
                 rows: Default::default(),
                 input: self.build(&o.input)?,
             }),
-            other => return Err(ExecError::internal(format!("operator {} cannot stand here", other.name()))),
+            other => {
+                return Err(ExecError::internal(format!("operator {} is not allowed here", other.name())));
+            }
         })
     }
 

@@ -120,7 +120,7 @@ impl OperatorBuilder<'_> {
     fn key(&mut self, key: &plan::Expression) -> Result<Arc<str>, ExecError> {
         match self.compile(key)?.constant() {
             Some(Value::String(key)) => Ok(Arc::clone(key)),
-            _ => Err(ExecError::internal("a property key that is no text")),
+            _ => Err(ExecError::internal("a property key is not a string")),
         }
     }
 
@@ -139,7 +139,7 @@ impl OperatorBuilder<'_> {
             Plan::DropConstraint(o) => {
                 schema(Command::DropConstraint((**o).clone()), self.optional(&o.name_from)?, None)
             }
-            other => return Err(ExecError::internal(format!("operator {} is no command", other.name()))),
+            other => return Err(ExecError::internal(format!("operator {} is not a command", other.name()))),
         })
     }
 }

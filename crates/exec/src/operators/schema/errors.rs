@@ -248,7 +248,7 @@ pub(crate) fn refused(graph: &Graph, effect: &Effect, error: ApplyError) -> Exec
             | ApplyError::RuleViolated(Violation { entity: id, .. }),
             Some(constraint),
         ) if graph.is_restricted() && !is_shown(graph, constraint, id) => {
-            not_created(graph, constraint, "Existing data violate it")
+            not_created(graph, constraint, "Existing data violates it")
         }
         (ApplyError::UniquenessViolated { existing, refused, .. }, Some(constraint)) => {
             let (what, kind, name) = entity_words(graph, constraint.entity);
@@ -265,7 +265,7 @@ pub(crate) fn refused(graph: &Graph, effect: &Effect, error: ApplyError) -> Exec
             let found = graph.constraint_named(&constraint);
             if found.is_some_and(|one| !is_shown(graph, one, existing)) {
                 let why =
-                    format!("Constraint `{constraint}` allows these values only once, and they are in use");
+                    format!("Constraint `{constraint}` requires unique values, and these are already in use");
                 return ExecError::constraint_violation(why);
             }
             let message = found.map(|one| {
@@ -290,6 +290,6 @@ pub(crate) fn refused(graph: &Graph, effect: &Effect, error: ApplyError) -> Exec
         (error @ (ApplyError::NameTaken(_) | ApplyError::NameUnknown(_)), _) => {
             ExecError::constraint_violation(error.to_string())
         }
-        (ApplyError::Inconsistent(what), _) => ExecError::internal(format!("an effect was refused: {what}")),
+        (ApplyError::Inconsistent(what), _) => ExecError::internal(format!("an effect was rejected: {what}")),
     }
 }

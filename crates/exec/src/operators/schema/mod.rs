@@ -216,7 +216,7 @@ impl Schema {
             Value::String(name) => Ok(Some(name)),
             other => Err(ExecError::type_error(
                 "InvalidArgumentType",
-                format!("The name of an index or constraint is a String, got {}", other.type_name()),
+                format!("The name of an index or constraint must be a String, got {}", other.type_name()),
             )),
         }
     }
@@ -247,7 +247,7 @@ impl Schema {
             (ConstraintType::Key, _) => ConstraintKind::Key,
             (ConstraintType::Type, Some(text)) => ConstraintKind::Type(Arc::clone(text)),
             (ConstraintType::Type, None) => {
-                return Err(ExecError::internal("a constraint on a type without the type"));
+                return Err(ExecError::internal("a property type constraint has no type"));
             }
         };
         let name = self.name(create.name.as_ref(), row, context)?;
@@ -343,7 +343,7 @@ fn index_kind(asked: IndexType, others: Vec<EntityKind>, settings: &Value) -> Re
                 Similarity::Cosine
             },
         },
-        IndexType::Lookup => return Err(ExecError::internal("a lookup index is never made")),
+        IndexType::Lookup => return Err(ExecError::internal("a lookup index cannot be created")),
     })
 }
 
@@ -352,7 +352,7 @@ pub fn analyzer_named(name: &str) -> Result<&'static Analyzer, ExecError> {
         let list = "db.index.fulltext.listAvailableAnalyzers()";
         ExecError::argument_error(
             "InvalidArgumentValue",
-            format!("the analyzer `{name}` is not supported; CALL {list} shows those that are"),
+            format!("the analyzer `{name}` is not supported; CALL {list} lists the available analyzers"),
         )
     })
 }

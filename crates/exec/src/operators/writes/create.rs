@@ -148,15 +148,15 @@ impl NewRelationship {
         let [type_name] = &*types else {
             return Err(ExecError::type_error(
                 "InvalidArgumentValue",
-                format!("A relationship has one type, and the value that is to be it has {}", types.len()),
+                format!("A relationship must have exactly one type, got {}", types.len()),
             ));
         };
         let (Some(start), Some(end)) = (node_at(self.start, row)?, node_at(self.end, row)?) else {
             return Err(ExecError::semantic_error(
                 "",
                 format!(
-                    "Failed to create a relationship of type `{}`: one of its nodes is null. A relationship needs both; \
-                     check the pattern that was to find them",
+                    "Failed to create a relationship of type `{}`: one of its nodes is null. Check the \
+                     pattern that matches them",
                     type_name
                 ),
             ));

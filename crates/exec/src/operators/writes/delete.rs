@@ -46,10 +46,7 @@ impl PendingDeletes {
             other => {
                 return Err(ExecError::type_error(
                     "InvalidArgumentType",
-                    format!(
-                        "Expected a Node, Relationship or Path to delete, but there was a {}",
-                        other.type_name()
-                    ),
+                    format!("Expected a Node, Relationship or Path to delete, but got {}", other.type_name()),
                 ));
             }
         }

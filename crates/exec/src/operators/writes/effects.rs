@@ -101,7 +101,7 @@ impl Context<'_> {
 
     fn apply_to_draft(&mut self, effect: Effect) -> Result<(), ExecError> {
         let Access::Write(draft) = &mut self.access else {
-            return Err(ExecError::internal("a plan that writes was run on a graph that is only read"));
+            return Err(ExecError::internal("a write plan was run on a read-only graph"));
         };
         draft.apply_uncommitted(&effect).map_err(|error| errors::refused(self.graph(), &effect, error))?;
         self.statement.hits += 1;

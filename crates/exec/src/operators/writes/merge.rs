@@ -28,7 +28,8 @@ impl Merge {
             if expression.evaluate(row, context)?.is_null() {
                 return Err(ExecError::semantic_error(
                     "MergeReadOwnWrites",
-                    "Cannot merge using a null property value: it would never match and create a new entity each time",
+                    "Cannot merge using a null property value: it would never match and would create a new \
+                     entity each time",
                 ));
             }
         }

@@ -70,10 +70,7 @@ pub(crate) fn entity_in(value: Value, context: &mut Context<'_>) -> Result<Optio
         Value::Relationship(id) => Err(deleted_relationship(id)),
         other => Err(ExecError::type_error(
             "InvalidArgumentType",
-            format!(
-                "Expected a Node or a Relationship to set something on, but there was a {}",
-                other.type_name()
-            ),
+            format!("Expected a Node or a Relationship to update, but got {}", other.type_name()),
         )),
     }
 }
@@ -89,7 +86,7 @@ fn node_of(
         Some(Entity::Node(id)) => Ok(Some(id)),
         Some(Entity::Relationship(_)) => Err(ExecError::type_error(
             "InvalidArgumentType",
-            "Labels can only be set on a Node, and this is a Relationship",
+            "Labels can only be set on a Node, not on a Relationship",
         )),
     }
 }

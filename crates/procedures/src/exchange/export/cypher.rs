@@ -138,8 +138,9 @@ impl CypherExport {
                 if !self.left.nodes.contains(&end)
                     && self.key_of(&ExportedNode::read(end, context)?).is_none()
                 {
-                    let why = "the script could not find a node of a relationship, because that node is not exported \
-                        and has no unique key. Export the node too, for example with `nodesOfRelationships: true`";
+                    let why = "the script would not find an endpoint of a relationship, because that node is not \
+                         exported and has no unique key. Export the node too, for example with \
+                         `nodesOfRelationships: true`";
                     return Err(failed(context, why));
                 }
             }

@@ -65,7 +65,7 @@ impl Subgraph {
 }
 
 pub fn not_stored(context: &dyn ProcedureContext) -> ExecError {
-    failed(context, "a node or relationship is deleted, virtual, or of another database")
+    failed(context, "a node or relationship is deleted, virtual, or belongs to another database")
 }
 
 pub struct ExportedNode {

@@ -97,7 +97,7 @@ pub fn export(
         if let Some(label) = node.labels.iter().find(|label| label.contains(':')) {
             return Err(failed(
                 writer.context,
-                &format!("GraphML cannot have the colon of the label `{label}`"),
+                &format!("GraphML cannot represent the colon in label `{label}`"),
             ));
         }
         progress.count_node(node.properties.len());
@@ -201,7 +201,7 @@ impl GraphmlWriter<'_> {
                 '\r' | '\n' | '\t' => self.out.push_str(&format!("&#{};", u32::from(character))),
                 '\0'..' ' | '\u{FFFE}' | '\u{FFFF}' => {
                     let why = format!(
-                        "XML cannot have the character U+{:04X}. Export as JSON",
+                        "XML cannot represent the character U+{:04X}. Export as JSON",
                         u32::from(character)
                     );
                     return Err(failed(self.context, &why));

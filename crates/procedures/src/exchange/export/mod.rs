@@ -38,7 +38,7 @@ macro_rules! exports {
             Native {
                 signature: $columns!("apoc.export.", $name, ".all(", $last, ")"),
                 description: concat!(
-                    "The whole graph as ",
+                    "Export the whole graph as ",
                     $title,
                     ". `file` must be null, and `config` needs `stream: true`."
                 ),
@@ -52,21 +52,21 @@ macro_rules! exports {
                     $last,
                     ")"
                 ),
-                description: concat!("These nodes and relationships as ", $title, "."),
+                description: concat!("Export the given nodes and relationships as ", $title, "."),
                 ..Native::read(|given, context| {
                     export(Selection::Data(&given[..2]), given, $format::export, context)
                 })
             },
             Native {
                 signature: $columns!("apoc.export.", $name, ".graph(graph :: MAP, ", $last, ")"),
-                description: concat!("The `nodes` and `relationships` of a map as ", $title, "."),
+                description: concat!("Export the `nodes` and `relationships` of a map as ", $title, "."),
                 ..Native::read(|given, context| {
                     export(Selection::Graph(&given[0]), given, $format::export, context)
                 })
             },
             Native {
                 signature: $columns!("apoc.export.", $name, ".query(", $query, " :: STRING, ", $last, ")"),
-                description: concat!("The result of a query that only reads, as ", $title, "."),
+                description: concat!("Export the result of a read-only query as ", $title, "."),
                 ..Native::read(|given, context| {
                     export(Selection::Query(&given[0]), given, $format::export, context)
                 })
@@ -91,7 +91,7 @@ pub const CYPHER: &[Native] = &exports!(
 );
 pub const SCHEMA: &[Native] = &[Native {
     signature: with_statements!("apoc.export.cypher.schema(file = '' :: STRING, config = {} :: MAP)"),
-    description: "The indexes and constraints as a Cypher script.",
+    description: "Export the indexes and constraints as a Cypher script.",
     ..Native::read(|given, context| export(Selection::Schema, given, cypher::export, context))
 }];
 
@@ -118,8 +118,8 @@ fn export(
     let mut options = OptionMap::new(config, context);
     let is_streamed = options.flag("stream", false)? | options.flag("streamStatements", false)?;
     if !is_streamed || matches!(file, Value::String(name) if !name.is_empty()) {
-        let why = "a node writes no files. Pass null as the file and `stream: true`, and save the returned text. \
-            `samyama dump` writes a file of a whole database";
+        let why = "the server does not write files. Pass null as the file and `stream: true`, and save the \
+             returned text. `samyama dump` exports a whole database to a file";
         return Err(failed(context, why));
     }
     format(selection, options, context)
@@ -193,7 +193,7 @@ fn check_growth(text: &str, context: &mut dyn ProcedureContext) -> Result<(), Ex
     if text.len() > STRING_BYTES_MAX {
         return Err(failed(
             context,
-            "the text is too long for one string. Export less, or use `samyama dump`",
+            "the output is too long for one string. Export less, or use `samyama dump`",
         ));
     }
     // The string is copied when it becomes a value.

@@ -142,9 +142,13 @@ fn parse_header(texts: &[Option<String>], has_nodes: bool) -> Result<Vec<HeaderF
         [FieldRole::Id, FieldRole::Label, FieldRole::StartId, FieldRole::EndId, FieldRole::Type].map(count);
     match (has_nodes, counts) {
         (true, [0 | 1, _, 0, 0, 0]) | (false, [0, 0, 1, 1, 0 | 1]) => {}
-        (true, _) => return Err("nodes have at most one :ID, and no :START_ID, :END_ID or :TYPE".to_owned()),
+        (true, _) => {
+            return Err("a node file must have at most one :ID, and no :START_ID, :END_ID or :TYPE".to_owned());
+        }
         (false, _) => {
-            return Err("relationships have one :START_ID, one :END_ID, and no :ID or :LABEL".to_owned());
+            return Err(
+                "a relationship file must have one :START_ID, one :END_ID, and no :ID or :LABEL".to_owned()
+            );
         }
     }
     let mut names = FxHashSet::default();
@@ -152,7 +156,7 @@ fn parse_header(texts: &[Option<String>], has_nodes: bool) -> Result<Vec<HeaderF
         .iter()
         .filter(|field| matches!(field.role, FieldRole::Id | FieldRole::Type | FieldRole::Property(_)));
     match stored.find(|field| !names.insert(&field.name)) {
-        Some(field) => Err(format!("the header names `{}` twice", field.name)),
+        Some(field) => Err(format!("duplicate header field `{}`", field.name)),
         None => Ok(header),
     }
 }
@@ -214,7 +218,7 @@ impl CsvImport {
         names: &[Arc<str>],
     ) -> Result<CsvEntity, String> {
         if record.len() != header.len() {
-            return Err(format!("it has {} fields, and the header has {}", record.len(), header.len()));
+            return Err(format!("it has {} fields, but the header has {}", record.len(), header.len()));
         }
         let mut entity = CsvEntity { names: names.to_vec(), ..CsvEntity::default() };
         for (field, text) in header.iter().zip(record) {
@@ -268,7 +272,7 @@ impl CsvImport {
             return Ok(if self.ignores_duplicates {
                 Ok(())
             } else {
-                Err(format!("an earlier node has the id {id:.100}"))
+                Err(format!("duplicate node id {id:.100}"))
             });
         }
         self.progress.count_node(properties.len());
@@ -288,7 +292,7 @@ impl CsvImport {
             self.nodes
                 .get(&key)
                 .copied()
-                .ok_or_else(|| format!("no node of this import has the id {:.100}", key.1))
+                .ok_or_else(|| format!("no node in this import has the id {:.100}", key.1))
         };
         let (start, end, type_name) = match (entity.keys.map(find), entity.names.first()) {
             ([Ok(start), Ok(end)], Some(type_name)) => (start, end, type_name),

@@ -131,7 +131,7 @@ pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened
     };
     options.finish()?;
     let bytes = read_all(open(&arguments[0], import.context), import.context)?;
-    import.read(str::from_utf8(&bytes).map_err(|_| import.refuse("the file is not in UTF-8"))?)?;
+    import.read(str::from_utf8(&bytes).map_err(|_| import.refuse("the file is not valid UTF-8"))?)?;
     for edge in std::mem::take(&mut import.early_edges) {
         import.context.step()?;
         import.add_edge(&edge)?;
@@ -179,7 +179,7 @@ impl GraphmlImport<'_> {
                 Event::GeneralRef(name) => match name.resolve_char_ref().map_err(|error| wrong(&error))? {
                     Some(character) => character.to_string(),
                     None => resolve_xml_entity(&name)
-                        .ok_or_else(|| wrong(&"only the entities of XML are known"))?
+                        .ok_or_else(|| wrong(&"only the predefined XML entities are supported"))?
                         .to_owned(),
                 },
                 Event::Eof if open.len() == 1 && open[0].has_children => return Ok(()),
@@ -254,7 +254,7 @@ impl GraphmlImport<'_> {
         let labels: Vec<_> =
             lists.flat_map(|list| list.split(':')).filter(|label| !label.is_empty()).map(Arc::from).collect();
         match self.nodes.insert(id.to_owned(), self.context.create_node(&labels, &properties)?) {
-            Some(_) => Err(self.refuse(&format!("two nodes have the id {id:.100}"))),
+            Some(_) => Err(self.refuse(&format!("duplicate node id {id:.100}"))),
             None => Ok(()),
         }
     }
@@ -267,7 +267,7 @@ impl GraphmlImport<'_> {
         let node = |side| {
             let why = || {
                 format!(
-                    "the {side} of an edge is `{:.100}`, and no node has that id",
+                    "the {side} of an edge is `{:.100}`, but no node has that id",
                     element.attribute(side).unwrap_or("")
                 )
             };

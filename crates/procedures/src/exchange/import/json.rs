@@ -102,7 +102,7 @@ fn construct(constructor: &str, value: &Value) -> Result<Value, String> {
                 .map_err(|why| why.to_string())
         }
         (_, Value::String(text)) => temporal_of_text(constructor, text, None).map_err(|why| why.to_string()),
-        _ => Err(format!("{:.100} is no {constructor}", to_text(value))),
+        _ => Err(format!("{:.100} is not a valid {constructor}", to_text(value))),
     }
 }
 
@@ -234,7 +234,7 @@ impl JsonImport {
             properties.insert(Arc::clone(&self.id_key), id.clone());
         }
         match self.nodes.insert(to_text(id), context.create_node(&labels, &properties)?) {
-            Some(_) => Err(self.refuse(&format!("an earlier node has the id {:.100}", to_text(id)), context)),
+            Some(_) => Err(self.refuse(&format!("duplicate node id {:.100}", to_text(id)), context)),
             None => context.ensure_memory(0),
         }
     }

@@ -24,13 +24,13 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: with_progress!("apoc.import.graphml(urlOrBinaryFile :: ANY, config :: MAP)"),
-        description: "Create the nodes and relationships of a GraphML file, given by its address or as bytes.",
+        description: "Create the nodes and relationships of a GraphML file, given as a URL or as bytes.",
         privileges: &[Action::Load],
         ..Native::write(graphml::import)
     },
     Native {
         signature: with_progress!("apoc.import.json(urlOrBinaryFile :: ANY, config = {} :: MAP)"),
-        description: "Create the nodes and relationships that apoc.export.json has written.",
+        description: "Import nodes and relationships written by apoc.export.json.",
         privileges: &[Action::Load],
         ..Native::write(json::import)
     },
@@ -43,7 +43,7 @@ fn open(file: &Value, context: &dyn ProcedureContext) -> OpenedFile {
     match file {
         Value::String(url) => context.open_file(url),
         Value::Bytes(bytes) => Ok(Box::new(Cursor::new(bytes.clone()))),
-        _ => Err(failed(context, "a file is given by its address as a string, or by its content as bytes")),
+        _ => Err(failed(context, "expected a URL as a string, or the file content as bytes")),
     }
 }
 
@@ -72,7 +72,8 @@ fn options_of(config: &Value, context: &dyn ProcedureContext) -> Result<OptionMa
         && let Some(key) = BATCH_KEYS.into_iter().find(|key| map.contains_key(key))
     {
         let why = format!(
-            "an import is one transaction here, so remove `{key}`. `samyama import` reads larger files"
+            "`{key}` is not supported, because the import runs in one transaction. Use `samyama import` for \
+             larger files"
         );
         return Err(failed(context, &why));
     }

@@ -23,21 +23,21 @@ pub const PROCEDURES: &[Native] = &[
     Native {
         signature: "db.index.fulltext.queryNodes(indexName :: STRING, queryString :: STRING, options = \
             {} :: MAP) :: (node :: NODE, score :: FLOAT)",
-        description: "Nodes whose texts fit a full-text query, best first.",
+        description: "Nodes that match a full-text query, best first.",
         is_deterministic: true,
         ..Native::read(|arguments, context| search(arguments, true, context))
     },
     Native {
         signature: "db.index.fulltext.queryRelationships(indexName :: STRING, queryString :: STRING, options = \
             {} :: MAP) :: (relationship :: RELATIONSHIP, score :: FLOAT)",
-        description: "Relationships whose texts fit a full-text query, best first.",
+        description: "Relationships that match a full-text query, best first.",
         is_deterministic: true,
         ..Native::read(|arguments, context| search(arguments, false, context))
     },
     Native {
         signature: "db.index.fulltext.listAvailableAnalyzers() :: (analyzer :: STRING, description :: STRING, \
             stopwords :: LIST<STRING>)",
-        description: "The analyzers of full-text indexes.",
+        description: "List the available full-text analyzers.",
         is_deterministic: true,
         ..Native::read(|_, _| rows(analyzers()))
     },
@@ -53,13 +53,13 @@ fn search(arguments: &[Value], nodes: bool, context: &mut dyn ProcedureContext) 
     let index = find(context.graph_for(Read::Names), name, nodes, is_fulltext, "full-text")?.clone();
     let Value::String(text) = text else {
         let got = text.type_name();
-        let what = format!("A full-text query is a String, got {got}");
+        let what = format!("A full-text query must be a String, got {got}");
         return Err(ExecError::type_error("InvalidArgumentType", what));
     };
     let (skip, limit) = (option(options, "skip")?.unwrap_or(0), option(options, "limit")?);
     let graph = &*graph_for_index(&index, &[], context)?;
     let IndexKind::Fulltext { analyzer, .. } = &index.kind else {
-        return Err(ExecError::internal("a full-text index of another kind"));
+        return Err(ExecError::internal("not a full-text index"));
     };
     let of_texts = analyzer_named(analyzer)?;
     let analyzer = query_analyzer(options)?.unwrap_or(of_texts);
@@ -84,7 +84,7 @@ fn query_analyzer(options: &Value) -> Result<Option<&'static Analyzer>, ExecErro
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(name)) => analyzer_named(name).map(Some),
         Some(other) => {
-            Err(invalid(format!("the name of an analyzer is a String, got {}", other.type_name())))
+            Err(invalid(format!("the name of an analyzer must be a String, got {}", other.type_name())))
         }
     }
 }
@@ -98,7 +98,7 @@ fn option(options: &Value, name: &str) -> Result<Option<usize>, ExecError> {
         Some(other) => Err(ExecError::argument_error(
             "InvalidArgumentValue",
             format!(
-                "`{name}` of a full-text query is an integer that is not negative, got {}",
+                "`{name}` of a full-text query must be a non-negative integer, got {}",
                 other.type_name()
             ),
         )),

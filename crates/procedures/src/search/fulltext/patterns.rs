@@ -99,7 +99,7 @@ impl TermPattern {
         };
         self.regex.as_ref().map(compile).transpose().map_err(|error| {
             failed(format!(
-                "A pattern of the full-text query is not valid: {}",
+                "Invalid pattern in the full-text query: {}",
                 error.to_string().lines().last().unwrap_or_default()
             ))
         })

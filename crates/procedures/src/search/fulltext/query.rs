@@ -78,7 +78,7 @@ pub(crate) fn parse(text: &str, analyzer: &Analyzer) -> Result<Query, ExecError>
 }
 
 fn refused(what: impl std::fmt::Display) -> ExecError {
-    failed(format!("The full-text query cannot be read: {what}"))
+    failed(format!("Invalid full-text query: {what}"))
 }
 
 fn is_blank(character: char) -> bool {
@@ -113,7 +113,7 @@ fn unescape(text: &str) -> Result<String, ExecError> {
                 .and_then(char::from_u32),
             Some(escaped) => escaped,
         };
-        result.push(meant.ok_or_else(|| refused("an escape is not complete"))?);
+        result.push(meant.ok_or_else(|| refused("incomplete escape sequence"))?);
     }
     Ok(result)
 }
@@ -125,7 +125,7 @@ fn edits_of(given: &str, word: &str) -> Result<u8, ExecError> {
             ((1.0 - f64::from(similarity)) * word.chars().count() as f64) as usize
         }
         edits if edits >= 0.0 && edits.fract() == 0.0 => edits as usize,
-        _ => return Err(refused("the distance of a fuzzy word is 0, 1 or 2")),
+        _ => return Err(refused("the fuzzy edit distance must be 0, 1 or 2")),
     };
     Ok(edits.min(EDITS_MAX) as u8)
 }
@@ -138,11 +138,10 @@ fn boolean(clauses: Vec<Clause>) -> Option<Query> {
 impl<'a> Parser<'a> {
     fn unexpected(&self) -> ExecError {
         match self.rest.chars().next() {
-            None => refused("a word is missing at its end"),
-            Some(_) => refused(format!(
-                "`{:.20}` does not fit here; a backslash makes a special character a part of a word",
-                self.rest
-            )),
+            None => refused("expected a term at the end of the query"),
+            Some(_) => {
+                refused(format!("unexpected `{:.20}`; escape special characters with a backslash", self.rest))
+            }
         }
     }
 
@@ -256,8 +255,7 @@ impl<'a> Parser<'a> {
         } else if let Some(text) = self.enclosed('"')? {
             let (slop, boost) = self.suffixes()?;
             let slop = slop.and_then(|slop| slop.parse::<f32>().ok()).unwrap_or(0.0) as i32;
-            let slop =
-                u32::try_from(slop).map_err(|_| refused("the distance of a phrase cannot be negative"))?;
+            let slop = u32::try_from(slop).map_err(|_| refused("phrase slop cannot be negative"))?;
             (self.phrase(text, slop)?, boost)
         } else if let Some(text) = self.enclosed('/')? {
             (
@@ -351,6 +349,6 @@ impl<'a> Parser<'a> {
             .find(|character: char| !character.is_ascii_digit() && character != '.')
             .unwrap_or(rest.len());
         let boost = self.take(1 + digits)[1..].parse().ok().filter(|boost: &f32| boost.is_finite());
-        boost.map(Some).ok_or_else(|| refused("a number is missing behind ^"))
+        boost.map(Some).ok_or_else(|| refused("expected a number after ^"))
     }
 }

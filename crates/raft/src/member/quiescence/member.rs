@@ -141,7 +141,7 @@ impl<T: Runtime> MemberState<T> {
                 if leads || !is_alive {
                     self.wake();
                 }
-                if is_alive { Err(format!("node {} leads and is alive", under.node)) } else { Ok(()) }
+                if is_alive { Err(format!("leader {} is alive", under.node)) } else { Ok(()) }
             }
             Request::Vote { .. } | Request::PreVote { .. } | Request::Transfer { .. } => {
                 self.wake();

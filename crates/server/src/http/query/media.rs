@@ -67,7 +67,7 @@ impl Format {
         named.or(takes_all.then(|| Self::plain(api))).ok_or_else(|| {
             Rejection::invalid(
                 StatusCode::NOT_ACCEPTABLE,
-                format!("Accept names no format of this API; try {JSON}."),
+                format!("The Accept header lists no supported format; try {JSON}."),
             )
         })
     }

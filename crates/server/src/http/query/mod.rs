@@ -117,7 +117,7 @@ impl Queries {
             client.slot.reacquire(HTTP_CONNECTIONS_MAX);
         }
         logged_on.unwrap_or_else(|| {
-            let why = "Too many clients are logging on. Send the request again.";
+            let why = "Too many concurrent logins. Retry the request.";
             Err(Failure::new("Neo.TransientError.Request.NoThreadsAvailable", "51N73", why))
         })?;
         *client.logged_on.lock() = Some(Arc::clone(&connection));
@@ -131,7 +131,7 @@ impl Queries {
 /// Answers a request that comes before the node has started.
 pub fn while_starting(starting: &Starting, endpoint: Endpoint, headers: &HeaderMap) -> Answer {
     let format = Format::accepted(endpoint.api, headers).unwrap_or(Format::plain(endpoint.api));
-    let why = format!("The node starts: {}. Nothing was done.", starting.describe());
+    let why = format!("The node is starting: {}. Nothing was done.", starting.describe());
     let failure = Failure::new("Neo.TransientError.Database.DatabaseUnavailable", "08N09", why);
     refusal(format, StatusCode::SERVICE_UNAVAILABLE, &failure)
 }

@@ -87,8 +87,8 @@ pub fn refusal(format: Format, status: StatusCode, failure: &Failure) -> Answer 
 }
 
 fn cut_off() -> Failure {
-    let why = "The request was cut off: its user was dropped or suspended, or no memory was left for its answer. It may or \
-        may not have been committed.";
+    let why = "The request was aborted: its user was dropped or suspended, or no memory was left for its \
+         response. It may or may not have been committed.";
     Failure::new("Neo.DatabaseError.Transaction.TransactionCommitFailed", "08007", why)
 }
 

@@ -40,7 +40,7 @@ fn value_at(json: Json, notation: Notation, depth: usize) -> Result<Value, Strin
         ("Integer" | "Float", Json::Number(number)) => of_text(&name, &number.to_string()),
         ("Vector", Json::Object(parts)) => vector(&parts),
         (_, Json::String(text)) => of_text(&name, &text),
-        _ => Err(format!("A parameter of the type `{name}` cannot have this `_value`.")),
+        _ => Err(format!("Invalid `_value` for a parameter of type `{name}`.")),
     }
 }
 
@@ -71,9 +71,9 @@ fn of_text(name: &str, text: &str) -> Result<Value, String> {
         "Duration" => temporal("duration"),
         "Point" => point(text),
         "UUID" => uuid_of_text(text).ok(),
-        _ => return Err(format!("A parameter cannot be a string of the type `{name}`.")),
+        _ => return Err(format!("A parameter of type `{name}` cannot be given as a string.")),
     };
-    value.ok_or_else(|| format!("`{text:.200}` is no value of the type {name}."))
+    value.ok_or_else(|| format!("`{text:.200}` is not a valid {name}."))
 }
 
 /// Reads a text such as `SRID=4979;POINT Z (1.0 2.0 3.0)`.

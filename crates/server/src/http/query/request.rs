@@ -98,12 +98,12 @@ pub(super) async fn read_body(
             Ok(None) => return Ok(bytes),
             Ok(Some(Ok(frame))) => frame,
             Ok(Some(Err(_))) => {
-                return Err(Rejection::invalid(StatusCode::BAD_REQUEST, "The body broke off."));
+                return Err(Rejection::invalid(StatusCode::BAD_REQUEST, "The request body is incomplete."));
             }
             Err(_) => {
                 return Err(Rejection::invalid(
                     StatusCode::REQUEST_TIMEOUT,
-                    "The rest of the body did not arrive.",
+                    "Timed out reading the request body.",
                 ));
             }
         };
@@ -127,7 +127,7 @@ fn decode<T: DeserializeOwned + Default>(body: &[u8]) -> Result<T, String> {
     }
     // Serde would also take an array for an object.
     if !body.trim_ascii_start().starts_with(b"{") {
-        return Err("The body is no JSON object.".into());
+        return Err("The body is not a JSON object.".into());
     }
     serde_json::from_slice(body).map_err(|error| format!("The body cannot be read: {error}."))
 }
@@ -136,7 +136,7 @@ fn is_read_only(access_mode: &str) -> Result<bool, String> {
     match access_mode.to_ascii_uppercase().as_str() {
         "READ" => Ok(true),
         "WRITE" => Ok(false),
-        _ => Err(format!("The access mode is READ or WRITE, not `{access_mode}`.")),
+        _ => Err(format!("The access mode must be READ or WRITE, not `{access_mode}`.")),
     }
 }
 
@@ -149,12 +149,17 @@ impl QueryBody {
     /// place for a bookmark or a transaction. So its statement may only read.
     fn for_answer(self, answer: Format, step: TransactionStep) -> Result<Self, String> {
         if !answer.is_arrow() {
-            let why = "`columnTypes` is for an answer in Arrow. Send the header Accept: application/vnd.apache.arrow.stream.";
+            let why = "`columnTypes` applies only to Arrow responses. Send the header Accept: \
+                 application/vnd.apache.arrow.stream.";
             return if self.column_types.is_some() { Err(why.into()) } else { Ok(self) };
         }
         let may_write = !self.access_mode.as_deref().map_or(Ok(true), is_read_only)?;
         if step != TransactionStep::AutoCommit || may_write || self.include_counters == Some(true) {
-            return Err("An answer in Arrow has only the rows of one auto-commit statement that reads. Ask for JSON instead.".into());
+            return Err(
+                "Arrow responses support only the rows of a single read-only auto-commit statement. Request \
+                 JSON instead."
+                    .into(),
+            );
         }
         Ok(Self { access_mode: Some("READ".into()), ..self })
     }
@@ -181,7 +186,7 @@ impl QueryRequest {
                 .map_err(|why| Failure::new("Neo.ClientError.Request.InvalidFormat", "08N06", why))?,
         };
         if endpoint.step == TransactionStep::Rollback && !request.statements.is_empty() {
-            return Err(Failure::invalid_request("A rollback runs no statement.").into());
+            return Err(Failure::invalid_request("A rollback request cannot contain statements.").into());
         }
         request.options.received = Some(Instant::now());
         Ok(request)
@@ -198,7 +203,7 @@ impl QueryRequest {
         ];
         if let Some((key, _)) = of_transaction.iter().find(|(_, is_given)| *is_given && !step.begins()) {
             return Err(format!(
-                "`{key}` holds for a whole transaction. Send it with the request that begins one."
+                "`{key}` applies to a whole transaction. Send it with the request that begins one."
             ));
         }
         let contents =
@@ -236,7 +241,8 @@ impl QueryRequest {
         let given = decode::<TransactionalBody>(body)?.statements.unwrap_or_default();
         if given.len() > HTTP_STATEMENTS_MAX {
             return Err(format!(
-                "A request may have {HTTP_STATEMENTS_MAX} statements. Pass a list as a parameter instead."
+                "A request is limited to {HTTP_STATEMENTS_MAX} statements. Pass a list as a parameter \
+                 instead."
             ));
         }
         let mut request = Self::default();
@@ -253,7 +259,7 @@ impl QueryRequest {
                     "graph" => contents.graph = true,
                     _ => {
                         return Err(format!(
-                            "`resultDataContents` can have row and graph, but not `{name}`."
+                            "`resultDataContents` supports row and graph, but not `{name}`."
                         ));
                     }
                 }
@@ -272,10 +278,11 @@ impl QueryRequest {
         let options = &mut request.options;
         options.read_only = option("access-mode").map_or(Ok(false), is_read_only)?;
         let bookmarks = option("bookmarks").map(serde_json::from_str).transpose();
-        options.bookmarks = shared(bookmarks.map_err(|_| "The header Bookmarks is a JSON list of strings.")?);
+        options.bookmarks =
+            shared(bookmarks.map_err(|_| "The Bookmarks header must be a JSON list of strings.")?);
         let timeout_ms = option("max-execution-time").map(str::parse).transpose();
         options.timeout_ms =
-            timeout_ms.map_err(|_| "The header Max-Execution-Time is a number of milliseconds.")?;
+            timeout_ms.map_err(|_| "The Max-Execution-Time header must be a number of milliseconds.")?;
         Ok(request)
     }
 }
@@ -290,7 +297,7 @@ impl RequestedStatement {
         let parameters = parameters.unwrap_or_default();
         if query.len() > QUERY_BYTES_MAX || parameters.len() > PARAMETERS_MAX {
             return Err(format!(
-                "A statement may have {QUERY_BYTES_MAX} bytes and {PARAMETERS_MAX} parameters."
+                "A statement is limited to {QUERY_BYTES_MAX} bytes and {PARAMETERS_MAX} parameters."
             ));
         }
         Ok(Self {

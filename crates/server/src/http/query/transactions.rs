@@ -79,7 +79,7 @@ fn not_found(id: &str, api: Api) -> Rejection {
 }
 
 fn in_use() -> Rejection {
-    let why = "Another request is using this transaction. Wait for its answer.";
+    let why = "Another request is using this transaction. Wait for its response.";
     let failure = Failure::new("Neo.ClientError.Transaction.TransactionAccessedConcurrently", "25N11", why);
     Rejection { status: StatusCode::CONFLICT, failure }
 }

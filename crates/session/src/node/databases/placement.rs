@@ -31,7 +31,7 @@ pub fn missing(record: &DatabaseRecord, reports: &Reports) -> Option<String> {
     let WantedGroup { primaries, secondaries, .. } = &record.wanted;
     let Some((_, members)) = reports.leader(group) else { return Some("it has no leader".into()) };
     if let Some(node) = primaries.iter().find(|node| !members.contains(&(**node, true))) {
-        return Some(format!("node {node} is no primary yet"));
+        return Some(format!("node {node} is not a primary yet"));
     }
     if let Some((node, _)) = members.iter().find(|(node, votes)| *votes && !primaries.contains(node)) {
         return Some(format!("node {node} is still a primary"));

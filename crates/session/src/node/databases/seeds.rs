@@ -79,7 +79,7 @@ impl<R> WithinMemory<'_, R> {
             return Ok(());
         }
         self.memory.note_growth_refusal();
-        let why = "the graph does not fit into the memory of this node (limits.memory_bytes_max)";
+        let why = "the graph does not fit in the memory of this node (limits.memory_bytes_max)";
         Err(io::Error::new(io::ErrorKind::OutOfMemory, why))
     }
 }

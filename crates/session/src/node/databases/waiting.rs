@@ -157,7 +157,7 @@ fn running(record: &DatabaseRecord, reports: &Reports) -> WaitState {
     let (group, primaries) = (record.group, &record.wanted.primaries);
     let quarantined = primaries.iter().filter_map(|node| match reports.state(*node, group) {
         Some(ReplicaStatus::Quarantined(why)) => {
-            Some(format!("the copy on node {node} is quarantined, because {why}"))
+            Some(format!("the replica on node {node} is quarantined, because {why}"))
         }
         _ => None,
     });

@@ -468,7 +468,7 @@ impl PartServer {
         };
         if received.is_damaged {
             return Err(failures::invalid(
-                "Rows of another member cannot be read; is it of another version?",
+                "Could not decode rows from another member. It may be running a different version.",
             ));
         }
         Ok(PartMessage { rows: received.rows, has_more, unsent: received.unsent })

@@ -25,10 +25,10 @@ impl KeySet {
     /// The text is no set of keys, or none of them can check a signature.
     pub fn parse(text: &[u8]) -> Result<Self, String> {
         let document: Document = serde_json::from_slice(text)
-            .map_err(|error| format!("it is no JSON Web Key Set, as in {{\"keys\": [...]}}: {error}"))?;
+            .map_err(|error| format!("expected a JSON Web Key Set such as {{\"keys\": [...]}}: {error}"))?;
         let keys: Vec<_> = document.keys.into_iter().filter_map(usable).collect();
         if keys.is_empty() {
-            return Err("it has no public key that can check a signature".into());
+            return Err("it has no public key that can verify a signature".into());
         }
         Ok(Self(keys))
     }

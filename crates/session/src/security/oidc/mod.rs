@@ -114,12 +114,12 @@ impl TokenVerifier {
     fn proven(&self, claims: &Map<String, Value>) -> Result<Proven, String> {
         // `jsonwebtoken` also accepts a list that contains the issuer.
         if !claims.get("iss").is_some_and(Value::is_string) {
-            return Err("the token's claim `iss` is no string".into());
+            return Err("the token's claim `iss` is not a string".into());
         }
         let claim = &self.user_claim;
         let name = claims.get(claim).and_then(Value::as_str).unwrap_or_default();
         if name.is_empty() || name.len() > NAME_BYTES_MAX || name.chars().any(char::is_control) {
-            return Err(format!("the token's claim `{claim}` is no name of a user"));
+            return Err(format!("the token's claim `{claim}` is not a valid user name"));
         }
         let groups = match claims.get(&self.groups_claim) {
             Some(Value::Array(groups)) => groups.as_slice(),
@@ -147,10 +147,10 @@ fn of_token(error: &Error) -> String {
     match error.kind() {
         ErrorKind::ExpiredSignature => "the token has expired".into(),
         ErrorKind::ImmatureSignature => "the token is not valid yet".into(),
-        ErrorKind::InvalidIssuer => "the token has another issuer than oidc.issuer".into(),
-        ErrorKind::InvalidAudience => "the token is for another audience than oidc.audience".into(),
-        ErrorKind::InvalidSignature => "the token's signature is wrong".into(),
+        ErrorKind::InvalidIssuer => "the token's issuer does not match oidc.issuer".into(),
+        ErrorKind::InvalidAudience => "the token's audience does not match oidc.audience".into(),
+        ErrorKind::InvalidSignature => "the token's signature is invalid".into(),
         ErrorKind::MissingRequiredClaim(claim) => format!("the token has no claim `{claim}`"),
-        _ => format!("the token cannot be read: {error}"),
+        _ => format!("the token is malformed: {error}"),
     }
 }

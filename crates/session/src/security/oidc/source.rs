@@ -134,9 +134,9 @@ impl KeySource {
         };
         if error != last.error {
             if error.is_empty() {
-                tracing::info!("{}: the keys for tokens can be read again", self.name);
+                tracing::info!("{}: token signing keys are available again", self.name);
             } else {
-                tracing::warn!("{}: no new keys for tokens could be read: {error}", self.name);
+                tracing::warn!("{}: could not refresh token signing keys: {error}", self.name);
             }
         }
         *last = Reading { ended: Some(Instant::now()), error };

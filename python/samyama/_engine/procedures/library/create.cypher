@@ -55,7 +55,7 @@ apoc.convert.setJsonProperty(node :: NODE, key :: STRING, value :: ANY) :: VOID 
 apoc.nodes.delete(nodes :: ANY, batchSize :: INTEGER) :: (value :: INTEGER) -- WRITE
     CALL apoc.nodes.get($nodes) YIELD node DETACH DELETE node RETURN count(*) AS value
 
-// Connect each node with the next one. With `avoidDuplicates` in `config`, not those that the type connects in any direction.
+// Connect each node with the next one. With `avoidDuplicates` in `config`, skip pairs that this type already connects in either direction.
 apoc.nodes.link(nodes :: LIST<NODE>, type :: STRING, config = {} :: MAP) :: VOID -- WRITE
     CALL apoc.util.validate(NOT isEmpty([key IN keys(coalesce($config, {})) WHERE key <> 'avoidDuplicates']),
         'the `config` of apoc.nodes.link can only have `avoidDuplicates`', [])

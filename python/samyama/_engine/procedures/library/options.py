@@ -22,4 +22,4 @@ def read_options(config: Map | None, kind: type[T]) -> T:
         return msgspec.convert(dict(config or {}), kind, strict=False)
     except msgspec.ValidationError as error:
         keys = ", ".join(field.encode_name for field in msgspec.structs.fields(kind))
-        raise ProcedureError(f"`config` is wrong: {error}. Its keys are {keys}") from None
+        raise ProcedureError(f"invalid `config`: {error}. Valid keys are {keys}") from None

@@ -84,7 +84,7 @@ def _parameter_names(context: Context, action: str) -> set[object]:
     try:
         tokens = tokenize(action)
     except CypherError as error:
-        raise ProcedureError(f"the second query is wrong: {error.message}") from None
+        raise ProcedureError(f"the second query is invalid: {error.message}") from None
     return {
         value for kind, value in zip(tokens.kinds, tokens.values, strict=True) if kind == PARAMETER
     }

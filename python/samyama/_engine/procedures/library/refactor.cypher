@@ -1,5 +1,5 @@
 // APOC reports a failure in the column `error`, and leaves half of the change. Here the statement fails.
-// What replaces an entity is refused to a user from whom some of its properties may be hidden.
+// A user who cannot read all properties is not allowed to replace an entity.
 
 // Replace a relationship by one that begins at another node.
 apoc.refactor.from(rel :: RELATIONSHIP, newNode :: NODE) :: (input :: INTEGER, output :: RELATIONSHIP, error :: STRING) -- WRITE
@@ -33,7 +33,7 @@ apoc.refactor.setType(rel :: RELATIONSHIP, newType :: STRING) :: (input :: INTEG
     WITH rel, id(rel) AS input, startNode(rel) AS from, $newType AS type, endNode(rel) AS to, properties(rel) AS properties
     DELETE rel CREATE (from)-[output:$(type)]->(to) SET output = properties RETURN input, output, null AS error
 
-// Copy nodes with their labels and properties, and perhaps with their relationships.
+// Copy nodes with their labels and properties, and optionally their relationships.
 apoc.refactor.cloneNodes(nodes :: LIST<NODE>, withRelationships = false :: BOOLEAN, skipProperties = [] :: LIST<STRING>) :: (input :: INTEGER, output :: NODE, error :: STRING) -- WRITE
     UNWIND $nodes AS node
     CALL (node) {

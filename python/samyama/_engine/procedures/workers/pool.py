@@ -59,7 +59,7 @@ class _Worker(WorkerProcess):
         def check_time() -> None:
             check()
             if time.monotonic() > deadline:
-                raise ProcedureError(f"importing the modules has taken more than {limit_s:g} s")
+                raise ProcedureError(f"importing the modules took more than {limit_s:g} s")
 
         channel = Channel(self.control, check_time)
         try:
@@ -74,7 +74,7 @@ class _Worker(WorkerProcess):
     def crash(self) -> ProcedureError:
         """Returns the error for a process that has closed its socket."""
         return ProcedureError(
-            f"its worker process has ended with {self.exit_status()}; the node's log may say more"
+            f"its worker process exited with {self.exit_status()}; see the server log"
         )
 
 
@@ -149,7 +149,7 @@ class WorkerPool:
                 context.check()
                 if time.monotonic() > deadline:
                     why = f"All {self.settings.workers_max} Python workers are in use (procedures.workers_max)."
-                    raise StatusError(_BUSY, f"{why} Read open results to their end, or try again.")
+                    raise StatusError(_BUSY, f"{why} Consume open results, or try again.")
                 self._changed.wait(10 * POLL_INTERVAL_S)
             lease.calls.append(context)
             return lease
@@ -202,7 +202,7 @@ class _WorkerCall:
         self._context.check()
         if self._deadline is not None and time.monotonic() > self._deadline:
             limit = f"{self._pool.settings.timeout_ms} ms (procedures.timeout_ms)"
-            raise ProcedureError(f"it has computed for more than {limit}, and was stopped")
+            raise ProcedureError(f"it ran for more than {limit}, and was stopped")
 
     def _admit(self, size_bytes: int) -> None:
         if size_bytes > UNCOUNTED_BYTES_MAX:

@@ -50,7 +50,7 @@ fn mismatch(operator: BinaryOperator, a: &Value, b: &Value) -> ExecError {
     };
     ExecError::type_error(
         "InvalidArgumentType",
-        format!("Cannot compute {} {sign} {}: these types do not go together", a.type_name(), b.type_name()),
+        format!("Cannot compute {} {sign} {}: incompatible types", a.type_name(), b.type_name()),
     )
 }
 
@@ -66,7 +66,7 @@ fn moved(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecError> {
         _ => return Ok(None),
     };
     let Some(parts) = TemporalFields::of(instant) else { return Ok(None) };
-    let out_of_range = || invalid("the result is beyond the years -999999999 to +999999999");
+    let out_of_range = || invalid("the result is outside the years -999999999 to +999999999");
     let by_ns = i128::from(by.seconds) * i128::from(NS_PER_SECOND) + i128::from(by.nanoseconds);
     let day_ns = i128::from(NS_PER_DAY);
     let Some(days) = parts.days else {

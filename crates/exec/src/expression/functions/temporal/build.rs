@@ -30,7 +30,7 @@ pub(super) fn construct(
             at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, &ZoneName::Offset(0))
         }
         Some(Value::Map(map)) if map.is_empty() => {
-            Err(invalid("at least one part of the value must be given"))
+            Err(invalid("at least one temporal component must be specified"))
         }
         Some(Value::Map(map)) => match with_canonical_keys(map, &KEYS)? {
             map if map.get("year").is_some_and(Value::is_null) => Ok(Value::Null),
@@ -95,7 +95,7 @@ fn at(kind: TemporalKind, ns: i128, zone: &ZoneName) -> Result<Value, ExecError>
 /// Converts a temporal value to another type.
 fn convert(kind: TemporalKind, parts: &TemporalFields, value: &Value) -> Result<Value, ExecError> {
     if (kind.has_date() && parts.days.is_none()) || (kind.has_time() && parts.nanoseconds.is_none()) {
-        return Err(wrong_type(kind.name(), "a value that has what is selected", value));
+        return Err(wrong_type(kind.name(), "a temporal value with the selected components", value));
     }
     let zone = parts.zone.as_ref().unwrap_or(&zone::UTC);
     if let (TemporalKind::DateTime, Some(_)) = (kind, &parts.zone) {
@@ -131,7 +131,7 @@ pub(super) fn from_text_in(
         let utc = local - i64::from(offset);
         let shown = zone::at_instant(&zone, utc)?;
         if zone::offset_seconds(&shown) != offset {
-            return Err(invalid(format!("'{text}': the zone has another offset at that time")));
+            return Err(invalid(format!("'{text}': the offset does not match the time zone at that time")));
         }
         return at_instant(utc, (nanoseconds % NS_PER_SECOND) as u32, &zone);
     }
@@ -155,7 +155,7 @@ pub(super) fn check_keys(kind: TemporalKind, map: &Map) -> Result<(), ExecError>
             || (kind == TemporalKind::DateTime && matches!(key, "epochSeconds" | "epochMillis"))
             || (kind.has_zone() && key == "timezone");
         if !fits {
-            return Err(invalid(format!("`{key}` is no part of a {}", kind.name())));
+            return Err(invalid(format!("`{key}` is not a component of a {}", kind.name())));
         }
     }
     Ok(())
@@ -178,7 +178,7 @@ impl Base {
             if is_whole {
                 Ok(Some(parts))
             } else {
-                Err(wrong_type(key, "a value that has what is selected", value))
+                Err(wrong_type(key, "a temporal value with the selected components", value))
             }
         };
         let (whole, date, time) = (part("datetime")?.or(epoch), part("date")?, part("time")?);
@@ -277,7 +277,7 @@ fn check_whole_day(map: &Map) -> Result<(), ExecError> {
     } else {
         "month"
     };
-    Err(invalid(format!("{missing} must be specified where a time of day is")))
+    Err(invalid(format!("{missing} must be specified when a time of day is given")))
 }
 
 /// Evaluates `datetime.fromEpoch(seconds, nanoseconds)`.
@@ -286,7 +286,7 @@ pub(super) fn from_epoch_seconds(seconds: i64, nanoseconds: i64) -> Result<Value
         Ok(fraction) if u64::from(fraction) < NS_PER_SECOND => {
             at_instant(seconds, fraction, &ZoneName::Offset(0))
         }
-        _ => Err(invalid(format!("nanoseconds {nanoseconds} are not between 0 and 999999999"))),
+        _ => Err(invalid(format!("nanoseconds must be between 0 and 999999999, got {nanoseconds}"))),
     }
 }
 
@@ -303,13 +303,11 @@ pub(super) fn date_of(map: &Map, base: Option<i64>) -> Result<i64, ExecError> {
     let groups =
         [&["month", "day"][..], &["week", "dayOfWeek"], &["quarter", "dayOfQuarter"], &["ordinalDay"]];
     if groups.iter().filter(|keys| named(keys)).count() > 1 {
-        return Err(invalid(
-            "months, weeks, quarters and ordinalDay are different forms of a date: name parts of one",
-        ));
+        return Err(invalid("cannot mix calendar, week, quarter and ordinal date components"));
     }
     for [greater, lesser] in [["month", "day"], ["week", "dayOfWeek"], ["quarter", "dayOfQuarter"]] {
         if base.is_none() && !named(&[greater]) && named(&[lesser]) {
-            return Err(invalid(format!("{greater} is missing between the year and {lesser}")));
+            return Err(invalid(format!("{lesser} cannot be specified without {greater}")));
         }
     }
     let start = match (base, year) {
@@ -399,7 +397,7 @@ pub(super) fn time_of(map: &Map, base: Option<u64>) -> Result<u64, ExecError> {
         || (minute.is_none() && (second.is_some() || fraction.is_some()))
         || (second.is_none() && fraction.is_some());
     if base.is_none() && gap {
-        return Err(invalid("a time needs all parts above the smallest one given"));
+        return Err(invalid("a time component cannot be specified without all larger components"));
     }
     let known = base.unwrap_or(0);
     let clock = known / NS_PER_SECOND;

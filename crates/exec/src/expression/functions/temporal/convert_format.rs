@@ -42,7 +42,7 @@ static FORMATS: [Format; 8] = [
 fn find(name: &str) -> Result<&'static Format, ExecError> {
     FORMATS.iter().find(|format| format.name.eq_ignore_ascii_case(name)).ok_or_else(|| {
         let known: Vec<_> = FORMATS.iter().map(|format| format.name).collect();
-        invalid(format!("the format `{name}` is not supported; there are {}", known.join(", ")))
+        invalid(format!("the format `{name}` is not supported; supported formats are {}", known.join(", ")))
     })
 }
 
@@ -57,7 +57,7 @@ pub(super) fn convert_format(
     if text.is_empty() {
         return Ok(None);
     }
-    let wrong = || invalid(format!("'{text}' cannot be read as `{}`", from.name));
+    let wrong = || invalid(format!("'{text}' cannot be parsed as `{}`", from.name));
     let clock = text.split_once('T').map_or(if from.kind.has_date() { "" } else { text }, |(_, clock)| clock);
     if from.kind.has_time() == clock.is_empty() || from.kind.has_zone() != clock.contains(['Z', '+', '-']) {
         return Err(wrong());
@@ -65,7 +65,7 @@ pub(super) fn convert_format(
     let value = construct(from.kind, &[Value::from(text.to_owned())], context)?;
     let parts = TemporalFields::of(&value).ok_or_else(wrong)?;
     written(&parts, to).map(Some).ok_or_else(|| {
-        invalid(format!("'{text}', read as `{}`, has not all of what `{}` shows", from.name, to.name))
+        invalid(format!("'{text}', parsed as `{}`, lacks fields that `{}` requires", from.name, to.name))
     })
 }
 

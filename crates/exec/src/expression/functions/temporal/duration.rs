@@ -22,7 +22,7 @@ const DAY_NS: f64 = 86_400e9;
 fn too_long() -> ExecError {
     ExecError::argument_error(
         "NumberOutOfRange",
-        "the duration is too long: its seconds do not fit into 64 bits",
+        "the duration is too long: its seconds do not fit in 64 bits",
     )
 }
 
@@ -169,12 +169,12 @@ const UNITS: [&str; 11] = [
 /// Creates a duration from a map such as `{days: 1, hours: 12.5}`.
 pub(super) fn from_map(map: &Map) -> Result<Value, ExecError> {
     if map.is_empty() {
-        return Err(invalid("a duration needs at least one part, such as {days: 1}"));
+        return Err(invalid("a duration needs at least one component, such as {days: 1}"));
     }
     let mut amounts = Amounts::default();
     for (unit, amount) in with_canonical_keys(map, &[&UNITS])?.iter() {
         if !amounts.add(unit, Amount::of(amount)?) {
-            return Err(invalid(format!("`{unit}` is no part of a duration")));
+            return Err(invalid(format!("`{unit}` is not a component of a duration")));
         }
     }
     amounts.duration().map(value)

@@ -47,10 +47,7 @@ pub(super) fn format(value: &Value, pattern: &str) -> Result<String, ExecError> 
     let write = |token| match token {
         PatternToken::Text(text) => Ok(text),
         PatternToken::Field(letter, count) => field(&fields, letter, count).ok_or_else(|| {
-            invalid(format!(
-                "a {} has nothing for the `{letter}` of the pattern `{pattern}`",
-                value.type_name()
-            ))
+            invalid(format!("a {} has no field for `{letter}` in the pattern `{pattern}`", value.type_name()))
         }),
     };
     tokens(pattern)?.into_iter().map(write).collect()

@@ -52,7 +52,7 @@ fn unreadable(text: &str, type_name: &str, example: &str) -> ExecError {
 /// Compiles a regular expression of this module, which must match a whole text.
 fn pattern(text: &str) -> Regex {
     let whole = format!(r"\A(?:{text})\z");
-    Regex::new(&whole).unwrap_or_else(|error| panic!("a pattern of this module is wrong: {error}"))
+    Regex::new(&whole).unwrap_or_else(|error| panic!("invalid built-in pattern: {error}"))
 }
 
 /// Reads a text as the Cypher function with the name `type_name` does. `zone` applies if the text names none. A time
@@ -173,7 +173,7 @@ fn by_pattern(
 
 /// The text does not match the pattern, or lacks a part that the type needs.
 fn mismatch(text: &str, pattern: &str, type_name: &str) -> ExecError {
-    let message = format!("The pattern `{pattern}` does not read a {type_name} from '{text:.200}'");
+    let message = format!("Cannot parse '{text:.200}' as a {type_name} with the pattern `{pattern}`");
     ExecError::syntax_error("InvalidArgumentValue", message)
 }
 

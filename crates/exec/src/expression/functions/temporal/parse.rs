@@ -72,7 +72,7 @@ pub(super) fn parse(text: &str, kind: TemporalKind) -> Result<Parsed, ExecError>
     if let Some(name) = zone {
         if !kind.has_date() {
             return Err(invalid(format!(
-                "'{text}': a time without a date has no named zone, only an offset such as +01:00"
+                "'{text}': a time without a date cannot have a named zone, only an offset such as +01:00"
             )));
         }
         if let Some(ZoneName::Offset(seconds)) = parsed.zone {

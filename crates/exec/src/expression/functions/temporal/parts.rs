@@ -106,7 +106,7 @@ pub(super) fn checked_days(days: i64) -> Result<i64, ExecError> {
     if in_range(days) {
         return Ok(days);
     }
-    Err(invalid("the date is beyond the years -999999999 to +999999999"))
+    Err(invalid("the date is outside the years -999999999 to +999999999"))
 }
 
 /// Creates a value of type `kind` from a local day and time.

@@ -47,7 +47,7 @@ const LETTERS: &str = "yuMLdDHhkKmsSaEzZXxV";
 /// Splits a pattern into its pieces. Fails if it has another letter than one of `letters`.
 pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, ExecError> {
     if pattern.len() > DATE_PATTERN_BYTES_MAX {
-        return Err(invalid(format!("A pattern for dates may have {DATE_PATTERN_BYTES_MAX} bytes")));
+        return Err(invalid(format!("A date pattern is limited to {DATE_PATTERN_BYTES_MAX} bytes")));
     }
     let mut pieces = Vec::new();
     let mut characters = pattern.chars().peekable();
@@ -68,7 +68,7 @@ pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, 
         } else if c.is_ascii_alphabetic() {
             if !letters.contains(c) {
                 return Err(invalid(format!(
-                    "the pattern `{pattern}` is not correct: the letter `{c}` is not supported"
+                    "invalid pattern `{pattern}`: the letter `{c}` is not supported"
                 )));
             }
             let mut count = 1;
@@ -76,16 +76,12 @@ pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, 
                 count += 1;
             }
             if count > LETTERS_MAX {
-                let what = format!(
-                    "the pattern is not correct: `{c}` stands more than {LETTERS_MAX} times in a row"
-                );
+                let what = format!("invalid pattern: `{c}` is repeated more than {LETTERS_MAX} times");
                 return Err(invalid(what));
             }
             pieces.push(PatternToken::Field(c, count));
         } else if "[]{}#".contains(c) && letters != LETTERS {
-            return Err(invalid(format!(
-                "the pattern `{pattern}` is not correct: `{c}` must stand in quotes"
-            )));
+            return Err(invalid(format!("invalid pattern `{pattern}`: `{c}` must be quoted")));
         } else {
             pieces.push(PatternToken::Text(c.to_string()));
         }
@@ -101,7 +97,7 @@ pub(super) fn unit_ms(unit: &str) -> Result<i64, ExecError> {
         "m" | "minute" | "minutes" => 60_000,
         "h" | "hour" | "hours" => 3_600_000,
         "d" | "day" | "days" => 86_400_000,
-        _ => return Err(invalid(format!("the unit `{unit}` is not correct; there are ms, s, m, h and d"))),
+        _ => return Err(invalid(format!("invalid unit `{unit}`; expected ms, s, m, h or d"))),
     })
 }
 
@@ -168,10 +164,7 @@ fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<St
             _ => fields.days.map(|days| date_field(letter, count, days)),
         };
         let lacking = || {
-            invalid(format!(
-                "a {} has nothing for the `{letter}` of the pattern `{pattern}`",
-                value.type_name()
-            ))
+            invalid(format!("a {} has no field for `{letter}` in the pattern `{pattern}`", value.type_name()))
         };
         text.push_str(&written.ok_or_else(lacking)?);
     }
@@ -364,7 +357,7 @@ impl ParsedFields {
 /// # Errors
 /// The text does not match the pattern.
 pub(crate) fn parse(text: &str, pattern: &str, zone: &ZoneName, now_ms: i64) -> Result<i64, ExecError> {
-    let wrong = || invalid(format!("Unparseable date: \"{text}\" does not fit `{pattern}`"));
+    let wrong = || invalid(format!("Unparseable date: \"{text}\" does not match `{pattern}`"));
     let civil = Civil { year: 1970, month: 1, day: 1 };
     let mut read = ParsedFields {
         civil,

@@ -29,7 +29,7 @@ pub(super) fn truncate(
         return Err(invalid(format!("'{unit}' is too small a unit for a {}", kind.name())));
     }
     if parts.nanoseconds.is_none() && clock_step(unit).is_some_and(|step| step < NS_PER_DAY) {
-        return Err(invalid(format!("a date has no '{unit}' to truncate to")));
+        return Err(invalid(format!("a date cannot be truncated to '{unit}'")));
     }
     let (mut days, mut nanoseconds) = truncated(unit, parts.days, parts.nanoseconds.unwrap_or(0))?;
     let mut zone = zone::name_of(parts.zone.as_ref().unwrap_or(&zone::UTC));
@@ -108,6 +108,6 @@ fn truncated_date(unit: &str, days: Option<i64>) -> Result<i64, ExecError> {
         "quarter" => first_of_quarter(civil.year, quarter_of(civil.month)),
         "month" => days_of(Civil { day: 1, ..civil }),
         "week" => days - (day_of_week(days) - 1),
-        _ => return Err(invalid(format!("'{unit}' is no unit to truncate to"))),
+        _ => return Err(invalid(format!("unknown truncation unit '{unit}'"))),
     })
 }

@@ -29,7 +29,7 @@ pub(crate) enum ZoneName {
 fn find(name: &str) -> Result<TimeZone, ExecError> {
     BUNDLED
         .get(name)
-        .map_err(|_| invalid(format!("Unknown time zone '{name}': give an IANA name or an offset")))
+        .map_err(|_| invalid(format!("Unknown time zone '{name}': use an IANA name or an offset")))
 }
 
 /// Parses a time zone: `Z`, `+01`, `+0100`, `+01:00`, `+01:00:59` or `Europe/Stockholm`.
@@ -40,7 +40,7 @@ pub(crate) fn parse(text: &str) -> Result<ZoneName, ExecError> {
     if text.starts_with(['+', '-']) {
         return parse_offset(text)
             .map(ZoneName::Offset)
-            .ok_or_else(|| invalid(format!("'{text}' is no offset from UTC: write it as +01:00")));
+            .ok_or_else(|| invalid(format!("invalid UTC offset '{text}': expected a form such as +01:00")));
     }
     let zone = find(text)?;
     Ok(ZoneName::Named(Arc::from(zone.iana_name().unwrap_or(text))))

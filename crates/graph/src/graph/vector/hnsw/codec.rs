@@ -83,7 +83,7 @@ fn decode_links(bytes: &mut &[u8], layer: usize, count: u32) -> Result<Links, Fo
     for at in 0..bytes.take_count()? {
         let point = bytes.take_small()?;
         if at == LINKS_MAX || point >= count || top_layer(point) < layer {
-            return malformed(format!("no link can lead to point {point} here"));
+            return malformed(format!("invalid link to point {point}"));
         }
         links.push(point);
     }
