@@ -213,7 +213,7 @@ def test_duplicate_nodes_and_bad_relationships_are_skipped_each_by_its_own_optio
     only_relationships = "--skip-duplicate-nodes=false --skip-bad-relationships=true"
     assert "duplicate node id 'a'" in run(f"{arguments} {only_relationships}", 1)
     both = f"{arguments} --skip-duplicate-nodes --skip-bad-relationships"
-    assert "'x' is not an integer" in run(f"{both} --nodes m.csv", 1, m="n:int\nx\n")
+    assert "'x' is not a 64-bit integer" in run(f"{both} --nodes m.csv", 1, m="n:int\nx\n")
     assert "Rejected rows: 2" in run(both)
     assert ask("MATCH (a)-->(b) RETURN a.n, b.n, COUNT { () }") == [[1, 3, 2]]
 
