@@ -289,7 +289,7 @@ def test_no_log_or_listing_has_the_password_of_a_mistyped_command(cluster: Clust
                 connection.run(query + slow, {"secret": "hunter22"})
         listed = connection.run("SHOW TRANSACTIONS // ALTER USER x SET PASSWORD 'hunter22'").rows
     assert "hunter22" not in f"{listed}{[(audit(member), member.log_text()) for member in cluster]}"
-    assert "CREATE… (refused" in node.log_text()
+    assert "CREATE… (rejected" in node.log_text()
 
 
 def test_a_member_that_is_cut_off_is_named_and_refuses_users(

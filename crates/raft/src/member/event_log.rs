@@ -97,6 +97,6 @@ mod tests {
         };
         let (first, second) = (address(1), address(2));
         let said = in_words(&BTreeSet::from([1]), [(1, &first), (2, &second)].into_iter());
-        assert_eq!(said, "members: node 1 (peer 10.0.0.1:1), node 2 (peer 10.0.0.1:2, without a vote)");
+        assert_eq!(said, "members: node 1 (peer 10.0.0.1:1), node 2 (peer 10.0.0.1:2, non-voting)");
     }
 }
