@@ -1,8 +1,9 @@
-//! Failures as clients receive them.
+//! Errors in the form sent to clients.
 
 use samyama_graph::{Map, Value};
 
-/// A longer message is cut. It can quote a value of any size, and waits in memory until its client reads it.
+/// Longer messages are truncated: they can quote a value of any size, and stay in memory until the client
+/// reads them.
 const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 
 /// The diagnostic of a failure that follows a commit.
@@ -131,12 +132,12 @@ impl Failure {
         Self { code: code.into(), gql_status: gql_status.into(), message, diagnostics: Map::new() }
     }
 
-    /// Creates the failure for a request that breaks the rules of the protocol.
+    /// A protocol violation.
     pub fn invalid_request(message: impl Into<String>) -> Self {
         Self::new("Neo.ClientError.Request.Invalid", "08N06", message)
     }
 
-    /// Creates the failure for a client that sends more than the server has memory for.
+    /// The client sent more data than the server has memory for.
     pub fn out_of_memory() -> Self {
         Self::new(
             "Neo.TransientError.General.MemoryPoolOutOfMemoryError",
@@ -146,8 +147,7 @@ impl Failure {
         )
     }
 
-    /// Creates the failure for a statement that was ended by a RESET or an operator. A backend returns it
-    /// from an interrupted call.
+    /// The statement was terminated by RESET or an operator. Backends return this from an interrupted call.
     pub fn terminated() -> Self {
         Self::new(
             "Neo.ClientError.Transaction.Terminated",
@@ -210,6 +210,6 @@ mod tests {
 
     #[test]
     fn the_table_of_descriptions_is_sorted() {
-        assert!(DESCRIPTIONS.is_sorted_by_key(|(status, _)| *status), "it is searched by halves");
+        assert!(DESCRIPTIONS.is_sorted_by_key(|(status, _)| *status), "binary search requires a sorted table");
     }
 }

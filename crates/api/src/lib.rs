@@ -1,5 +1,5 @@
-//! What a protocol asks of a session: requests, replies and failures. `samyama-session` implements [`Session`]. The Bolt server and
-//! the embedded API call it.
+//! The interface between protocols and sessions: requests, replies and failures. `samyama-session` implements
+//! [`Session`]. The Bolt server and the embedded API call it.
 
 mod failure;
 mod output_memory;
@@ -16,7 +16,7 @@ pub use output_memory::{OutOfMemory, OutputMemory};
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Map, Value};
 
-/// What is known about a client when its session begins.
+/// Client information available at the start of a session.
 #[derive(Clone, Debug)]
 pub struct ConnectionInfo {
     pub peer: Option<SocketAddr>,
@@ -28,12 +28,11 @@ pub struct ConnectionInfo {
     pub user_agent: Arc<str>,
     /// The client's routing context. None for `bolt://`.
     pub routing: Option<Arc<Map>>,
-    /// The id of the node that forwards for its client over this connection. None if the client itself is
-    /// connected.
+    /// The node that forwards a client's requests over this connection. None for a direct connection.
     pub forwarded_by: Option<u64>,
 }
 
-/// Who a client says it is, and how it proves that.
+/// A client's identity and credentials.
 #[derive(Clone)]
 pub struct Auth {
     /// `none`, `basic`, `bearer`, ...
@@ -45,14 +44,14 @@ pub struct Auth {
 }
 
 impl Auth {
-    /// Returns the credentials of a client that does not log on.
+    /// Returns anonymous credentials.
     pub fn none() -> Self {
         Self { scheme: "none".into(), principal: None, credentials: None }
     }
 }
 
 impl fmt::Debug for Auth {
-    /// Shows no password.
+    /// Redacts the password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Auth")
             .field("scheme", &self.scheme)
@@ -74,7 +73,7 @@ pub struct TransactionOptions {
     pub notifications_disabled: Vec<Arc<str>>,
     /// When this server had received the whole request. None if that is not known. It is not part of the message.
     pub received: Option<Instant>,
-    /// Data that a forwarding member adds for its own purposes. Null if the client itself is connected.
+    /// Metadata added by a forwarding member. Null for a direct connection.
     pub forward: Value,
     /// The id of the client's session, if this transaction runs a part of one of its statements. A client cannot set it.
     pub parent_session: Option<i64>,
@@ -102,7 +101,7 @@ pub enum PullReply {
     HasMore,
     /// There are no more records. The map has everything for the last SUCCESS: `type`, `stats`, `bookmark`,
     /// `db`, `t_last`, `statuses`, `notifications`, `plan`... The backend always provides both `statuses` and
-    /// `notifications`, and the server half sends the one that the protocol version has.
+    /// `notifications`, and the server sends the one that the protocol version supports.
     Done(Map),
 }
 
@@ -122,7 +121,7 @@ pub struct RoutingTable {
     pub write: Vec<String>,
 }
 
-/// Receives the records of a result from a backend, and encodes them at once into the connection's buffer.
+/// Receives the records of a result from a backend, and encodes them directly into the connection's buffer.
 pub trait RecordSink: Send {
     fn record(&mut self, values: &[Value], entities: &dyn Entities);
     /// Adds a record that another node has encoded as PackStream already. `record` is the encoded list of
@@ -135,13 +134,14 @@ pub trait RecordSink: Send {
     /// Sends the buffer if it is full. Waits while the client does not read (back-pressure).
     ///
     /// # Errors
-    /// If the client has gone. Whatever produces records for it must then stop.
+    /// The client disconnected. The producer must then stop.
     fn flush_if_full(&mut self) -> impl Future<Output = std::io::Result<()>> + Send;
 }
 
-/// The memory for what one client has sent ahead, or has not sent completely.
+/// Accounts for a client's pipelined and partially received messages.
 pub trait ReceiveMemory: Send + Sync {
-    /// Sets how many bytes the connection holds. Returns false, and changes nothing, if they are not left.
+    /// Sets how many bytes the connection holds. Returns false, and changes nothing, if they are not
+    /// available.
     fn hold(&self, bytes: usize) -> bool;
 }
 
@@ -162,12 +162,11 @@ pub trait Backend: Send + Sync + 'static {
     }
 }
 
-/// The database's side of one connection. The server calls the methods one after the other. Only the function
-/// that [`Session::interrupter`] returns may be called while a method runs.
+/// The database's side of one connection. The server calls the methods sequentially. Only the function that
+/// [`Session::interrupter`] returns may be called while a method runs.
 pub trait Session: Send + 'static {
     fn authenticate(&mut self, auth: Auth) -> impl Future<Output = Result<(), Failure>> + Send;
-    /// Returns the members that keep a database. Without a name in the request, the client means its home
-    /// database.
+    /// Returns the members that host a database. Defaults to the client's home database.
     fn route(&mut self, request: RouteRequest) -> impl Future<Output = Result<RoutingTable, Failure>> + Send;
     fn begin(&mut self, options: TransactionOptions) -> impl Future<Output = Result<Map, Failure>> + Send;
     /// Compiles a statement. `options` is None inside an explicit transaction. A write starts with the first
@@ -187,32 +186,33 @@ pub trait Session: Send + 'static {
         discard: bool,
         records: &mut R,
     ) -> impl Future<Output = Result<PullReply, Failure>> + Send;
-    /// Tells the session which auto-commit statements have arrived behind the one that is pulled next. Each
-    /// of them is followed by its own PULL or DISCARD. Unless something fails before, they are passed to
-    /// `run` and `pull` one after the other, with the same `Arc`s for `query` and `parameters`. A backend may
-    /// begin them early, as long as no statement takes effect before its predecessor has taken effect.
+    /// Announces the auto-commit statements pipelined after the one that is pulled next. Each of them is
+    /// followed by its own PULL or DISCARD. Unless something fails before, they are passed to `run` and
+    /// `pull` in order, with the same `Arc`s for `query` and `parameters`. A backend may begin them early, as
+    /// long as no statement takes effect before its predecessor has taken effect.
     fn announce(&mut self, _ahead: Vec<PipelinedStatement>) {}
     /// Returns whether a call of [`Session::announce`] is useful before the next pull. The server asks again
     /// before each pull.
     fn looks_ahead(&self) -> bool {
         true
     }
-    /// Returns whether an auto-commit write has begun whose outcome the client does not have yet. Requests are then executed
-    /// even if a RESET waits behind them, because IGNORED would tell the client that the write has not run.
+    /// Returns whether an auto-commit write has begun whose outcome the client does not have yet. Requests
+    /// are then executed even if a RESET is queued after them, because IGNORED would tell the client that the
+    /// write has not run.
     fn owes_outcome(&self) -> bool {
         false
     }
-    /// Returns what the client is told if the result of the last statement cannot be delivered. An auto-commit write is
-    /// committed by then, so a protocol passes each failure of its own through this method, before it calls `reset`.
+    /// Returns the error to report if the result of the last statement cannot be delivered. An auto-commit
+    /// write is committed by then, so a protocol passes each failure of its own through this method, before
+    /// it calls `reset`.
     fn delivery_failure(&self, cause: Failure) -> Failure {
         cause
     }
-    /// Commits the transaction. `forward` is that of [`TransactionOptions::forward`].
+    /// Commits the transaction. See [`TransactionOptions::forward`] for `forward`.
     fn commit(&mut self, forward: Value) -> impl Future<Output = Result<CommitReply, Failure>> + Send;
     fn rollback(&mut self) -> impl Future<Output = Result<(), Failure>> + Send;
-    /// Runs while the client asks nothing of the session, and is dropped when a request comes. It ends what
-    /// must not stay open for ever: a transaction that has reached its time limit, or one that an operator
-    /// stops. The next request then reports this to the client.
+    /// Runs while the session is idle, and is dropped when a request arrives. Aborts a transaction that times
+    /// out or is terminated by an operator. The next request reports the error.
     fn rest(&mut self) -> impl Future<Output = Infallible> + Send {
         std::future::pending()
     }
@@ -221,8 +221,8 @@ pub trait Session: Send + 'static {
     fn reset(&mut self) -> impl Future<Output = ()> + Send;
     /// Returns a function that interrupts the running call. The server calls this function when RESET arrives
     /// or the connection is lost. The running call must then end soon, and must return
-    /// [`Failure::terminated`] if it was not completed. In that case the client is answered IGNORED; any
-    /// other outcome, success or failure, is reported as it is.
+    /// [`Failure::terminated`] if it was not completed. In that case the client receives IGNORED; any other
+    /// outcome, success or failure, is reported as it is.
     fn interrupter(&self) -> Arc<dyn Fn() + Send + Sync>;
     /// Drops everything that belongs to the user, because the client has sent LOGOFF.
     fn logoff(&mut self);
@@ -234,6 +234,6 @@ pub struct RouteRequest {
     pub routing: Arc<Map>,
     pub bookmarks: Vec<Arc<str>>,
     pub database: Option<Arc<str>>,
-    /// The user as whom the client will run its transactions, if that is another one.
+    /// The user that the client will impersonate, if any.
     pub impersonated_user: Option<Arc<str>>,
 }

@@ -34,7 +34,7 @@ pub struct OutputMemory {
     buffer: Option<Guard>,
     temporaries: Vec<Guard>,
     temporary_bytes: usize,
-    /// What `temporaries` cover.
+    /// The bytes covered by `temporaries`.
     reserved_bytes: usize,
     is_exhausted: bool,
 }

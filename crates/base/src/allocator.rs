@@ -46,7 +46,7 @@ unsafe impl GlobalAlloc for CountingAllocator {
     }
 }
 
-/// Returns what this thread has allocated, minus what it has freed. Only the difference of two balances has a meaning.
+/// Returns the net bytes allocated by this thread. Only differences between balances are meaningful.
 #[inline]
 pub fn balance_bytes() -> isize {
     BALANCE_BYTES.get()
@@ -64,7 +64,7 @@ pub fn untracked<T>(work: impl FnOnce() -> T) -> T {
     measured(work).0
 }
 
-/// Does the same as [`untracked`], and also returns what `work` has allocated, minus what it has freed.
+/// Like [`untracked`], but also returns the net bytes allocated by `work`.
 #[inline]
 pub fn measured<T>(work: impl FnOnce() -> T) -> (T, isize) {
     let before = balance_bytes();

@@ -1,4 +1,4 @@
-//! The time of the system's clock.
+//! Wall-clock time.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -7,7 +7,7 @@ pub fn now_ns() -> i128 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_nanos() as i128)
 }
 
-/// Converts a time in nanoseconds since the epoch. An earlier time than the epoch becomes 0.
+/// Converts a time in nanoseconds since the epoch. Times before the epoch become 0.
 pub fn microseconds(time_ns: i128) -> u64 {
     (time_ns / 1_000).clamp(0, i64::MAX.into()) as u64
 }

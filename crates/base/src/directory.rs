@@ -1,7 +1,8 @@
 //! File access relative to an open directory.
 //!
-//! A path can come to mean another directory: the process changes its working directory, the directory is renamed, or a
-//! symbolic link gets a new target. A descriptor cannot, so a node resolves the path of its data directory only once.
+//! A path can later resolve to a different directory: the process changes its working directory, the
+//! directory is renamed, or a symbolic link gets a new target. A descriptor cannot, so a node resolves the
+//! path of its data directory only once.
 
 use std::ffi::OsStr;
 use std::fs::{File, Permissions};

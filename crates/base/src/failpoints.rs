@@ -1,21 +1,21 @@
-//! Places where a test can cause a panic. There is one in each kind of thread and task.
+//! Failpoints at which tests can inject a panic, one for each kind of thread and task.
 //!
 //! They are compiled into every build, so that the tests run the program that is shipped. Each costs one
-//! relaxed load of a value that never changes in production. No place panics unless the environment of the
+//! relaxed load of a value that never changes in production. No failpoint fires unless the environment of the
 //! process has the variable `SAMYAMA_FAILPOINTS`. The names in it, separated by commas, are armed when the
-//! node starts, and `POST /failpoints/NAME` arms others later. An armed place panics once
+//! node starts, and `POST /failpoints/NAME` arms others later. An armed failpoint panics once
 //! (`docs/architecture/resource_limits.md`).
 
 use std::sync::atomic::{AtomicU32, Ordering};
 
 const VARIABLE: &str = "SAMYAMA_FAILPOINTS";
 
-/// The armed places, one bit for each.
+/// Bitmask of the armed failpoints.
 static ARMED: AtomicU32 = AtomicU32::new(0);
 
 macro_rules! places {
     ($($(#[$note:meta])* $place:ident = $name:literal,)+) => {
-        /// A place where a test can cause a panic.
+        /// A location at which a test can inject a panic.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Place { $($(#[$note])* $place,)+ }
 
@@ -24,7 +24,7 @@ macro_rules! places {
 }
 
 places! {
-    /// A write in the writer, either in a transaction of its own or in an explicit one.
+    /// An auto-commit or explicit write on the writer.
     Write = "write",
     /// A write that takes too long for the writer.
     WriteOnPool = "write_on_pool",
@@ -32,7 +32,7 @@ places! {
     StackOverflow = "stack_overflow",
     /// The writer, when writes have run and are not proposed yet.
     Writer = "writer",
-    /// The writer, just after it has handed an entry to the log.
+    /// The writer, just after it has submitted an entry to the log.
     WriterProposed = "writer_proposed",
     /// A read on the serving thread.
     Read = "read",
@@ -40,7 +40,7 @@ places! {
     ReadOnPool = "read_on_pool",
     /// The thread that compiles queries.
     Planner = "planner",
-    /// Reading a plan that the planner has made.
+    /// Decoding a compiled plan.
     Plan = "plan",
     /// A session whose client asks for rows.
     Session = "session",
@@ -56,7 +56,7 @@ places! {
     SnapshotBuild = "snapshot_build",
     /// A follower that reads a snapshot from the leader.
     SnapshotInstall = "snapshot_install",
-    /// Answering a request of another member.
+    /// Handling a peer request.
     PeerAnswer = "peer_answer",
     /// The task that serves a connection to another member.
     PeerConnection = "peer_connection",
@@ -68,7 +68,7 @@ places! {
     Replication = "replication",
 }
 
-/// Panics once if a test has armed this place.
+/// Panics once if a test has armed this failpoint.
 #[inline]
 pub fn pass(place: Place) {
     if ARMED.load(Ordering::Relaxed) != 0 {
@@ -96,7 +96,7 @@ pub fn are_allowed() -> bool {
     std::env::var_os(VARIABLE).is_some()
 }
 
-/// Arms the places that the environment names.
+/// Arms the failpoints listed in the environment.
 pub fn arm_from_environment() {
     let names = std::env::var(VARIABLE).unwrap_or_default();
     for name in names.split(',').filter(|name| !name.is_empty()) {
@@ -106,7 +106,7 @@ pub fn arm_from_environment() {
     }
 }
 
-/// Arms a place. Returns false if there is no such place, or if failpoints are not allowed in this process.
+/// Arms a failpoint. Returns false if it is unknown, or if failpoints are disabled in this process.
 pub fn arm(name: &str) -> bool {
     let place = NAMES.iter().find(|(known, _)| *known == name).filter(|_| are_allowed());
     if let Some((_, place)) = place {

@@ -12,7 +12,7 @@ use tokio::sync::Semaphore;
 use tokio::task::{coop, yield_now};
 
 const QUEUES: usize = 256;
-/// How many tasks of one address may be runnable at once.
+/// How many tasks of one address may be runnable concurrently.
 const RUNNABLE_MAX: usize = 4;
 /// A poll is denied this much of Tokio's budget of 128 reads and writes. A test checks what remains.
 const BUDGET_WITHHELD: usize = 124;
@@ -104,7 +104,7 @@ mod tests {
                 queue.run(network, async { operations.load(Ordering::Relaxed) - before }).await
             };
             assert!((CROWD..5 * CROWD).contains(&overtaken_by(None).await));
-            // An address can share the crowd's queue by chance.
+            // An address can share the flooding address's queue by chance.
             let mut fewest = usize::MAX;
             for host in 0..8 {
                 fewest = fewest.min(overtaken_by(Some([10, 0, 0, host].into())).await);

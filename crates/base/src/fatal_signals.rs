@@ -40,7 +40,7 @@ thread_local! {
 /// call in a process has an effect.
 ///
 /// # Errors
-/// The system has no thread or file descriptor left.
+/// Out of threads or file descriptors.
 pub fn report_with(report: impl FnOnce(&'static str) + Send + 'static) -> io::Result<()> {
     let (reporter, mut signals) = UnixStream::pair()?;
     std::thread::Builder::new().name("samyama-crash".into()).spawn(move || {

@@ -1,4 +1,4 @@
-//! Histograms of durations, which count in buckets: one of everything, for `/metrics`, and one of the last minutes.
+//! Latency histograms: a cumulative one for `/metrics`, and one over a sliding window.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -12,7 +12,7 @@ pub const BOUNDS_US: [u64; 15] = [
     5_000_000,
 ];
 
-/// Counts durations by size.
+/// A cumulative latency histogram.
 #[derive(Debug, Default)]
 pub struct Histogram {
     buckets: [AtomicU64; BOUNDS_US.len() + 1],
@@ -26,8 +26,7 @@ impl Histogram {
         self.sum_us.fetch_add(us, Ordering::Relaxed);
     }
 
-    /// Returns how many durations fell into each bucket. The counts may belong to slightly different moments while other
-    /// threads observe.
+    /// Returns the count of each bucket. This is not an atomic snapshot.
     pub fn counts(&self) -> [u64; BOUNDS_US.len() + 1] {
         std::array::from_fn(|i| self.buckets[i].load(Ordering::Relaxed))
     }
@@ -37,22 +36,22 @@ impl Histogram {
     }
 }
 
-/// The length of a part of a [`RecentHistogram`].
+/// The length of one slot of a [`RecentHistogram`].
 const PART: Duration = Duration::from_secs(60);
 const PARTS: u64 = 5;
 
-/// Counts the durations of the last five minutes by size. It takes a lock, so it is for things that happen at most
-/// some thousand times a second.
+/// A latency histogram of the last five minutes. It takes a lock, so use it for at most a few thousand events
+/// per second.
 #[derive(Debug)]
 pub struct RecentHistogram {
     began: Instant,
     parts: Mutex<[MinuteCounts; PARTS as usize]>,
 }
 
-/// What was counted in one minute.
+/// The bucket counts of one minute.
 #[derive(Clone, Copy, Debug, Default)]
 struct MinuteCounts {
-    /// Which minute since the histogram began.
+    /// Minutes since the histogram was created.
     number: u64,
     counts: [u64; BOUNDS_US.len() + 1],
 }
@@ -120,7 +119,7 @@ mod tests {
             histogram.observe(Duration::from_micros(us));
         }
         let counts = histogram.counts();
-        assert_eq!((counts[0], counts[1]), (2, 1), "a bound belongs to its bucket");
+        assert_eq!((counts[0], counts[1]), (2, 1), "bounds are inclusive");
         assert_eq!((counts[BOUNDS_US.len() - 1], counts[BOUNDS_US.len()]), (1, 1));
         assert_eq!(histogram.sum_us(), 10_000_102);
     }

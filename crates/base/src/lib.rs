@@ -1,4 +1,4 @@
-//! Utilities that know nothing of graphs, Raft or Cypher. Any crate may use them.
+//! Utilities independent of graphs, Raft and Cypher. Any crate may use them.
 
 pub mod allocator;
 pub mod clock;

@@ -11,9 +11,9 @@ use std::time::Duration;
 use crate::allocator::untracked;
 
 const QUEUED_BYTES_MAX: usize = 4 << 20;
-/// The memory of a queued line beside its text.
+/// Memory overhead per queued line.
 const LINE_OVERHEAD_BYTES: usize = 96;
-/// A flush gives up after this time.
+/// Maximum time to wait for a flush.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// The thread of a queue exits after this time without a line.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(100);

@@ -1,5 +1,5 @@
-//! Limits how often a message is written to the text log when its cause may occur a thousand times a second.
-//! The first message is written at once, later ones rarely and with a count of those that were left out.
+//! Rate-limits a log message. The first occurrence is logged immediately; later ones are logged periodically,
+//! with the number suppressed.
 
 use std::time::{Duration, Instant};
 
@@ -8,13 +8,12 @@ use parking_lot::Mutex;
 /// The minimum time between two messages.
 const EVERY: Duration = Duration::from_secs(10);
 
-/// When the message was last written, and how often it was left out since then.
+/// When the message was last written, and how often it was suppressed since then.
 #[derive(Default)]
 pub struct LogThrottle(Mutex<(Option<Instant>, u64)>);
 
 impl LogThrottle {
-    /// Returns how many messages were left out since the last one if the message should be written now.
-    /// Returns None if it should be left out.
+    /// Returns the number of suppressed messages if this one should be logged, or None to suppress it.
     pub fn due(&self) -> Option<u64> {
         self.due_at(Instant::now())
     }

@@ -1,19 +1,17 @@
-//! What the operating system says about this process and its disk. [`measure`] works on Linux only; elsewhere
-//! it returns 0 for everything.
+//! Process and disk usage. [`measure`] works on Linux only; elsewhere it returns 0 for everything.
 
 use rustix::fs::{AtFlags, statat};
 
 use crate::directory::Directory;
 
-/// The number of ticks per second in `/proc/self/stat`. Linux uses this value for everybody who reads the
-/// file.
+/// The number of ticks per second in `/proc/self/stat`. This is fixed by the Linux ABI.
 const TICKS_PER_SECOND: u64 = 100;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Usage {
     pub resident_bytes: u64,
     pub open_fds: u64,
-    /// The processor time of the process, in microseconds.
+    /// The CPU time of the process, in microseconds.
     pub cpu_us: u64,
 }
 
@@ -32,7 +30,7 @@ pub fn measure() -> Usage {
         let (user, system): (u64, u64) = (fields.next()?.parse().ok()?, fields.next()?.parse().ok()?);
         Some(user + system)
     });
-    // Reading the directory takes one open file itself.
+    // Reading the directory uses one descriptor itself.
     let open_fds = std::fs::read_dir("/proc/self/fd").map_or(0, |files| files.count().saturating_sub(1));
     Usage {
         resident_bytes: resident_kib.unwrap_or_default() * 1024,
@@ -45,19 +43,18 @@ pub fn measure() -> Usage {
 #[derive(Clone, Copy, Debug)]
 pub struct FileSystem {
     pub total_bytes: u64,
-    /// What this process may still fill. The part that is reserved for the administrator is not counted.
+    /// Space available to this process, excluding blocks reserved for root.
     pub free_bytes: u64,
 }
 
-/// Returns the size of the file system that contains this directory. Returns None if the operating system
-/// does not tell it.
+/// Returns the size of the file system that contains this directory. Returns None if it is unavailable.
 pub fn file_system(directory: &Directory) -> Option<FileSystem> {
     let found = rustix::fs::fstatvfs(directory).ok()?;
     let bytes = |blocks: u64| blocks.saturating_mul(found.f_frsize);
     Some(FileSystem { total_bytes: bytes(found.f_blocks), free_bytes: bytes(found.f_bavail) })
 }
 
-/// Returns the disk space that the files of a directory take, with what is reserved for them.
+/// Returns the disk usage of a directory's files, including preallocated space.
 pub fn directory_bytes(directory: &Directory) -> Option<u64> {
     // A file may be removed in the meantime.
     let files =

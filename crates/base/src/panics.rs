@@ -1,15 +1,15 @@
-//! Decides what happens after a panic.
+//! Panic handling.
 //!
-//! A panic is a bug of this program that affects one thread. One of two things follows:
+//! A panic is a bug that affects one thread. There are two cases:
 //!
 //! - The work that panicked was *contained* ([`contained`]). Its caller drops everything that the work may
-//!   have left half done, tells the client, and continues. A comment at each such call says why that is safe.
-//! - The work was not contained. Then it is not known what is half done, or a task is missing that the node
-//!   needs. So the node ends with that reason ([`belong_to`]), and another member becomes the leader.
+//!   have left half done, notifies the client, and continues. A comment at each such call says why that is safe.
+//! - The work was not contained. Then the state is unknown, or a task is missing that the node
+//!   needs. So the node stops with that reason ([`belong_to`]), and another member becomes the leader.
 //!
 //! So a node never reports that it is ready while one of its threads is dead. The hook that [`watch`]
-//! installs logs each panic with its place and its backtrace, under a [`PanicId`] that the client gets too,
-//! and counts it (`samyama_panics_total`).
+//! installs logs each panic with its location and its backtrace, under a [`PanicId`] that the client gets
+//! too, and counts it (`samyama_panics_total`).
 
 use std::backtrace::Backtrace;
 use std::cell::{Cell, RefCell};
@@ -23,7 +23,7 @@ use std::task::Poll;
 use std::thread::JoinHandle;
 use std::time::{Duration, SystemTime};
 
-/// Identifies one panic, in the node's log and in the answer to the client. It is practically unique among
+/// Identifies one panic, in the node's log and in the response to the client. It is practically unique among
 /// all processes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct PanicId {
@@ -39,25 +39,24 @@ impl fmt::Display for PanicId {
     }
 }
 
-/// Ends the node that a thread belongs to. The thread that panics calls it, and may hold any lock. So this
-/// function must not take a lock that others hold while they compute.
+/// Stops the node that owns a thread. It is called by the panicking thread, which may hold any lock, so it
+/// must not take a lock that is held during computation.
 pub type EndNode = Arc<dyn Fn(Fatal) + Send + Sync>;
 
 thread_local! {
-    /// The number of calls of [`contained`] in which this thread is at present.
+    /// The nesting depth of [`contained`] on this thread.
     static DEPTH: Cell<u32> = const { Cell::new(0) };
     /// The last panic of this thread.
     static LAST: Cell<PanicId> = const { Cell::new(PanicId { process: 0, number: 0 }) };
-    /// Ends the node that this thread belongs to. None if it belongs to no node.
+    /// Stops the node that owns this thread, if any.
     static NODE: RefCell<Option<EndNode>> = const { RefCell::new(None) };
 }
 
-/// How long a node that ends waits until the backtrace is written.
+/// How long a stopping node waits for the backtrace to be written.
 const TRACE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Whether a backtrace is being written.
 static IS_TRACING: AtomicBool = AtomicBool::new(false);
-/// The number of panics so far.
 static COUNT: AtomicU64 = AtomicU64::new(0);
 static HOOK: Once = Once::new();
 
@@ -91,7 +90,7 @@ pub fn last() -> PanicId {
 }
 
 fn note(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
-    // This fails only while the thread ends, and then nobody asks for the value.
+    // This fails only during thread exit, when the value is no longer needed.
     let _ = LAST.try_with(|last| last.set(id));
     let thread = std::thread::current().name().unwrap_or("<unnamed>").to_owned();
     let place = info.location().map_or_else(|| "an unknown location".into(), ToString::to_string);
@@ -106,9 +105,8 @@ fn note(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
     }
 }
 
-/// Writes the backtrace on a thread of its own, because it takes a while to look up the names in it for the
-/// first time. If another backtrace is being written, this one is left out, because capturing it would have
-/// to wait for the other. The receiver disconnects when the backtrace is written.
+/// Writes the backtrace on a separate thread, because the first symbol resolution is slow. Skipped if another
+/// backtrace is being written, since capturing would block. The receiver disconnects on completion.
 fn write_trace(id: PanicId) -> mpsc::Receiver<()> {
     let (done, traced) = mpsc::channel();
     if IS_TRACING.swap(true, Ordering::AcqRel) {
@@ -136,13 +134,13 @@ fn write_down(text: &str) {
     }
 }
 
-/// Makes this thread belong to a node. A panic of the thread that is not contained then ends the node.
+/// Assigns this thread to a node, which an uncontained panic then stops.
 pub fn belong_to(end_node: Option<EndNode>) {
     crate::fatal_signals::prepare_thread();
     NODE.with(|node| *node.borrow_mut() = end_node);
 }
 
-/// Ends the node of this thread. This is for a panic that was contained when that turns out not to be safe.
+/// Stops this thread's node. Use it when a contained panic turns out to be unrecoverable.
 pub fn end_node(why: Fatal) {
     if let Some(end_node) = NODE.with(|node| node.borrow().clone()) {
         end_node(why);
@@ -157,7 +155,7 @@ pub fn on_behalf_of<T>(end_node: EndNode, work: impl FnOnce() -> T) -> T {
     done
 }
 
-/// Returns `work` for a thread of a pool, where it runs on behalf of the node of the present thread.
+/// Wraps `work` so that a pool thread runs it on behalf of the current thread's node.
 pub fn for_this_node(work: impl FnOnce()) -> impl FnOnce() {
     let node = NODE.with(|node| node.borrow().clone());
     move || match node {
@@ -166,7 +164,7 @@ pub fn for_this_node(work: impl FnOnce()) -> impl FnOnce() {
     }
 }
 
-/// Starts a thread that belongs to the same node as the present one.
+/// Starts a thread that belongs to the same node as the current one.
 ///
 /// # Errors
 /// When the system cannot start a thread.
@@ -252,7 +250,7 @@ mod tests {
         let before = count();
         let first = contained(|| panic!("planted")).map(|(): ()| ()).unwrap_err();
         let second =
-            contained(|| contained(|| panic!("planted deeper")).map(|(): ()| ())).unwrap().unwrap_err();
+            contained(|| contained(|| panic!("nested panic")).map(|(): ()| ())).unwrap().unwrap_err();
         assert_ne!(first, second);
         assert_eq!(second, last());
         assert!(count() >= before + 2 && second.to_string().starts_with("panic-"));
@@ -267,7 +265,7 @@ mod tests {
         let node: EndNode = Arc::new(move |why| tell.lock().push(why.to_string()));
         let thread = std::thread::spawn(move || {
             belong_to(Some(node));
-            contained(|| panic!("planted and contained")).map(|(): ()| ()).unwrap_err();
+            contained(|| panic!("contained panic")).map(|(): ()| ()).unwrap_err();
             let inner = spawn_thread("samyama-of-a-test", || panic!("planted for good")).unwrap();
             inner.join().map(|(): ()| ()).unwrap_err();
         });

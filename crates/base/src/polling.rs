@@ -1,8 +1,9 @@
-//! Lets a thread of a Tokio runtime look for new work for a moment before it sleeps.
+//! Lets a Tokio thread busy-poll briefly before it sleeps.
 //!
-//! Waking a sleeping thread takes up to 50 µs on a virtual machine, and a write passes between threads several times.
-//! That is more than the work itself. A thread polls only while its recent waits were short and nobody else wants its
-//! core, so an idle node and a busy machine do not pay for it (`docs/architecture/replication.md`).
+//! Waking a sleeping thread takes up to 50 µs on a virtual machine, and a write passes between threads
+//! several times. That is more than the work itself. A thread polls only while its recent waits were short
+//! and its core is uncontended, so an idle node and a busy machine do not pay for it
+//! (`docs/architecture/replication.md`).
 
 use std::cell::RefCell;
 use std::io;
@@ -17,14 +18,14 @@ use self::sockets::Sockets;
 
 /// A thread polls if at least this many of its last eight waits were short.
 const SHORT_WAITS_MIN: u32 = 6;
-/// If one look takes this long, other threads have run in between, and the core is not free.
+/// If one poll takes this long, other threads have run in between, and the core is not free.
 const INTERRUPTION_MIN: Duration = Duration::from_micros(150);
-/// After an interruption, a thread does not poll for this many times as long.
+/// After being preempted, a thread stops polling for this multiple of the time lost.
 const PAUSE_FACTOR: u32 = 20;
-/// A process that was stopped for a long time must not pause for ever.
+/// A process that was stopped for a long time must not pause forever.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 
-/// The polling of one runtime. Cheap to clone.
+/// The polling state of one runtime. Cheap to clone.
 #[derive(Clone)]
 pub struct Poller(Option<Arc<PollerState>>);
 
@@ -43,10 +44,11 @@ thread_local! {
 
 impl Poller {
     /// Makes the runtime poll for up to `time_max` before a thread sleeps. Each of its threads has to call
-    /// [`Poller::enter`]. Nothing polls if the time is zero, if there is only one core, or on other systems than Linux.
+    /// [`Poller::enter`]. Nothing polls if the time is zero, if there is only one core, or on systems other
+    /// than Linux.
     ///
     /// # Errors
-    /// The process may open no more files.
+    /// Out of file descriptors.
     pub fn for_runtime(builder: &mut Builder, time_max: Duration) -> io::Result<Self> {
         let has_cores = std::thread::available_parallelism().is_ok_and(|cores| cores.get() > 1);
         if time_max.is_zero() || !has_cores || !cfg!(target_os = "linux") {
@@ -63,8 +65,8 @@ impl Poller {
     }
 }
 
-/// Lets data on this socket end the polling of the caller's runtime, until the socket is closed. Timers and other
-/// sockets are only looked at when the polling has ended.
+/// Lets data on this socket end the polling of the caller's runtime, until the socket is closed. Timers and
+/// other sockets are only checked when the polling has ended.
 pub fn watch(socket: impl AsFd) {
     with_thread(|shared, _| shared.sockets.add(socket));
 }
@@ -96,7 +98,7 @@ impl PollerState {
     }
 }
 
-/// What a thread remembers of its waits, to decide whether polling is worth it.
+/// A thread's recent waits, used to decide whether polling is worthwhile.
 #[derive(Default)]
 struct Waits {
     began: Option<Instant>,
@@ -106,7 +108,7 @@ struct Waits {
 }
 
 impl Waits {
-    /// Notes that a wait begins. Returns true if the thread should poll.
+    /// Records that a wait begins. Returns true if the thread should poll.
     fn begin(&mut self, now: Instant) -> bool {
         self.began = Some(now);
         self.short.count_ones() >= SHORT_WAITS_MIN && self.paused_until.is_none_or(|until| now >= until)
@@ -130,7 +132,7 @@ mod sockets {
 
     use rustix::event::{Timespec, epoll};
 
-    /// A second epoll instance, because Tokio does not let anybody look at its own.
+    /// A second epoll instance, because Tokio does not expose its own.
     pub(super) struct Sockets(OwnedFd);
 
     impl Sockets {
@@ -174,7 +176,7 @@ mod tests {
 
     const TIME_MAX: Duration = Duration::from_micros(500);
 
-    /// Lets waits of these lengths follow each other. Returns a `p` for each that began with polling.
+    /// Simulates consecutive waits of these lengths. Returns a `p` for each one that polled.
     fn story(waits: &mut Waits, now: &mut Instant, lengths_us: &[u64]) -> String {
         let wait = |length_us: &u64| {
             let polls = waits.begin(*now);
@@ -190,10 +192,10 @@ mod tests {
         let (waits, now) = (&mut Waits::default(), &mut Instant::now());
         assert_eq!(story(waits, now, &[100, 2_000].repeat(5)), "----------", "a slow disk");
         assert_eq!(story(waits, now, &[100; 8]), "----pppp");
-        assert_eq!(story(waits, now, &[50_000; 5]), "ppp--", "the clients have gone");
+        assert_eq!(story(waits, now, &[50_000; 5]), "ppp--", "the clients disconnected");
         assert_eq!(story(waits, now, &[100; 8]), "------pp");
         waits.pause(*now, INTERRUPTION_MIN);
-        assert_eq!(story(waits, now, &[400; 10]), "--------pp", "another thread has wanted the core");
+        assert_eq!(story(waits, now, &[400; 10]), "--------pp", "the core is contended");
     }
 
     #[cfg(target_os = "linux")]

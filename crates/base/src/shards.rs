@@ -1,9 +1,8 @@
-//! Counters for many threads. Each thread counts in a place of its own, or shares one with few others,
-//! because cores that count in the same place wait for each other's cache line.
+//! Counters that are sharded by thread to avoid cache line contention.
 
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
-/// The number of places to count in. With more threads than that, some share a place.
+/// Threads share shards if there are more threads than this.
 pub const SHARDS: usize = 16;
 
 thread_local! {
@@ -13,12 +12,12 @@ thread_local! {
     };
 }
 
-/// Returns the number of the place in which this thread counts.
+/// Returns the shard index of this thread.
 pub fn own_shard() -> usize {
     OWN.with(|shard| *shard)
 }
 
-/// A counter to which every thread may add at any rate.
+/// A counter for frequent updates from many threads.
 #[derive(Default)]
 pub struct Sharded([ShardCount; SHARDS]);
 

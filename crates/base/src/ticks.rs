@@ -20,7 +20,7 @@ pub fn current() -> u32 {
     COUNT.0.load(Ordering::Relaxed)
 }
 
-/// The time for which work may keep a thread that other tasks share: 20 to 40 ms.
+/// How long work may occupy a shared thread: 20 to 40 ms.
 #[derive(Clone, Copy)]
 pub struct TimeSlice(u32);
 

@@ -1,4 +1,4 @@
-//! A value whose changes others can wait for. Waiters are woken in the order in which they began to wait.
+//! A watch channel that wakes waiters in FIFO order.
 //!
 //! `tokio::sync::watch` spreads its waiters over eight lists with a random number that cannot be seeded, so
 //! two runs of a simulation with the same seed would differ. This module has only one list. It is meant for
@@ -23,12 +23,12 @@ struct WatchState<T> {
 #[error("the sender was dropped")]
 pub struct Closed;
 
-/// The end that changes the value.
+/// The sending half.
 pub struct Sender<T> {
     shared: Arc<WatchState<T>>,
 }
 
-/// The end that waits for changes. The present value counts as seen by a new receiver.
+/// The receiving half. A new receiver treats the current value as seen.
 pub struct Receiver<T> {
     shared: Arc<WatchState<T>>,
     seen: u64,
@@ -68,7 +68,7 @@ impl<T> Sender<T> {
         is_modified
     }
 
-    /// Returns the present value. It must not be held across an await, because it blocks the sender.
+    /// Returns the current value. It must not be held across an await, because it blocks the sender.
     pub fn borrow(&self) -> RwLockReadGuard<'_, T> {
         self.shared.value.read()
     }
@@ -93,12 +93,12 @@ impl<T> Clone for Receiver<T> {
 }
 
 impl<T> Receiver<T> {
-    /// Returns the present value. It must not be held across an await, because it blocks the sender.
+    /// Returns the current value. It must not be held across an await, because it blocks the sender.
     pub fn borrow(&self) -> RwLockReadGuard<'_, T> {
         self.shared.value.read()
     }
 
-    /// Returns the present value, and marks all changes up to now as seen.
+    /// Returns the current value, and marks all changes up to now as seen.
     pub fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
         let value = self.shared.value.read();
         self.seen = self.shared.version.load(Ordering::Acquire);
@@ -207,7 +207,7 @@ mod tests {
         assert!(is_ready(receiver.wait_for(|value| *value == 1)));
         sender.send_replace(2);
         drop(sender);
-        assert!(is_ready(receiver.wait_for(|value| *value == 2)), "what it came to can still be read");
-        assert!(is_ready(receiver.wait_for(|value| *value == 3)), "and what it did not is told");
+        assert!(is_ready(receiver.wait_for(|value| *value == 2)), "the final value is still readable");
+        assert!(is_ready(receiver.wait_for(|value| *value == 3)), "waiting for another value fails");
     }
 }

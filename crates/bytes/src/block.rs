@@ -14,10 +14,10 @@ pub fn write_block(value: &impl BorshSerialize, mut out: &mut dyn Write) -> io::
     out.write_all(&content)
 }
 
-/// Reads what [`write_block`] has written. `what` names the value in errors.
+/// Reads a block written by [`write_block`]. `what` names the value in errors.
 ///
 /// # Errors
-/// When `input` fails, or the block is damaged or longer than `bytes_max`.
+/// When `input` fails, or the block is corrupt or longer than `bytes_max`.
 pub fn read_block<T: BorshDeserialize>(
     mut input: &mut dyn Read,
     what: &str,

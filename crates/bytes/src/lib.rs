@@ -2,11 +2,12 @@
 //! between nodes. All numbers are little-endian.
 //!
 //! [`WriteBytes`] appends fields to a buffer. [`ReadBytes`] takes them from the start of a slice, and checks
-//! every length against the bytes that are left. [`sealed`] puts a magic, a version and a checksum around
-//! the whole. What the fields mean is the business of the crates that use this one.
+//! every length against the bytes that are left. [`sealed`] puts a magic, a version and a checksum around the
+//! whole. Callers define the meaning of the fields.
 //!
-//! Most structs and enums derive their encoding with [Borsh](https://borsh.io), so the order of their fields and variants is
-//! part of a format. What is written for each node, relationship or value uses varints instead (`docs/architecture/storage.md`).
+//! Most structs and enums derive their encoding with [Borsh](https://borsh.io), so the order of their fields
+//! and variants is part of a format. Nodes, relationships and values use varints instead
+//! (`docs/architecture/storage.md`).
 
 mod block;
 mod read;

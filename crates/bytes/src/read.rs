@@ -4,7 +4,7 @@ use std::{fmt, io};
 
 use borsh::BorshDeserialize;
 
-/// The error for bytes that are damaged or do not follow their format.
+/// The error for bytes that are corrupt or do not follow their format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormatError(pub String);
 
@@ -22,14 +22,14 @@ impl From<FormatError> for io::Error {
     }
 }
 
-/// Returns a [`FormatError`] with this text.
+/// Returns a [`FormatError`] with this message.
 #[cold]
 pub fn malformed<T>(what: impl Into<String>) -> Result<T, FormatError> {
     Err(FormatError(what.into()))
 }
 
-/// Takes fields from the start of a slice, which then refers to the rest. Each method fails if the slice is too
-/// short for its field. The slice is then of no further use, because a part of the field may have been taken.
+/// Reads fields from the front of a slice and advances it. Each method fails if the slice is too short. After
+/// an error, the slice may be partially consumed and must not be used.
 pub trait ReadBytes<'a> {
     /// Takes this many bytes.
     fn take_slice(&mut self, length: usize) -> Result<&'a [u8], FormatError>;
@@ -72,7 +72,7 @@ pub trait ReadBytes<'a> {
         self.take_u64().map(f64::from_bits)
     }
 
-    /// Takes a number that [`put_uint`](crate::WriteBytes::put_uint) has written.
+    /// Reads a number written by [`put_uint`](crate::WriteBytes::put_uint).
     #[inline]
     fn take_uint(&mut self) -> Result<u64, FormatError> {
         let mut value = 0_u64;
@@ -90,7 +90,7 @@ pub trait ReadBytes<'a> {
         malformed("varint exceeds 64 bits")
     }
 
-    /// Takes a number that [`put_int`](crate::WriteBytes::put_int) has written.
+    /// Reads a number written by [`put_int`](crate::WriteBytes::put_int).
     #[inline]
     fn take_int(&mut self) -> Result<i64, FormatError> {
         let raw = self.take_uint()?;
@@ -116,14 +116,14 @@ pub trait ReadBytes<'a> {
         Ok(count as usize)
     }
 
-    /// Takes bytes that [`put_bytes`](crate::WriteBytes::put_bytes) has written.
+    /// Reads bytes written by [`put_bytes`](crate::WriteBytes::put_bytes).
     #[inline]
     fn take_bytes(&mut self) -> Result<&'a [u8], FormatError> {
         let length = self.take_count()?;
         self.take_slice(length)
     }
 
-    /// Takes a text that [`put_text`](crate::WriteBytes::put_text) has written.
+    /// Reads a string written by [`put_text`](crate::WriteBytes::put_text).
     #[inline]
     fn take_text(&mut self) -> Result<&'a str, FormatError> {
         std::str::from_utf8(self.take_bytes()?).or_else(|error| malformed(format!("invalid UTF-8: {error}")))

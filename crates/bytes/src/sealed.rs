@@ -1,4 +1,4 @@
-//! Checksums, and the envelope of files and messages that another version of Samyama may meet.
+//! Checksums, and the envelope of files and messages that another version of Samyama may read.
 
 use crate::{ReadBytes, WriteBytes};
 
@@ -15,17 +15,17 @@ pub fn sealed(magic: &[u8; 8], version: u16, content: &[u8]) -> Vec<u8> {
     out
 }
 
-/// Why [`open_sealed`] refuses an envelope.
+/// Why [`open_sealed`] rejects an envelope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SealError {
-    /// The bytes are too few, or begin with another magic.
+    /// The input is too short, or has the wrong magic number.
     Magic,
     Checksum,
-    /// The envelope is whole and has this other version.
+    /// The envelope is intact, but has a different version.
     Version(u16),
 }
 
-/// Returns the content of what [`sealed`] has made with the same magic and version.
+/// Verifies an envelope created by [`sealed`] and returns its content.
 pub fn open_sealed<'a>(magic: &[u8; 8], version: u16, bytes: &'a [u8]) -> Result<&'a [u8], SealError> {
     if bytes.len() < ENVELOPE_BYTES || !bytes.starts_with(magic) {
         return Err(SealError::Magic);

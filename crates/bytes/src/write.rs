@@ -4,8 +4,8 @@ use std::io::Write;
 
 use borsh::BorshSerialize;
 
-/// Writes fields one after the other. A `Vec<u8>` grows with them. A `&mut [u8]` is overwritten from its start
-/// and then refers to the rest; it panics if a field does not fit.
+/// Appends fields. A `Vec<u8>` grows as needed. A `&mut [u8]` is overwritten from the front and advanced, and
+/// panics if a field does not fit.
 pub trait WriteBytes: Write + Sized {
     /// Writes the bytes as they are, without their length.
     fn put_slice(&mut self, bytes: &[u8]);
@@ -65,7 +65,7 @@ pub trait WriteBytes: Write + Sized {
         self.put_slice(bytes);
     }
 
-    /// Writes a text like [`put_bytes`](Self::put_bytes).
+    /// Writes a string like [`put_bytes`](Self::put_bytes).
     #[inline]
     fn put_text(&mut self, text: &str) {
         self.put_bytes(text.as_bytes());

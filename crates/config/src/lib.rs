@@ -1,8 +1,8 @@
-//! The configuration of a node, as `python/samyama/_engine/config/schema.py` describes and checks it.
+//! Node configuration. It is defined and validated in `python/samyama/_engine/config/schema.py`.
 //!
 //! It arrives as one JSON document with every value. There are no defaults here, and an unknown or missing
-//! key is an error that names the key. This file only adds what follows from other values: advertised
-//! addresses, and the member list of a node that is alone.
+//! key is an error that names the key. This file only adds derived values: advertised addresses, and the
+//! member list of a standalone node.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -34,13 +34,13 @@ pub struct Config {
     #[serde(skip)]
     pub listed: Vec<(String, String)>,
 
-    /// The directory with the files of the console. They belong to the program, so this is no setting.
+    /// The directory of the console's static files. Not a user setting.
     #[serde(skip)]
     pub console: Option<PathBuf>,
-    /// The help text of each metric, by its name. This is no setting either.
+    /// Help text by metric name. Not a user setting.
     #[serde(skip)]
     pub metric_help: Arc<BTreeMap<String, String>>,
-    /// The hash of the operator's procedures, which is empty if there are none. This is no setting either.
+    /// The hash of the user-defined procedures, or empty if there are none. Not a user setting.
     #[serde(skip)]
     pub procedures_hash: String,
 }
@@ -49,13 +49,13 @@ pub struct Config {
 #[serde(deny_unknown_fields)]
 pub struct NodeSection {
     pub id: u64,
-    /// Empty if nothing is kept on disk. Only a node that is alone may do that.
+    /// Empty for an in-memory node, which must be standalone.
     pub data_directory: String,
     pub poll_us: u64,
 }
 
 impl NodeSection {
-    /// Returns how long a thread may look for new work before it sleeps.
+    /// Returns how long a thread may busy-poll before it sleeps.
     pub fn poll_time(&self) -> std::time::Duration {
         std::time::Duration::from_micros(self.poll_us)
     }
@@ -79,13 +79,13 @@ pub struct Tls {
     pub key_file: String,
     /// For clients, if there is a certificate.
     pub clients: TlsUse,
-    /// For the connections between the nodes. Python checks that the files are there if this is not `Off`.
+    /// For the connections between the nodes. Python checks that the files exist if this is not `Off`.
     pub peers: TlsUse,
-    /// The authorities that sign the certificates of all nodes.
+    /// The CAs that sign the certificates of all nodes.
     pub authority_file: String,
 }
 
-/// Whether connections are inside TLS.
+/// Whether connections use TLS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum TlsUse {
@@ -114,7 +114,7 @@ pub struct Member {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Cluster {
-    /// Empty if this node is alone.
+    /// Empty for a standalone node.
     pub members: Vec<Member>,
     /// HTTP addresses of members of the cluster that this node joins. Python asks them for `id`.
     pub join: Vec<String>,
@@ -122,9 +122,9 @@ pub struct Cluster {
     /// already.
     pub id: String,
     /// The addresses that this node dials instead of the members' own peer addresses, by node id. The ids are
-    /// text because the keys of JSON are.
+    /// strings because they are JSON keys.
     pub dial: BTreeMap<String, String>,
-    /// The file with the secrets by which the nodes of the cluster recognise each other. Empty if there is none.
+    /// The file of shared secrets that authenticate peers. Empty if unset.
     pub secret_file: String,
     pub unproven_peers_allowed: bool,
 }
@@ -180,14 +180,14 @@ pub struct ProceduresSection {
     pub edition: String,
 }
 
-/// What a read guarantees. The configuration sets the level for reads that do not name one themselves.
+/// A read consistency level. The configuration sets the default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ReadLevel {
     /// The read sees every write that was acknowledged before it began.
     Linearizable,
-    /// Like `Linearizable`, as long as the clocks of the nodes run at nearly the same rate. The leader then mostly needs no
-    /// message.
+    /// Like `Linearizable`, as long as the clocks of the nodes run at nearly the same rate. The leader can
+    /// usually skip the round trip.
     Lease,
     /// The read sees every write that was acknowledged a chosen time before it began. A client sets that time with
     /// each transaction, so the configuration does not allow this level.
@@ -239,7 +239,7 @@ pub struct LimitsSection {
     pub commit_timeout_ms: u64,
 }
 
-/// How much of a node one user or database may take.
+/// Per-user and per-database resource limits.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SharesSection {
@@ -248,7 +248,7 @@ pub struct SharesSection {
     pub processor_percent: u64,
     pub percent_by_user: BTreeMap<String, u64>,
     pub percent_by_database: BTreeMap<String, u64>,
-    /// The key `*` stands for all databases that are not named.
+    /// The key `*` sets the default.
     pub bytes_by_database: BTreeMap<String, u64>,
 }
 
@@ -262,7 +262,7 @@ pub struct LogSection {
     pub slow_query_parameters: bool,
 }
 
-/// Whether clients have to log on.
+/// Whether clients have to log in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Authentication {
@@ -276,14 +276,14 @@ pub enum Authentication {
 #[serde(deny_unknown_fields)]
 pub struct SecuritySection {
     pub authentication: Authentication,
-    /// Empty if the first password comes from the environment, or is drawn.
+    /// Empty if the initial password comes from the environment, or is generated.
     pub initial_password_file: String,
     /// Empty if the events go to the node's log.
     pub audit_file: String,
     pub audit_file_bytes_max: u64,
     pub staleness_max_ms: u64,
-    /// The sites whose pages may connect to Bolt, besides those of the cluster itself. `*` stands for all. If there are
-    /// none, the pages of all sites may connect where they have to log on.
+    /// Browser origins that may connect to Bolt, besides the cluster's own. `*` allows all. If empty, all
+    /// origins are allowed when authentication is required.
     pub web_origins: Vec<String>,
 }
 
@@ -294,16 +294,16 @@ pub struct Oidc {
     /// Empty if no tokens are accepted.
     pub issuer: String,
     pub audience: String,
-    /// Where the keys of the provider are. One of the two is empty.
+    /// The location of the provider's keys. Either the file or the URL is empty.
     pub keys_file: String,
     pub keys_url: String,
     pub user_claim: String,
-    /// Empty if tokens give no roles.
+    /// Empty if tokens grant no roles.
     pub groups_claim: String,
     pub group_roles: BTreeMap<String, Vec<Arc<str>>>,
 }
 
-/// An error of the document. It names the key and what was expected.
+/// A configuration error. It names the key and what was expected.
 #[derive(Debug, thiserror::Error)]
 #[error("configuration: {0}")]
 pub struct ConfigError(pub String);
@@ -317,8 +317,7 @@ impl Config {
         Ok(Self { listed, ..config })
     }
 
-    /// Returns the addresses under which others reach this node: those in `advertise`, or where one is empty,
-    /// the address on which it listens.
+    /// Returns the advertised addresses, each of which defaults to its listen address.
     pub fn advertised(&self) -> samyama_raft::NodeAddress {
         let or = |advertised: &String, listen: &String| {
             if advertised.is_empty() { listen } else { advertised }.clone()
@@ -330,12 +329,12 @@ impl Config {
         }
     }
 
-    /// Returns true if the node has no other members, as far as the configuration says.
+    /// Returns whether the node is configured as standalone.
     pub fn is_alone(&self) -> bool {
         self.cluster.members.len() <= 1 && !self.joins()
     }
 
-    /// Returns true if the node joins an existing cluster, so that it is not one of the first members.
+    /// Returns true if the node joins an existing cluster, so that it is not one of the initial members.
     pub fn joins(&self) -> bool {
         !self.cluster.id.is_empty() || !self.cluster.join.is_empty()
     }
@@ -425,6 +424,5 @@ fn list_settings(name: &str, value: &serde_json::Value, listed: &mut Vec<(String
     }
 }
 
-/// The size of the newest log entries of a database that stay in memory. Followers that lack older ones get them
-/// from the disk.
+/// The size of each database's in-memory log tail. Older entries are read from disk.
 pub const LOG_MEMORY_BYTES_MAX: usize = 16 * 1024 * 1024;

@@ -1,10 +1,11 @@
 //! Records when an entry passed each stage of a write: proposed, on this node's disk, on each follower's
 //! disk, committed, applied.
 //!
-//! A node keeps these times for its newest entries in a ring buffer, so that people can see where the time of
-//! a write goes (`/log/INDEX`, `make demo`). Only a leader has the times of followers. A stage is noted once
-//! for a whole batch, so the cost does not grow with the number of entries in it. All times are from this
-//! node's clock. A follower answers after its own flush, and its time is when that answer arrived here.
+//! A node keeps these times for its newest entries in a ring buffer, so that operators can see where the time
+//! of a write goes (`/log/INDEX`, `make demo`). Only a leader has the times of followers. A stage is recorded
+//! once for a whole batch, so the cost does not grow with the number of entries in it. All times are from
+//! this node's clock. A follower answers after its own flush, and its time is when that response arrived
+//! here.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -13,7 +14,7 @@ use parking_lot::Mutex;
 
 use crate::{LogIndex, MemberId};
 
-/// The number of batches that are kept. At full load they cover some seconds.
+/// The number of batches that are kept. At full load they cover a few seconds.
 const BATCHES_MAX: usize = 4_096;
 
 /// The times of one entry. All fields that end in `_us` are microseconds since `proposed`.
@@ -21,7 +22,7 @@ const BATCHES_MAX: usize = 4_096;
 pub struct EntryTrace {
     pub index: LogIndex,
     pub term: u64,
-    /// When the entry was handed to the log, by this node's clock.
+    /// When the entry was submitted to the log, by this node's clock.
     pub proposed: Instant,
     pub flushed_us: Option<u64>,
     /// For each follower: when its disk had the entry.
@@ -55,7 +56,7 @@ impl EntryTraces {
 
     pub(crate) fn note_appended(&self, first: LogIndex, last: LogIndex, term: u64) {
         let mut batches = self.batches.lock();
-        // Entries that a new leader replaced are forgotten.
+        // Entries that a new leader replaced are discarded.
         while batches.back().is_some_and(|batch| batch.last >= first) {
             batches.pop_back();
         }
@@ -96,7 +97,7 @@ impl EntryTraces {
         self.note(last, |batch| batch.applied.is_some(), |batch, now| batch.applied = Some(now));
     }
 
-    /// Notes a stage for all batches that end at `last` or earlier and have not passed it yet. Entries pass
+    /// Records a stage for all batches that end at `last` or earlier and have not passed it yet. Entries pass
     /// each stage in the order of the log, so the search can end at the first batch that has passed it.
     fn note(
         &self,

@@ -1,5 +1,5 @@
-//! The parsers of this crate that are not public, for the fuzzer in `tools/fuzz`. Each function may refuse its
-//! input, but must not panic.
+//! The parsers of this crate that are not public, for the fuzzer in `tools/fuzz`. Each function may reject
+//! its input, but must not panic.
 
 use std::pin::pin;
 use std::task::{Context, Poll, Waker};
@@ -32,12 +32,12 @@ pub fn framed(body: &Bytes, is_answer: bool) -> Vec<u8> {
     out.to_vec()
 }
 
-/// Reads the head of a snapshot file.
+/// Reads the header of a snapshot file.
 pub fn snapshot_head(mut bytes: &[u8]) {
     drop(read_head(&mut bytes));
 }
 
-/// Returns the valid head of a snapshot file.
+/// Returns a valid header of a snapshot file.
 pub fn sample_snapshot_head() -> Vec<u8> {
     let head = SnapshotHead { last: None, membership_id: None, membership: Bytes::new(), ids_max: 3 };
     let mut out = Vec::new();

@@ -1,4 +1,4 @@
-//! Routes the requests of peers to the groups that are open on this node.
+//! Routes the peer requests to the groups that are open on this node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use crate::messages::Response;
 use crate::network::{Answerer, GroupAnswerer};
 use crate::runtime::Runtime;
 
-/// The way to the open groups, by their numbers. All clones are the same.
+/// The routing table of open groups, by id. Clones share state.
 ///
 /// It holds no [`Member`], because that would be a reference cycle: a simulated network holds this value, and
 /// each member holds the network.
@@ -24,13 +24,12 @@ impl Groups {
         self.0.lock().insert(member.group(), member.answerer());
     }
 
-    /// Removes a group. Requests for it are refused from now on.
+    /// Removes a group. Requests for it are rejected from now on.
     pub(crate) fn remove(&self, group: GroupId) {
         self.0.lock().remove(&group);
     }
 
-    /// Returns the function that answers the requests of peers. It refuses a request for a group that is not
-    /// open here.
+    /// Returns the handler for peer requests. It rejects requests for groups that are not open on this node.
     pub fn answerer(&self) -> Answerer {
         let groups = self.clone();
         Arc::new(move |from, group, request| {
@@ -83,7 +82,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_request_for_a_group_that_is_not_open_is_refused_and_its_connection_stays() {
-        // Node 2 answers for the system group and has no other.
+        // Node 2 serves only the system group.
         let others = Groups::default().answerer();
         let answerer: Answerer = Arc::new(move |from, group, request| match group {
             GroupId::SYSTEM => Box::pin(ready(Response::Room { has_room: true }.encode())),

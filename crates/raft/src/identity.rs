@@ -1,18 +1,18 @@
-//! The identity of a data directory. It is written at the first start, checked at every later start, and
-//! shown to every peer.
+//! The identity of a data directory. It is written at the first start, checked at every later start, and sent
+//! to every peer.
 //!
 //! The file `IDENTITY` contains magic bytes, a version, the cluster id, the node id, the incarnation, whether
-//! the node is an initial member of its cluster, and a CRC32C. The incarnation is a random number that is drawn at
-//! the first start and stands for the data directory. (The incarnation in forwarding keys is another number, which
-//! grows with each start.) A node that lost its disk comes back with another incarnation. Its peers remember
-//! the old one and refuse the node, because it has forgotten its vote and could help to elect a leader that
-//! lacks committed entries. The file `PEERS` contains the incarnations of the peers that this node has met.
-//! The file `LOCK` prevents two processes from using one directory. The file `REFUSED` marks a directory that has
-//! taken the place of a lost one.
+//! the node is an initial member of its cluster, and a CRC32C. The incarnation is a random number that is
+//! generated at first startup and identifies the data directory. (The incarnation in forwarding keys is
+//! another number, which grows with each start.) A node that lost its disk comes back with another
+//! incarnation. Its peers remember the old one and reject the node, because it has lost its vote and could
+//! help to elect a leader that lacks committed entries. The file `PEERS` contains the incarnations of all
+//! known peers. The file `LOCK` prevents two processes from using one directory. The file `REFUSED` marks a
+//! directory that has replaced a lost one.
 //!
-//! The version of `IDENTITY` applies to the whole directory. A program that changes the format of any
-//! file in it must raise it. A directory that the program cannot read is then refused here,
-//! before anything else in it is read.
+//! The version of `IDENTITY` applies to the whole directory. A program that changes the format of any file in
+//! it must raise it. A directory that the program cannot read is then rejected here, before anything else in
+//! it is read.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -39,20 +39,20 @@ pub(crate) struct Identity {
     pub(crate) cluster: [u8; 16],
     pub(crate) node: MemberId,
     pub(crate) incarnation: u64,
-    /// Whether the node is one of the first members of its cluster. Only those may write the first entry of
+    /// Whether the node is one of the initial members of its cluster. Only those may write the first entry of
     /// the log.
     pub(crate) initial_member: bool,
 }
 
 impl Identity {
-    /// Returns the identity of a new directory. The cluster's id is computed from its first members, so that
-    /// all of them know it without asking.
+    /// Returns the identity of a new directory. The cluster's id is computed from its initial members, so
+    /// that all of them know it without coordination.
     pub(crate) fn first(config: &NodeConfig, incarnation: u64) -> Identity {
         let cluster = config.joins.unwrap_or_else(|| Self::founded(config));
         Identity { cluster, node: config.node_id, incarnation, initial_member: config.joins.is_none() }
     }
 
-    /// Computes the id of a new cluster from its first members.
+    /// Computes the id of a new cluster from its initial members.
     fn founded(config: &NodeConfig) -> ClusterId {
         let mut cluster = [0; 16];
         for (position, half) in cluster.chunks_mut(8).enumerate() {
@@ -70,7 +70,7 @@ impl Identity {
     /// Reads `IDENTITY`. If the directory is new, writes the file with this incarnation.
     ///
     /// # Errors
-    /// When the directory belongs to another node, some of its files are missing, or the file is damaged.
+    /// When the directory belongs to another node, some of its files are missing, or the file is corrupt.
     pub(crate) fn load_or_create(
         disks: &Disks,
         config: &NodeConfig,
@@ -83,7 +83,7 @@ impl Identity {
         }
         let has_log = has_log(disks)?;
         let has_snapshot = disks.snapshots.list()?.iter().any(|name| name.starts_with("snap-"));
-        // Peers are met, snapshots are written and other groups are opened only when there is a log.
+        // Peers are recorded, snapshots are written and other groups are opened only when there is a log.
         let had_log = has_snapshot || names.iter().any(|name| name == "PEERS" || name == "groups");
         if names.iter().any(|name| name == "IDENTITY") {
             let identity = Self::decode(&read_whole(disk, "IDENTITY")?)
@@ -97,8 +97,8 @@ impl Identity {
                 )));
             }
             if !has_log && !had_log {
-                // The configuration may have been corrected since the first attempt. The incarnation is new, so that the
-                // peers refuse this node if it has had a log after all.
+                // The configuration may have been corrected since the first attempt. The incarnation is new,
+                // so that the peers reject this node if it has had a log after all.
                 let is_configured = identity.initial_member || config.joins.is_some();
                 let blank = if is_configured {
                     Identity::first(config, incarnation)
@@ -135,7 +135,7 @@ impl Identity {
     /// Reads the content of `IDENTITY`.
     ///
     /// # Errors
-    /// When it is damaged.
+    /// When it is corrupt.
     pub(crate) fn read(content: &[u8]) -> io::Result<Identity> {
         Self::decode(content).map_err(|what| refuse(format!("IDENTITY: {what}")))
     }
@@ -169,14 +169,14 @@ impl Identity {
         owner
     }
 
-    /// Returns the cluster's id as text for people.
+    /// Formats the cluster id for display.
     pub(crate) fn cluster_text(&self) -> String {
         Uuid::from_bytes(self.cluster).to_string()
     }
 }
 
-/// Marks the directory of a node that has begun a new cluster after it had lost its disk, so that it does not start again.
-/// Returns the message for the operator.
+/// Marks the directory of a node that bootstrapped a new cluster after losing its disk, so that it does not
+/// start again. Returns the message for the operator.
 pub(crate) fn mark_refused(disk: &dyn Disk, node: MemberId) -> String {
     let why = why_refused(disk, node);
     match write_atomically(disk, REFUSED, why.as_bytes()) {
@@ -199,7 +199,7 @@ pub(crate) fn has_log(disks: &Disks) -> io::Result<bool> {
     Ok(disks.log.list()?.iter().any(|name| name.ends_with(".wal") || name == ROCKSDB_FILE))
 }
 
-/// Returns the error for a node that has had a log, and has none.
+/// Returns the error for a node that has lost its log.
 pub(crate) fn log_lost(disks: &Disks) -> io::Error {
     refuse(format!(
         "{} no longer contains a log: the node has lost its vote and cannot continue under its id. Restore \
@@ -209,10 +209,10 @@ pub(crate) fn log_lost(disks: &Disks) -> io::Error {
     ))
 }
 
-/// Parses the text of a cluster's id.
+/// Parses a cluster id.
 ///
 /// # Errors
-/// When the text is not a cluster's id.
+/// When the string is not a valid cluster id.
 pub fn parse_cluster_id(text: &str) -> Result<ClusterId, String> {
     match Uuid::try_parse(&text.replace('-', "")) {
         Ok(uuid) => Ok(uuid.into_bytes()),
@@ -272,7 +272,7 @@ impl DirectoryLock {
     }
 }
 
-/// The incarnations of the peers that this node has met. They are stored on disk if there is one.
+/// The incarnations of all peers seen so far. They are stored on disk if there is one.
 pub(crate) struct KnownPeers {
     disk: Option<std::sync::Arc<dyn Disk>>,
     known: Mutex<BTreeMap<MemberId, u64>>,
@@ -282,7 +282,7 @@ impl KnownPeers {
     /// Loads the incarnations from the file `PEERS`, if there is a disk and the file exists.
     ///
     /// # Errors
-    /// When the file is damaged.
+    /// When the file is corrupt.
     pub(crate) fn load(disk: Option<std::sync::Arc<dyn Disk>>) -> io::Result<KnownPeers> {
         let mut known = BTreeMap::new();
         if let Some(disk) = &disk
@@ -314,7 +314,7 @@ impl KnownPeers {
         }
     }
 
-    /// Writes the file, also if no peer has been met.
+    /// Writes the file, even if no peers are known.
     pub(crate) fn create(&self) -> io::Result<()> {
         self.write(&self.known.lock())
     }
@@ -324,7 +324,7 @@ impl KnownPeers {
         write_atomically(&**disk, "PEERS", &sealed(PEERS_MAGIC, VERSION, &to_borsh(known)))
     }
 
-    /// Returns whether no peer has been met.
+    /// Returns whether no peers are known.
     pub(crate) fn is_empty(&self) -> bool {
         self.known.lock().is_empty()
     }
@@ -338,13 +338,12 @@ impl KnownPeers {
         )
     }
 
-    /// Returns the incarnation with which the node was first met.
+    /// Returns the incarnation with which the node was first seen.
     pub(crate) fn of(&self, node: MemberId) -> Option<u64> {
         self.known.lock().get(&node).copied()
     }
 
-    /// Checks that the node has the same incarnation as at the first meeting. Remembers a node that is met
-    /// for the first time.
+    /// Checks that the node's incarnation has not changed since first contact. Records it on first contact.
     ///
     /// # Errors
     /// The message for the peer, if its incarnation differs.
@@ -356,7 +355,7 @@ impl KnownPeers {
             None => {
                 known.insert(node, incarnation);
                 self.write(&known).map_err(|error| {
-                    // A peer counts as met only if this node still knows it after a restart.
+                    // A peer counts as known only once it is persisted.
                     known.remove(&node);
                     error.to_string()
                 })

@@ -1,4 +1,4 @@
-//! Consensus: the log on disk, the transport between nodes, membership, linearizable read indexes and
+//! Consensus: the log in disk, the transport between nodes, membership, linearizable read indexes and
 //! leadership.
 //!
 //! This is the only crate that uses openraft. Its public API shows one item of openraft: the runtime trait
@@ -9,14 +9,14 @@
 //!
 //! - [`disk`]: a flat directory of files, behind a trait.
 //! - [`log`]: the write-ahead log.
-//! - [`network`]: requests and answers between nodes, behind a trait; frames over TCP in production.
+//! - [`network`]: requests and responses between nodes, behind a trait; frames over TCP in production.
 //! - `consensus`: openraft on top of these three.
 //! - [`Member`]: the handle of one member of a Raft group.
 //! - [`replicas`]: opens, moves and deletes the members of all groups but the system group.
 //! - [`RaftProcess`]: what all groups of a node share: the data directory and the sockets.
 //!
-//! Everything up to [`replicas`] is generic over the [`Runtime`]. A simulation can therefore run it in virtual
-//! time, on disks and a network of its own (a [`MemberEnvironment`]).
+//! Everything up to [`replicas`] is generic over the [`Runtime`]. A simulation can therefore run it in
+//! virtual time, on disks and its own network (a [`MemberEnvironment`]).
 
 mod config;
 mod consensus;

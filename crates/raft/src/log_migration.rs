@@ -1,4 +1,4 @@
-//! Moves the log of a node that is stopped from segment files into RocksDB, or back.
+//! Migrates a stopped node's log between the segment file and RocksDB backends.
 
 use std::io;
 use std::path::Path;
@@ -15,11 +15,11 @@ use crate::member::environment::open_backend;
 const BATCH_BYTES: u64 = 8 << 20;
 const SEGMENT_BYTES: u64 = 64 << 20;
 
-/// Moves the log in a data directory into a store of this kind. The new log is written beside the old one, and takes
-/// its place in one step. Returns the number of entries, or None if the log is there already.
+/// Migrates the log in a data directory to this backend. The new log is written next to the old one and
+/// swapped in atomically. Returns the number of entries, or None if the log already uses this backend.
 ///
 /// # Errors
-/// When the directory is in use, its log is damaged, or the disk fails. The old log is then still in its place.
+/// When the directory is in use, its log is corrupt, or the disk fails. The old log is then left intact.
 pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
     let _lock = DirectoryLock::take(data)?;
     let owner = Identity::read(&read_whole(&RealDisk::new(data)?, "IDENTITY")?)?.owner();

@@ -1,24 +1,25 @@
 //! The members of the cluster, its former members, and who may communicate with this node.
 //!
 //! An id is never used twice. A node that was removed may have missed entries, and a node that lost its disk
-//! has forgotten its votes. Under a new id it is another node, which has nothing to remember. Two facts are
-//! enough to enforce this rule. All nodes agree on both, because both come from the log:
+//! has lost its votes. Under a new id it is a different node with no history. Two facts are enough to enforce
+//! this rule. All nodes agree on both, because both come from the log:
 //!
 //! - The highest id that any member has ever had. It is updated when a committed membership is applied, and
 //!   stored in snapshots.
 //! - The incarnation of each member (see [`crate::identity`]). It is stored in the membership, by the leader
 //!   that added the member.
 //!
-//! The incarnation of a node that is not in the log yet is stored in the file `PEERS` when this node first
-//! meets it. A new cluster gets its first database only when all members have met each other.
+//! The incarnation of a node that is not in the log yet is stored in the file `PEERS` on first contact. A new
+//! cluster gets its first database only when all members have connected to each other.
 //!
 //! If the last committed membership does not contain a node, and the node's id is not higher than the highest
-//! id ever used, the node was removed for good. It is told so when it connects. It can neither vote nor be
+//! id ever used, the node was removed permanently. It is told so when it connects. It can neither vote nor be
 //! elected, so it cannot disturb the cluster.
 //!
-//! Each group has a membership, because each has its own members. The connections to peers ask the membership of the
-//! system group, whose members are the members of the cluster. A member can leave another group and come back to
-//! it under its id, because it keeps its replica or a tombstone meanwhile ([`crate::replicas`]).
+//! Each group has a membership, because each has its own members. The connections to peers consult the
+//! membership of the system group, whose members are the members of the cluster. A member can leave another
+//! group and come back to it under its id, because it keeps its replica or a tombstone meanwhile
+//! ([`crate::replicas`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -36,12 +37,13 @@ use crate::{MemberId, MembershipState};
 pub(crate) struct ClusterMembership {
     /// The identity of this node.
     me: Identity,
-    /// The peers that this node has met.
+    /// The peers seen so far.
     met: Arc<KnownPeers>,
     /// Whether a removed member can come back under its id.
     may_come_back: bool,
     state: Mutex<MembershipTable>,
-    /// Notified when this node learns that it has begun a new cluster in place of a member that has lost its disk.
+    /// Notified when this node learns that it has bootstrapped a new cluster in place of a member that has
+    /// lost its disk.
     pub(crate) wiped: Notify,
 }
 
@@ -65,21 +67,20 @@ struct MembershipTable {
     removal: Option<String>,
 }
 
-/// What the log of this node says about another node.
+/// The status of another node according to the local log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SenderStatus {
-    /// The node is a member.
     Member,
-    /// The node was removed, or is none of the members and cannot have been added without this node.
+    /// The node was removed, or is not a member and cannot have been added without this node.
     Stranger,
     /// The node has a higher id than every member so far. It may be a member whose addition has not reached
-    /// this node yet, for example because this node was switched off.
+    /// this node yet, for example because this node was offline.
     Later,
     /// This node does not know any member yet, because it waits to be added itself.
     Unknown,
 }
 
-/// Why a peer may not communicate with this node. The text is for the operator of the peer.
+/// Why a peer may not communicate with this node. The message is for the operator of the peer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum PeerRejection {
     Removed(String),
@@ -99,8 +100,8 @@ impl ClusterMembership {
         ClusterMembership { me, met, may_come_back: false, state: Mutex::default(), wiped: Notify::new() }
     }
 
-    /// Creates the membership of another group than that of `system`. `is_initial_member` tells whether this node is one of the
-    /// first members of the group.
+    /// Creates the membership of a group other than `system`. `is_initial_member` indicates whether this node
+    /// is one of the initial members of the group.
     pub(crate) fn of_group(&self, is_initial_member: bool) -> Self {
         let me = Identity { initial_member: is_initial_member, ..self.me };
         ClusterMembership { may_come_back: true, ..Self::new(me, Arc::clone(&self.met)) }
@@ -115,7 +116,7 @@ impl ClusterMembership {
         &self.me
     }
 
-    /// Notes a membership in the log or in a snapshot, committed or not.
+    /// Records a membership in the log or in a snapshot, committed or not.
     pub(crate) fn note_known(&self, membership: &Membership<MemberId, MemberRecord>) {
         let mut state = self.state.lock();
         state.named = membership.nodes().map(|(id, _)| *id).collect();
@@ -125,7 +126,7 @@ impl ClusterMembership {
         }
     }
 
-    /// Notes a committed membership. Must be called in the order of the log.
+    /// Records a committed membership. Must be called in the order of the log.
     pub(crate) fn note_committed(&self, membership: &Membership<MemberId, MemberRecord>) {
         self.note_known(membership);
         let mut state = self.state.lock();
@@ -133,7 +134,7 @@ impl ClusterMembership {
         state.ids_max = state.ids_max.max(state.members.last().copied().unwrap_or(0));
     }
 
-    /// Notes the membership in a snapshot, and the highest id that was used up to it.
+    /// Records the membership in a snapshot, and the highest id that was used up to it.
     pub(crate) fn restore(&self, membership: &Membership<MemberId, MemberRecord>, ids_max: MemberId) {
         self.note_committed(membership);
         let mut state = self.state.lock();
@@ -157,10 +158,11 @@ impl ClusterMembership {
         self.state.lock().incarnations.get(&id).copied()
     }
 
-    /// Notes which incarnation a proven caller expects of the node `to`; 0 stands for any.
+    /// Records which incarnation an authenticated caller expects of the node `to`; 0 stands for any.
     ///
-    /// Only a node that has always been alone believes the caller. Every other node needs peers to serve clients, and they
-    /// check its incarnation. So a caller from an abandoned cluster cannot stop a member of a healthy one.
+    /// Only a node that has always been standalone trusts the caller. Every other node needs peers to serve
+    /// clients, and they check its incarnation. So a caller from an abandoned cluster cannot stop a member of
+    /// a healthy one.
     pub(crate) fn note_expected(&self, to: MemberId, expected: u64) {
         let was_always_alone = self.me.initial_member && self.others().is_empty() && self.met.is_empty();
         if was_always_alone && to == self.me.node && ![0, self.me.incarnation].contains(&expected) {
@@ -168,7 +170,7 @@ impl ClusterMembership {
         }
     }
 
-    /// Notes which incarnation has answered at the address of a node.
+    /// Records which incarnation has responded at the address of a node.
     pub(crate) fn note_answer(&self, id: MemberId, incarnation: u64) {
         if self.incarnation(id).is_some_and(|known| known != incarnation) {
             self.state.lock().refused.insert(id);
@@ -182,8 +184,8 @@ impl ClusterMembership {
         self.state.lock().refused.contains(&id)
     }
 
-    /// Creates the file `PEERS` before one of several first members writes its first entry. From then on, the file is
-    /// required until the log names the incarnations of all members.
+    /// Creates the file `PEERS` before one of several initial members writes its first entry. From then on,
+    /// the file is required until the log names the incarnations of all members.
     ///
     /// # Errors
     /// When the file is lost, or cannot be written.
@@ -238,11 +240,10 @@ impl ClusterMembership {
 
     /// Checks whether this node may communicate with a peer that has connected to it.
     ///
-    /// A node that is no member is not remembered. Otherwise it could make an id unusable for the node that
-    /// will be added under it.
+    /// Non-members are not recorded. Otherwise one could block an id that a future member will use.
     ///
     /// # Errors
-    /// The reason why not.
+    /// The reason for the rejection.
     pub(crate) fn admit(&self, id: MemberId, incarnation: u64) -> Result<(), PeerRejection> {
         if self.is_member(id) || self.incarnation(id).is_some() || self.was_removed(id) {
             return self.check(id, incarnation);
@@ -250,11 +251,11 @@ impl ClusterMembership {
         Ok(())
     }
 
-    /// Checks whether this node may communicate with a peer that it has called, or that is a member. Remembers
-    /// the incarnation of a peer that is met for the first time.
+    /// Checks whether this node may communicate with a peer that it has called, or that is a member. Records
+    /// the peer's incarnation on first contact.
     ///
     /// # Errors
-    /// The reason why not.
+    /// The reason for the rejection.
     pub(crate) fn check(&self, id: MemberId, incarnation: u64) -> Result<(), PeerRejection> {
         let known = {
             let state = self.state.lock();
@@ -271,14 +272,15 @@ impl ClusterMembership {
             Some(known) if known == incarnation => Ok(()),
             Some(_) => Err(PeerRejection::Other(KnownPeers::another_disk(id))),
             None => {
-                // Consensus can call a peer before the start is refused, and that must not create a new file.
+                // Consensus can call a peer before the start is rejected, and that must not create a new
+                // file.
                 self.check_not_forgotten(id).map_err(|error| PeerRejection::Other(error.to_string()))?;
                 self.met.check(id, incarnation).map_err(PeerRejection::Other)
             }
         }
     }
 
-    /// Notes that a peer has said that this node was removed. The peer knows it from the committed log.
+    /// Records that a peer reported that this node was removed. The peer knows it from the committed log.
     pub(crate) fn note_removal(&self, what: &str) {
         let mut state = self.state.lock();
         if state.removal.is_none() {
@@ -336,7 +338,7 @@ mod tests {
     fn a_removed_node_stays_removed_and_a_later_one_is_not_taken_for_it() {
         let cluster_membership = cluster_membership(1);
         assert_eq!(cluster_membership.membership_state(), MembershipState::Waiting);
-        assert_eq!(cluster_membership.check(4, 5), Ok(()), "whom the log does not know may be on its way in");
+        assert_eq!(cluster_membership.check(4, 5), Ok(()), "an unknown node may be joining");
         cluster_membership.note_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
         assert_eq!(cluster_membership.membership_state(), MembershipState::Member);
         cluster_membership.note_committed(&membership(&[(1, 0), (2, 0)]));
@@ -346,7 +348,7 @@ mod tests {
         assert_eq!(cluster_membership.check(4, 5), Ok(()));
         assert!(
             matches!(cluster_membership.check(4, 6), Err(PeerRejection::Other(_))),
-            "another disk under the id it came with"
+            "same id, different disk"
         );
         cluster_membership.restore(&membership(&[(2, 0)]), 8);
         assert!(cluster_membership.was_removed(7), "the snapshot says that ids up to 8 were used");
@@ -358,13 +360,13 @@ mod tests {
         let cluster_membership = cluster_membership(1);
         cluster_membership.note_committed(&membership(&[(1, 0), (2, 0)]));
         assert_eq!(cluster_membership.admit(3, 66), Ok(()));
-        assert_eq!(cluster_membership.admit(3, 5), Ok(()), "the stranger before it was not remembered");
-        assert_eq!(cluster_membership.check(3, 5), Ok(()), "this node calls the one that is to be added");
+        assert_eq!(cluster_membership.admit(3, 5), Ok(()), "the earlier non-member was not recorded");
+        assert_eq!(cluster_membership.check(3, 5), Ok(()), "this node dials the joining node");
         assert!(matches!(cluster_membership.admit(3, 66), Err(PeerRejection::Other(_))));
         assert_eq!(cluster_membership.admit(2, 7), Ok(()));
         assert!(
             matches!(cluster_membership.admit(2, 8), Err(PeerRejection::Other(_))),
-            "a member is remembered"
+            "a member is recorded"
         );
     }
 

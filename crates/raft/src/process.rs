@@ -1,11 +1,11 @@
-//! What all Raft groups of a node share: the data directory with its lock, the identity of the node, the
-//! connections to other nodes, and the listener.
+//! Resources shared by all Raft groups on a node: the data directory with its lock, the identity of the node,
+//! the connections to other nodes, and the listener.
 //!
-//! Each group is a [`Member`] with its own leader and state machine, and its own part of the log. The system group
-//! is opened first, because its log tells which nodes may connect. Until then the process accepts no connections.
-//! [`Replicas`] opens the others.
+//! Each group is a [`Member`] with its own leader and state machine, and its own part of the log. The system
+//! group is opened first, because its log determines which nodes may connect. Until then the process accepts
+//! no connections. [`Replicas`] opens the others.
 //!
-//! A node that is alone and was told of no others does not listen at all ([`expects_peers`]).
+//! A standalone node that expects no peers does not listen at all ([`expects_peers`]).
 
 use std::future::Future;
 use std::io;
@@ -48,7 +48,7 @@ use crate::{GroupId, MemberId, MembershipState, NodeConfig, StateMachine, Stream
 
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-/// A handle of the process. It is cheap to clone.
+/// A handle to the process. It is cheap to clone.
 #[derive(Clone)]
 pub struct RaftProcess {
     inner: Arc<ProcessState>,
@@ -68,19 +68,19 @@ impl Members {
     }
 }
 
-/// What all handles of a process share.
+/// State shared by all handles of a process.
 struct ProcessState {
     config: NodeConfig,
-    /// None if nothing is kept on disk.
+    /// None for an in-memory node.
     directory: Option<Arc<Directory>>,
     disks: Option<Disks>,
-    /// The membership of the system group. It tells which nodes may connect.
+    /// The membership of the system group. It determines which nodes may connect.
     cluster_membership: Arc<ClusterMembership>,
-    /// What this node needs to recognise others, with that membership.
+    /// The credentials for authenticating peers against that membership.
     credentials: Credentials,
     transport: Arc<TcpTransport>,
     members: Arc<Mutex<Members>>,
-    /// Routes the requests of peers to the members.
+    /// Routes the peer requests to the members.
     groups: Groups,
     promises: Arc<PromiseRecord>,
     records: RecordFile,
@@ -90,7 +90,7 @@ struct ProcessState {
     listener: Mutex<Option<TcpListener>>,
     /// The tasks that accept connections, read the secret file again, and stop a wiped node.
     tasks: Mutex<Vec<AbortHandle>>,
-    /// Measure the syncs of the log, and the start.
+    /// Metrics for log syncs and startup.
     meters: Meters,
     /// The log of all groups. None until the system group is opened.
     log: Mutex<Option<NodeLog>>,
@@ -136,7 +136,7 @@ fn open_disks(directory: &Arc<Directory>, meters: &Meters) -> io::Result<Disks> 
         tracing::warn!("{}: could not restrict permissions: {error}", data.display());
     }
     let log: Arc<dyn Disk> = Arc::new(MeasuredDisk::new(open_disk(directory, "log")?, meters.clone()));
-    // The histogram is about the log alone, so the syncs of snapshots go to one that nobody reads.
+    // The histogram covers only the log, so the syncs of snapshots go to one that nobody reads.
     let meters = Meters { starting: Arc::clone(&meters.starting), ..Meters::default() };
     let snapshots = Arc::new(MeasuredDisk::new(open_disk(directory, "snapshots")?, meters));
     Ok(Disks { root: Arc::new(RealDisk(Arc::clone(directory))), log, snapshots })
@@ -154,8 +154,8 @@ fn open_disk(parent: &Directory, name: &str) -> io::Result<RealDisk> {
     Ok(RealDisk(Arc::new(parent.create_directory(name).map_err(named)?)))
 }
 
-/// Returns whether the configuration or the data directory tells this node of other nodes. A secret does too:
-/// it has no other use. A node that is told of none opens no port for them, so that no stranger can reach it there.
+/// Returns whether the configuration or the data directory implies other nodes. A secret counts, since it has
+/// no other use. Otherwise the peer port stays closed, to reduce the attack surface.
 fn expects_peers(config: &NodeConfig, identity: &Identity) -> bool {
     let is_alone = config.members.len() <= 1 && identity.initial_member;
     let expects_others = config.secret_file.is_some() || config.unproven_peers_allowed;
@@ -256,7 +256,8 @@ impl ProcessState {
         self.cluster_membership.require_peers_file(self.config.members.len())?;
         self.stop_if_wiped(member.clone());
         member.form_cluster().await?;
-        // openraft reports the first entry a moment after it has accepted it. A node that is alone must know that it is.
+        // openraft reports the first entry a moment after it has accepted it. A standalone node must not miss
+        // that it is the only member.
         let is_alone = self.config.members.len() == 1 && self.cluster_membership.identity().initial_member;
         while is_alone
             && let status = member.status()
@@ -265,12 +266,12 @@ impl ProcessState {
         {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
-        // The members are known now, which tells who may connect.
+        // The members are known now, which determines who may connect.
         self.accept().await?;
         Ok(member)
     }
 
-    /// Ends the node for good as soon as a caller shows that it has lost its disk.
+    /// Stops the node permanently as soon as a caller shows that it has lost its disk.
     fn stop_if_wiped(&self, system: Member<Tokio>) {
         let Some(disks) = self.disks.clone() else { return };
         let task = tokio::spawn(async move {
@@ -280,7 +281,7 @@ impl ProcessState {
         self.tasks.lock().push(task.abort_handle());
     }
 
-    /// Begins to accept connections, if this node is told of others, by its log too.
+    /// Starts accepting connections if the configuration or the log implies peers.
     async fn accept(&self) -> io::Result<()> {
         let opened = self.listener.lock().take();
         let listener = match opened {
@@ -302,7 +303,7 @@ impl ProcessState {
     }
 
     /// Returns the function that is called when the heartbeat connection of a peer has ended, perhaps because
-    /// its process has ended.
+    /// its process has exited.
     fn lost(&self) -> Lost {
         let (members, transport) = (Arc::clone(&self.members), Arc::clone(&self.transport));
         Arc::new(move |peer| {
@@ -350,19 +351,19 @@ impl RaftProcess {
         Box::pin(start(config, streams))
     }
 
-    /// Opens the system group, then joins or forms it. The tasks of the group run on the runtime on which the process was
-    /// started. A node that is no initial member waits until it is added.
+    /// Opens the system group, then joins or forms it. The tasks of the group run on the runtime on which the
+    /// process was started. A node that is not an initial member waits until it is added.
     ///
     /// # Errors
-    /// When the log or the newest snapshot is damaged, or the group is open already.
+    /// When the log or the newest snapshot is corrupt, or the group is already open.
     pub fn open_system_group(&self, machine: Box<dyn StateMachine>) -> Boxed<io::Result<Member<Tokio>>> {
         let inner = Arc::clone(&self.inner);
         let task = self.inner.runtime.spawn(async move { inner.open_system_group(machine).await });
         Box::pin(async move { task.await.unwrap_or_else(|error| Err(io::Error::other(error))) })
     }
 
-    /// Begins to keep the replicas of the other groups for `host`. Returns None if the system group is not open, or nothing
-    /// is kept on disk.
+    /// Starts managing the replicas of the other groups for `host`. Returns None if the system group is not
+    /// open, or nothing is kept on disk.
     pub fn keep_replicas(&self, host: Arc<dyn ReplicaHost<Tokio>>) -> Option<Replicas<Tokio>> {
         let inner = &self.inner;
         let data = self.directory()?;
@@ -374,7 +375,7 @@ impl RaftProcess {
         Some(replicas)
     }
 
-    /// Tells the other members that this process is crashing. Blocks until they have answered or timed out.
+    /// Tells the other members that this process is crashing. Blocks until they have responded or timed out.
     pub fn announce_crash(&self) {
         let Some((system, _)) = self.inner.members.lock().system.clone() else { return };
         self.inner.runtime.block_on(system.inner.announce_crash());
@@ -386,7 +387,7 @@ impl RaftProcess {
         members.system.as_ref().is_some_and(|(system, _)| system.inner.has_crashed_since(node, since))
     }
 
-    /// Returns the data directory, or None if nothing is kept on disk.
+    /// Returns the data directory, or None for an in-memory node.
     pub fn directory(&self) -> Option<Arc<Directory>> {
         self.inner.directory.clone()
     }
@@ -401,7 +402,7 @@ impl RaftProcess {
         self.inner.cluster_membership.is_refused(member)
     }
 
-    /// Returns whether this node listens for others.
+    /// Returns whether this node listens for peers.
     pub fn is_listening(&self) -> bool {
         self.inner.transport.can_be_called()
     }
@@ -417,7 +418,7 @@ impl RaftProcess {
         self.inner.meters.recent_syncs.counts()
     }
 
-    /// Returns how far the node has come with its start.
+    /// Returns the node's startup progress.
     pub fn start_progress(&self) -> &Arc<StartProgress> {
         &self.inner.meters.starting
     }

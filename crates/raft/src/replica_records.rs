@@ -1,4 +1,4 @@
-//! The file `REPLICAS`, which has the durable state of each replica of a node (`docs/format/identity.md`).
+//! The file `REPLICAS`, which stores the durable state of each replica of a node (`docs/format/identity.md`).
 
 use std::collections::BTreeMap;
 use std::io;
@@ -19,21 +19,23 @@ const VERSION: u16 = 2;
 /// Where a replica is in its life cycle.
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(super) enum Phase {
-    /// The node is a first member of the group, and may write the first entry of its log. No replica returns to this phase.
+    /// The node is an initial member of the group, and may write the first entry of its log. No replica
+    /// returns to this phase.
     InitialMember,
     /// The node has a replica. It is empty until the leader has added it.
     #[default]
     Member,
-    /// The replica is gone. Files that a crash has left of it are deleted.
+    /// The replica is gone. Any files left by a crash are deleted.
     Removed,
-    /// The replica differs from the others, as the text explains. Its files are kept, and it is not opened.
+    /// The replica differs from the others, as the message explains. Its files are kept, and it is not
+    /// opened.
     Quarantined(String),
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(super) struct ReplicaRecord {
     pub(super) phase: Phase,
-    /// What the last deleted replica of the group has left behind on this node.
+    /// The tombstone of the group's last deleted replica on this node.
     pub(super) tombstone: Option<Tombstone>,
 }
 
@@ -45,10 +47,10 @@ pub(super) struct ReplicaRecords {
     pub(super) groups: BTreeMap<GroupId, ReplicaRecord>,
 }
 
-/// The file, with what it contained when the node started.
+/// The file, with its content at startup.
 #[derive(Clone)]
 pub(crate) struct RecordFile {
-    /// None if nothing is kept on disk.
+    /// None for an in-memory node.
     disk: Option<Arc<dyn Disk>>,
     pub(super) at_start: ReplicaRecords,
 }
@@ -61,7 +63,7 @@ impl RecordFile {
     /// Reads the file. Creates it if the node has no log yet.
     ///
     /// # Errors
-    /// When it is damaged or lost, or cannot be written.
+    /// When it is corrupt or lost, or cannot be written.
     pub(crate) fn load(disks: &Disks) -> io::Result<Self> {
         let mut file = RecordFile { disk: Some(Arc::clone(&disks.root)), ..Self::in_memory() };
         let refusal = |what| {
@@ -100,7 +102,7 @@ fn decode(bytes: &[u8]) -> Option<ReplicaRecords> {
     borsh::from_slice(open_sealed(MAGIC, VERSION, bytes).ok()?).ok()
 }
 
-/// What a deleted replica leaves behind.
+/// The state retained from a deleted replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub(crate) struct Tombstone {
     /// The next replica accepts no earlier leader or candidate.

@@ -27,8 +27,8 @@ pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'st
     /// Returns the time of the monotonic clock that `Rt`'s timers follow.
     fn now() -> Instant;
 
-    /// Returns the time of a clock that also goes on while the machine sleeps. Only differences count. The clocks of two
-    /// nodes may run at slightly different rates.
+    /// Returns the time of a clock that keeps running during system suspend. Only differences count. The
+    /// clocks of two nodes may run at slightly different rates.
     fn lease_clock() -> Duration;
 
     /// Runs long work that must not delay consensus, for example building or reading a snapshot.
@@ -37,7 +37,8 @@ pub trait Runtime: Debug + Clone + Copy + Default + Eq + Ord + Send + Sync + 'st
     /// Runs work that must not delay consensus, but for which clients wait. It has the usual priority, and starts soon.
     fn run_on_pool(work: Box<dyn FnOnce() + Send>);
 
-    /// Runs the log's writer until the log is closed or dropped. `is_alone` tells whether the node knows of no other member.
+    /// Runs the log's writer until the log is closed or dropped. `is_alone` indicates whether the node knows
+    /// of no other member.
     fn run_writer(writer: WriterLoop, is_alone: impl Fn() -> bool + Send + Sync + 'static);
 }
 
@@ -75,7 +76,7 @@ pub(crate) async fn pooled<T: Runtime, R: Send + 'static>(
 #[cfg(target_os = "linux")]
 const OFFLOADED_NICENESS: i32 = 5;
 
-/// The runtime in production: tokio, and a new thread for each piece of offloaded work.
+/// The runtime in production: tokio, and a new thread for each offloaded job.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tokio;
 
@@ -114,16 +115,16 @@ impl Runtime for Tokio {
         drop(tokio::task::spawn_blocking(panics::for_this_node(work)));
     }
 
-    /// A node that is alone flushes on the thread of consensus, which saves each write two wake-ups of threads. A slow disk
-    /// then delays nothing but writes. With other members it would delay heartbeats too, so the writer moves to a thread of
-    /// its own as soon as there are any.
+    /// A standalone node flushes on the consensus thread, which saves each write two wake-ups of threads. A
+    /// slow disk then delays nothing but writes. With other members it would delay heartbeats too, so the
+    /// writer moves to its own thread as soon as there are any.
     fn run_writer(mut writer: WriterLoop, is_alone: impl Fn() -> bool + Send + Sync + 'static) {
         writer.start_helpers();
-        // A panic of the writer is not contained: nobody knows what the file holds after the last flush, so
-        // the node ends.
+        // A panic of the writer is not contained: the file's content after the last flush is unknown, so the
+        // node stops.
         tokio::spawn(async move {
             let goes_on = || async {
-                // The writes of the last flush are answered before the next one blocks this thread.
+                // The writes of the last flush are acknowledged before the next one blocks this thread.
                 tokio::task::yield_now().await;
                 is_alone()
             };

@@ -1,5 +1,5 @@
-//! How far a node has come with its start. Reading the log and the snapshot of a large graph takes minutes,
-//! and operators and probes have to see that something happens.
+//! Startup progress. Reading the log and the snapshot of a large graph takes minutes, and operators and
+//! probes need to see progress.
 
 use std::fmt;
 use std::io;
@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-/// The steps of a start, in their order. The last two are taken for each replica.
+/// The startup steps, in order. The last two run for each replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StartStep {
-    /// The directory is locked and looked at.
+    /// Locks and inspects the data directory.
     Opens,
     /// Reads the files of the log. Counted in bytes.
     ReadsLog,
@@ -23,33 +23,33 @@ pub enum StartStep {
 const STEPS: [StartStep; 4] =
     [StartStep::Opens, StartStep::ReadsLog, StartStep::ReadsSnapshot, StartStep::AppliesLog];
 
-/// The step that a start has reached, and how much of that step is done.
+/// The current startup step and its progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StartState {
     pub step: StartStep,
     pub done: u64,
-    /// What the whole step consists of, in the unit of the step.
+    /// The total amount of work, in the step's unit.
     pub all: u64,
     /// The size of the snapshot that is still to be read.
     pub snapshot_bytes_left: u64,
 }
 
-/// Decides whether a start goes on, from how far it has come and the size of what is read next in bytes.
+/// Decides whether startup may continue, given its progress and the size in bytes of the next read.
 pub type StartGuard = Box<dyn Fn(StartState, u64) -> bool + Send + Sync>;
 
-/// The guard is asked each time when this much was read.
+/// The guard is consulted each time this many bytes have been read.
 const GUARDED_BYTES: u64 = 1 << 20;
 
-/// Notes how far a start has come. Other threads read it meanwhile.
+/// Tracks startup progress. Other threads read it concurrently.
 #[derive(Default)]
 pub struct StartProgress {
     step: AtomicU8,
     done: AtomicU64,
     all: AtomicU64,
 
-    /// What was read since the guard was asked.
+    /// Bytes read since the guard was last consulted.
     unguarded_bytes: AtomicU64,
-    /// None if the start is over or nobody guards it.
+    /// None after startup, or if there is no guard.
     guard: Mutex<Option<StartGuard>>,
 }
 
@@ -66,10 +66,11 @@ impl StartProgress {
         self.step.store(step as u8, Ordering::Release);
     }
 
-    /// Notes that `count` more is done, or will be next. It has `bytes` on disk.
+    /// Advances the progress by `count` units, which take `bytes` on disk. May be called just before the
+    /// work.
     ///
     /// # Errors
-    /// The guard ends the start.
+    /// The guard aborted startup.
     pub(crate) fn advance(&self, count: u64, bytes: u64) -> io::Result<()> {
         self.done.fetch_add(count, Ordering::Relaxed);
         if self.unguarded_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes < GUARDED_BYTES {
@@ -84,7 +85,7 @@ impl StartProgress {
         }
     }
 
-    /// Asks `guard` from now on whether the start may go on. None: the start is over.
+    /// Installs a guard that can abort startup. Pass None when startup is complete.
     pub fn guard(&self, guard: Option<StartGuard>) {
         *self.guard.lock() = guard;
     }
@@ -115,6 +116,6 @@ mod tests {
         assert!(progress.advance(1, GUARDED_BYTES).is_ok());
         assert!(progress.advance(1, 2 * GUARDED_BYTES).is_err());
         progress.guard(None);
-        assert!(progress.advance(1, 2 * GUARDED_BYTES).is_ok(), "the start is over");
+        assert!(progress.advance(1, 2 * GUARDED_BYTES).is_ok(), "startup is complete");
     }
 }

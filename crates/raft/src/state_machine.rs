@@ -21,10 +21,9 @@ pub struct CommittedEntry {
 /// The result of applying one entry. It is the same on every node, and applying cannot fail.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Applied {
-    /// The entry was applied.
     Done,
-    /// The fence refused the entry, because it was computed by an earlier leader or rests on an entry that
-    /// was refused. The entry changed nothing.
+    /// The fence rejected the entry, because it was computed by an earlier leader or depends on an entry that
+    /// was rejected. The entry changed nothing.
     Fenced,
 }
 
@@ -34,11 +33,12 @@ pub type StagedState = Box<dyn Any + Send>;
 /// A function that reads a snapshot and verifies it.
 pub type Decode = fn(&mut dyn io::Read) -> io::Result<StagedState>;
 
-/// A function that tells whether a proposal frees disk space once it is applied.
+/// A function that indicates whether a proposal frees disk space once it is applied.
 pub type FreesSpace = fn(&Bytes) -> bool;
 
-/// The state of one moment, kept so that another thread can write it to a snapshot later. It is cheap to
-/// create. `write` is called again if it fails. `InvalidData` means that the state cannot be encoded, not that the disk failed.
+/// A point-in-time view of the state, kept so that another thread can write it to a snapshot later. It is
+/// cheap to create. `write` is called again if it fails. `InvalidData` means that the state cannot be
+/// encoded, not that the disk failed.
 pub trait SnapshotSource: Send + Sync {
     fn write(&self, out: &mut dyn io::Write) -> io::Result<()>;
 }
@@ -47,14 +47,14 @@ pub trait SnapshotSource: Send + Sync {
 pub type Fingerprints = Box<dyn Fn(LogIndex) -> Option<u128> + Send + Sync>;
 
 /// The replicated state machine. It must be deterministic: the same entries give the same state on every
-/// node. The calls are made one after the other, in log order, but not all on the same thread.
+/// node. The calls are made sequentially, in log order, but not all on the same thread.
 pub trait StateMachine: Send + 'static {
     /// Applies a batch of entries in order and returns one result per entry. Publishes one view, after the
     /// last entry.
     fn apply(&mut self, entries: Vec<CommittedEntry>) -> Vec<Applied>;
 
-    /// Says whether the state is being rebuilt from the disk. Nobody reads it meanwhile, so it can be changed in place, and has to
-    /// be published only afterwards.
+    /// Sets whether the state is being rebuilt from the disk. There are no readers meanwhile, so it can be
+    /// changed in place, and has to be published only afterwards.
     fn set_recovering(&mut self, _is_recovering: bool) {}
 
     /// Returns whether applying these entries, and freeing what they replace, takes no more than a few milliseconds, however
@@ -68,13 +68,14 @@ pub trait StateMachine: Send + 'static {
         |_| false
     }
 
-    /// Returns a handle that keeps the memory of the current state. The caller takes it before `apply` and drops it
-    /// after the proposers have their answers, so that they do not wait until what the entries replaced is freed.
+    /// Returns a handle that keeps the memory of the current state. The caller takes it before `apply` and
+    /// drops it after the proposers have their responses, so that they do not wait until what the entries
+    /// replaced is freed.
     fn keep_state(&self) -> Option<Box<dyn Send>> {
         None
     }
 
-    /// Returns whether the machine was created with a state that is not empty, and that a new group begins with.
+    /// Returns whether the machine was created with a non-empty initial state for a new group.
     fn is_seeded(&self) -> bool {
         false
     }

@@ -62,7 +62,7 @@ pub enum MembershipState {
     Member,
     /// The node has never been a member and waits to be added.
     Waiting,
-    /// The node was removed, which is final. The text gives the reason, for people.
+    /// The node was removed, which is final. The message gives the reason.
     Removed(String),
 }
 
@@ -78,7 +78,7 @@ pub struct MemberStatus {
     pub lag_entries: Option<u64>,
     /// How long ago this follower was last known to have every entry, in milliseconds.
     pub lag_ms: Option<u64>,
-    /// How long ago this member last answered, in milliseconds.
+    /// How long ago this member last responded, in milliseconds.
     pub answered_ms_ago: Option<u64>,
     /// While the leader sends a snapshot to this member: the bytes that have arrived, and the size of the
     /// snapshot.
@@ -107,7 +107,7 @@ pub struct RaftStatus {
     pub address: NodeAddress,
     /// The lowest id that a new node may have.
     pub next_id: MemberId,
-    /// A description of the membership change in progress, for people.
+    /// A description of the membership change in progress.
     pub change: Option<String>,
     pub elections_started: u64,
     pub elections_won: u64,
@@ -121,26 +121,27 @@ pub struct RaftStatus {
     pub sync_pending_ms: u64,
     /// Milliseconds since a quorum last acknowledged this leader.
     pub quorum_acked_ms_ago: Option<u64>,
-    /// The reason why this node accepts no new writes at present: its disk is full.
+    /// The reason why this node currently rejects writes: its disk is full.
     pub shortage: Option<String>,
-    /// Set when the node has met a fatal error and must be stopped.
+    /// Set when the node has hit a fatal error and must be stopped.
     pub fatal: Option<String>,
 }
 
 /// Why [`Member::propose`](crate::Member::propose) failed, and whether the proposal may still take effect.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ProposeError {
-    /// The proposal was refused before it was appended, so it is certainly not committed.
+    /// The proposal was rejected before it was appended, so it is certainly not committed.
     #[error("this node is not the leader")]
     NotLeader { leader: Option<MemberId> },
-    /// The proposal was refused before it was appended. The same node may accept it a few milliseconds later.
+    /// The proposal was rejected before it was appended. The same node may accept it a few milliseconds
+    /// later.
     #[error("the leader has not heard from a quorum")]
     NoQuorum,
-    /// The proposal was refused before it was appended, because the log has no room. The text gives the
+    /// The proposal was rejected before it was appended, because the log has no space. The message gives the
     /// reason and what to do.
     #[error("{0}")]
     NoRoom(Arc<str>),
-    /// The proposal was discarded after a panic, so it is certainly not applied. Only a database in memory
+    /// The proposal was discarded after a panic, so it is certainly not applied. Only an in-memory database
     /// does this, because it has no other copy of its graph.
     #[error("{0}")]
     Panicked(PanicId),
@@ -151,7 +152,7 @@ pub enum ProposeError {
     Fatal(String),
 }
 
-/// Why there is no read index, or why leadership was not handed over.
+/// Why a read index request or a leadership transfer failed.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ReadError {
     #[error("no leader is known")]
@@ -173,7 +174,7 @@ impl fmt::Display for NodeAddress {
 /// A member as it is stored in the membership in the log.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, BorshSerialize, BorshDeserialize)]
 pub struct MemberRecord {
-    /// The incarnation of the member's data directory. It is 0 for a first member until another node is
+    /// The incarnation of the member's data directory. It is 0 for an initial member until another node is
     /// added.
     pub incarnation: u64,
     pub address: NodeAddress,
@@ -185,5 +186,5 @@ impl Display for MemberRecord {
     }
 }
 
-/// The first members of a group, with their addresses. All of them must be given the same ones.
+/// The initial members of a group, with their addresses. All of them must be given the same ones.
 pub type InitialMembers = BTreeMap<MemberId, NodeAddress>;

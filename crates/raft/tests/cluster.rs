@@ -1,5 +1,5 @@
 //! Tests of whole clusters: elections, writes, the loss of a leader, nodes that return and catch up from the
-//! log or from a snapshot, the handover of leadership, and the refusal of nodes that do not belong to the
+//! log or from a snapshot, the leadership transfer, and the rejection of nodes that do not belong to the
 //! cluster.
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
@@ -18,13 +18,13 @@ fn a_lone_node_leads_at_once_and_remembers() {
         cluster.write(&format!("w{n}"));
     }
     let (_, applied) = cluster.members[&1].propose("fence me").unwrap();
-    assert_eq!(applied, Applied::Fenced, "what apply says reaches the proposer");
+    assert_eq!(applied, Applied::Fenced, "the proposer receives the result of apply");
     for _ in 0..3 {
         cluster.crash(1);
         let began = Instant::now();
         cluster.start(1);
         cluster.leader();
-        assert!(began.elapsed() < Duration::from_secs(5), "a lone node waits for nobody");
+        assert!(began.elapsed() < Duration::from_secs(5), "a standalone node needs no quorum round");
         assert_eq!(cluster.wait_equal().len(), 101);
     }
 }
@@ -60,11 +60,11 @@ fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
         config.election_timeout_ms_max = 6_000;
     });
     cluster.write("before");
-    // A node that has just started may still stand for election.
+    // A node that has just started may still start an election.
     cluster.wait_equal();
     let follower = (1..=3).find(|id| *id != cluster.leader()).unwrap();
     let leader = cluster.leader();
-    // A follower's term may be outdated for a moment, so ask the leader.
+    // A follower's term may be outdated briefly, so ask the leader.
     let term = cluster.members[&leader].node.status().term;
     cluster.crash(follower);
     cluster.write("without a follower");
@@ -116,7 +116,7 @@ fn snapshots_and_purges_go_by_bytes_too_and_the_log_stays_short() {
     let (mut snapshots, mut written) = (std::collections::BTreeSet::new(), 0);
     // A snapshot interval is twenty entries. Up to three intervals are in the log: one is kept, one fills,
     // and one is being replaced. Without purges the log would have 400 entries.
-    wait("several snapshots, and a short log behind the last", || {
+    wait("several snapshots, and a short log after the last", || {
         cluster.write(&format!("{written:01000}"));
         written += 1;
         let status = cluster.members[&1].node.status();
@@ -144,7 +144,8 @@ fn a_large_snapshot_is_replaced_only_after_a_log_of_its_size() {
     // Each snapshot is at least twice as large as the one before, so eight steps lead from two entries to
     // four hundred. Without the rule there would be hundreds of snapshots.
     assert!(snapshots.len() < 12, "snapshots at {snapshots:?}");
-    // A snapshot that becomes due while another one is built is left out. On a busy machine, more writes are needed.
+    // A snapshot that becomes due while another one is built is skipped. On a busy machine, more writes are
+    // needed.
     let member = &cluster.members[&1];
     wait("a snapshot that replaces the small ones", || {
         cluster.write(&"x".repeat(1_000));
@@ -249,7 +250,7 @@ fn leadership_is_not_given_to_a_node_that_does_not_answer() {
     let other = (1..=3).find(|id| ![leader, gone].contains(id)).unwrap();
     let member = &cluster.members[&leader];
     let next = member.block(member.node.transfer_leadership(None, Duration::from_secs(5))).unwrap();
-    assert_eq!(next, other, "the one that answers");
+    assert_eq!(next, other, "the responsive node is chosen");
 }
 
 #[test]

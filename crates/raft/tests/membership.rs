@@ -1,5 +1,5 @@
 //! Tests of membership changes in a running cluster: it grows, shrinks and replaces members, even if the
-//! leader that carries out the change fails.
+//! leader that executes the change fails.
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 mod support;
@@ -27,17 +27,17 @@ fn join(cluster: &mut Cluster, id: MemberId) -> NodeAddress {
 
 /// Removes a crashed node's directory. This is repeated, because the node's last thread may still be writing.
 fn wipe(cluster: &Cluster, id: MemberId) {
-    wait("the directory to go", || std::fs::remove_dir_all(cluster.path(id)).ok());
+    wait("the directory to be removed", || std::fs::remove_dir_all(cluster.path(id)).ok());
 }
 
-/// Asks one node to carry out a step.
+/// Asks one node to execute a step.
 fn ask(cluster: &Cluster, of: MemberId, change: Change) -> Result<(), ChangeError> {
     let member = &cluster.members[&of];
     member.block(member.node.change_members(change))
 }
 
-/// Asks the leader to carry out a step, as an operator does, and repeats this until the step is done or
-/// refused.
+/// Asks the leader to execute a step, as an operator does, and repeats this until the step is done or
+/// rejected.
 fn change(cluster: &Cluster, change: &Change) -> Result<(), String> {
     let mut last = String::new();
     let deadline = Instant::now() + Duration::from_secs(20);
@@ -68,7 +68,7 @@ fn members(cluster: &Cluster, of: MemberId) -> (Vec<MemberId>, Vec<MemberId>) {
 }
 
 fn wait_members(cluster: &Cluster, of: MemberId, voters: &[MemberId]) {
-    wait("the members to be those", || (members(cluster, of) == (voters.to_vec(), vec![])).then_some(()));
+    wait("the expected membership", || (members(cluster, of) == (voters.to_vec(), vec![])).then_some(()));
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn one_node_grows_to_three_and_five_and_shrinks_back() {
     let began = Instant::now();
     cluster.start(3);
     write(&cluster, 1);
-    assert!(began.elapsed() < Duration::from_secs(10), "the only voter left waits for nobody");
+    assert!(began.elapsed() < Duration::from_secs(10), "a sole voter needs no quorum round");
     assert_eq!(cluster.wait_equal(), acknowledged);
 }
 
@@ -127,7 +127,7 @@ fn one_node_grows_to_three_and_five_and_shrinks_back() {
 fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
     let mut cluster = Cluster::new(3, |config| {
         config.snapshot_log_entries = 50;
-        // The leader must stay the same, also on a busy machine.
+        // The leader must stay the same, even on a busy machine.
         (config.election_timeout_ms_min, config.election_timeout_ms_max) = (1_000, 2_000);
     });
     for n in 0..300 {
@@ -140,11 +140,11 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
     wait("the log to be purged", || {
         (cluster.members[&cluster.leader()].node.status().purged_index > 100).then_some(())
     });
-    // Under its old id the node is refused. Members that were added later refuse it too, because they know
+    // Under its old id the node is rejected. Members that were added later reject it too, because they know
     // the incarnation from the log.
     let address = join(&mut cluster, 4);
     change(&cluster, &Change::Add { id: 4, address: address.clone() }).unwrap();
-    change(&cluster, &Change::Add { id: 4, address }).expect("a step that is asked for again is done");
+    change(&cluster, &Change::Add { id: 4, address }).expect("repeating a completed step succeeds");
     change(&cluster, &Change::Promote { id: 4, instead_of: Some(lost) }).unwrap();
     change(&cluster, &Change::Promote { id: 4, instead_of: Some(lost) }).expect("and so is this one");
     cluster.wait_for_snapshot(4);
@@ -153,7 +153,7 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
         wait_members(&cluster, *id, &left);
     }
     cluster.start(lost);
-    wait("the lost node to be told", || {
+    wait("the lost node to learn of its removal", || {
         matches!(cluster.members[&lost].node.status().membership_state, MembershipState::Removed(_))
             .then_some(())
     });
@@ -165,7 +165,7 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
     cluster.write("with the new one");
     cluster.start(other);
     assert_eq!(cluster.wait_equal().len(), 301);
-    assert_eq!(cluster.members[&leader].node.status().term, term, "nobody was disturbed");
+    assert_eq!(cluster.members[&leader].node.status().term, term, "the cluster was not disrupted");
     let why = change(&cluster, &Change::Add { id: lost, address: NodeAddress::default() }).unwrap_err();
     assert!(why.contains("node ids cannot be reused") && why.contains("5 or higher"), "{why}");
 }
@@ -178,8 +178,7 @@ fn a_wiped_founder_is_refused_by_a_node_that_came_later() {
     grow(&mut cluster, 4);
     let wiped = (1..=3).find(|id| *id != leader).unwrap();
     cluster.crash(wiped);
-    // Node 4 has never met the old disk of the wiped node, and the nodes that have met it do not run at
-    // present.
+    // Node 4 has never seen the old disk of the wiped node, and the nodes that have seen it are down.
     let others: Vec<_> = (1..=3).filter(|id| *id != wiped).collect();
     cluster.wait_equal();
     for id in &others {
@@ -187,7 +186,7 @@ fn a_wiped_founder_is_refused_by_a_node_that_came_later() {
     }
     wipe(&cluster, wiped);
     cluster.start(wiped);
-    // Both nodes stand for election now and meet each other. Neither may get the vote of the other.
+    // Both nodes start an election now and connect to each other. Neither may get the vote of the other.
     let began = Instant::now();
     while began.elapsed() < Duration::from_millis(1_500) {
         for id in [wiped, 4] {
@@ -207,7 +206,7 @@ fn a_wiped_founder_is_refused_by_a_node_that_came_later() {
 fn a_leader_that_is_to_go_hands_over_first() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
-    // A node that has just started may still stand for election.
+    // A node that has just started may still start an election.
     cluster.wait_equal();
     let leader = cluster.leader();
     let outcome = ask(&cluster, leader, Change::Remove { id: leader });
@@ -217,14 +216,14 @@ fn a_leader_that_is_to_go_hands_over_first() {
     change(&cluster, &Change::Remove { id: leader }).unwrap();
     let left: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
     wait_members(&cluster, next, &left);
-    wait("the old leader to be told", || {
+    wait("the old leader to learn of its removal", || {
         matches!(cluster.members[&leader].node.status().membership_state, MembershipState::Removed(_))
             .then_some(())
     });
     cluster.write("y");
     let term = cluster.members[&next].node.status().term;
     std::thread::sleep(Duration::from_millis(1_000));
-    assert_eq!(cluster.members[&next].node.status().term, term, "the removed node disturbs nobody");
+    assert_eq!(cluster.members[&next].node.status().term, term, "the removed node does not disrupt the cluster");
     cluster.crash(leader);
     assert_eq!(cluster.wait_equal(), ["x", "y"]);
 }
@@ -256,7 +255,7 @@ fn changes_survive_leaders_that_die_in_the_middle() {
         voters.remove(0);
         voters.push(id);
         cluster.start(leader);
-        wait("the crashed leader to know where it stands", || {
+        wait("the crashed leader to learn its membership state", || {
             let membership_state = cluster.members[&leader].node.status().membership_state;
             (matches!(membership_state, MembershipState::Removed(_)) == !voters.contains(&leader))
                 .then_some(())
@@ -282,7 +281,7 @@ fn begin_joint(cluster: &mut Cluster) -> (MemberId, MemberId) {
         let others: Vec<_> = (1..=3).filter(|id| *id != leader).collect();
         let old = others[0];
         // The majority of the old voters is missing, and the majority of the new ones is there. So the change
-        // is neither refused nor completed.
+        // is neither rejected nor completed.
         for id in &others {
             cluster.crash(*id);
         }
@@ -290,8 +289,8 @@ fn begin_joint(cluster: &mut Cluster) -> (MemberId, MemberId) {
             cluster.members[&leader].node.change_members(Change::Promote { id: 4, instead_of: Some(old) });
         let mut asked = std::pin::pin!(asked);
         let outcome = loop {
-            // If the step was refused, there is an answer. Otherwise the step waits for a majority, which
-            // cannot answer.
+            // If the step was rejected, there is a response. Otherwise the step waits for a majority, which
+            // cannot respond.
             let answered = cluster.members[&leader]
                 .block(async { tokio::time::timeout(Duration::from_millis(1), &mut asked).await });
             if let Ok(answered) = answered {
@@ -327,7 +326,7 @@ fn a_joint_membership_that_nobody_works_on_is_finished() {
     change(&cluster, &Change::Add { id: 4, address: at }).unwrap();
     let (author, old) = begin_joint(&mut cluster);
     cluster.crash(author);
-    // The third of the first members does not know the joint membership, and the nodes that know it do not
+    // The third of the initial members does not know the joint membership, and the nodes that know it do not
     // vote for this one. So the next leader has the first entry of the change in its log, and nobody asked it
     // for the second.
     let third = (1..=3).find(|id| ![old, author].contains(id)).unwrap();
@@ -343,7 +342,7 @@ fn a_joint_membership_that_nobody_works_on_is_finished() {
     }
     cluster.write("y");
     cluster.start(old);
-    wait("the one that was replaced to be told", || {
+    wait("the replaced member to learn of its removal", || {
         matches!(cluster.members[&old].node.status().membership_state, MembershipState::Removed(_))
             .then_some(())
     });
@@ -377,7 +376,7 @@ fn what_would_lose_the_majority_is_refused_and_changes_nothing() {
     let why = change(&cluster, &Change::Add { id: 2, address: NodeAddress::default() }).unwrap_err();
     assert!(why.contains("is already a voting member"), "{why}");
     cluster.crash(others[0]);
-    // This works at once, because the leader asks the nodes whether they answer.
+    // This works immediately, because the leader asks the nodes whether they answer.
     let why = change(&cluster, &Change::Remove { id: others[1] }).unwrap_err();
     assert!(why.contains(&format!("node {} does not respond: bring it back first", others[0])), "{why}");
     assert_eq!(members(&cluster, leader), (vec![1, 2, 3], vec![]));
@@ -388,7 +387,7 @@ fn what_would_lose_the_majority_is_refused_and_changes_nothing() {
     let why = change(&cluster, &Change::Add { id: 4, address: at }).unwrap_err();
     assert!(why.contains("another cluster"), "{why}");
     assert_eq!(members(&cluster, leader), (vec![1, 2, 3], vec![]));
-    change(&cluster, &Change::Remove { id: others[0] }).expect("the one that is lost can go");
+    change(&cluster, &Change::Remove { id: others[0] }).expect("the lost node can be removed");
     cluster.write("y");
 }
 

@@ -1,6 +1,7 @@
-//! The other groups of each node, in runs in which the checked database does not belong to the system group. All groups share
-//! the log, the network and the heartbeats of their nodes. The other ones do little: each leader writes now and then, and the
-//! state is a chain of checksums, which must be the same on all nodes and in all their lives.
+//! The other groups of each node, in runs in which the checked database does not belong to the system group.
+//! All groups share the log, the network and the heartbeats of their nodes. The background groups are lightly
+//! loaded: each leader writes periodically, and the state is a chain of checksums, which must be the same on
+//! all nodes and across restarts.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -22,7 +23,7 @@ use crate::replicas::checksum::{Saved, decode};
 use crate::replicas::host::folder;
 
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(2);
-/// The lowest id of the further groups.
+/// The lowest id of the additional groups.
 const FURTHER_FROM: u32 = 100;
 
 /// The checksum after each entry, as the first node has computed it.
@@ -86,7 +87,7 @@ impl StateMachine for Chain {
     }
 }
 
-/// Writes into a group whenever this node leads it. The bytes tell for which group they are.
+/// Writes into a group whenever this node leads it. The payload identifies the group.
 pub async fn write_on(member: Member<Simulated>, life: Arc<Life>) {
     loop {
         sleep(life.world.delay(Duration::from_millis(30))).await;

@@ -1,8 +1,8 @@
 //! Simulates clients. They write, increment counters, transfer money, read, and change registers by
 //! compare-and-set, at random nodes. Some look for the leader themselves, some let any node forward for them,
-//! and some send the same write again under an idempotency key until they have an answer.
+//! and some send the same write again under an idempotency key until they have a response.
 //!
-//! If a request was certainly not done, the client tries another node. If no answer comes, its outcome is
+//! If a request definitely failed, the client tries another node. If no response comes, its outcome is
 //! unknown.
 
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use crate::sessions::{
     Attempt, ClientReply, Done, READ_TIMEOUT, Rows, pay_here, read_here, rows_of, write_here,
 };
 
-/// How often a client looks whether a pause is over.
+/// How often a client checks whether a pause is over.
 const PAUSE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub const ACCOUNTS: i64 = 6;
 pub const BALANCE: i64 = 1_000;
@@ -38,13 +38,13 @@ const REGISTERS: usize = 3;
 /// later snapshot contains them.
 const LARGES: u64 = 3;
 const LARGE_BYTES: usize = 2 << 20;
-/// If snapshots are sent in smaller pieces than this, the run has no large writes.
+/// If snapshots are sent in smaller chunks than this, the run has no large writes.
 const LARGE_CHUNK_BYTES_MIN: usize = 4096;
 /// After this many operations another register is used instead, so that the histories stay short enough to be
 /// checked.
 const REGISTER_OPERATIONS: u64 = 60;
 
-/// What all clients of a run share.
+/// State shared by all clients of a run.
 pub struct Workload {
     pub cluster: Arc<Cluster>,
     pub plans: Plans,
@@ -93,12 +93,12 @@ impl Workload {
         registers.1[at].0.clone()
     }
 
-    /// Prepares the graph: accounts with money, and a constraint. Tries until both are there.
+    /// Prepares the graph: accounts with money, and a constraint. Retries until both exist.
     pub async fn open(self: &Arc<Self>) {
         let accounts = [("count", Value::Integer(ACCOUNTS)), ("balance", Value::Integer(BALANCE))];
         while self.write(&self.plans.open_accounts, &accounts).await.is_err() {}
-        // If the answer is lost, a second attempt fails because the constraint exists. So the result does not
-        // matter.
+        // If the response is lost, a second attempt fails because the constraint exists. So the result does
+        // not matter.
         drop(self.write(&self.plans.one_key, &[]).await);
         while self.serials_seen().await.is_none() {}
         let is_there = |running: &Running| running.replica.published().view.constraints().next().is_some();
@@ -171,7 +171,7 @@ impl Workload {
         let serial = self.serial();
         let (statement, _) = statement(&self.plans.write, &of_write(serial, -1));
         let asked = self.history.ask();
-        // The caller may drop this future before there is an answer. Then the outcome stays unknown.
+        // The caller may drop this future before there is a response. Then the outcome stays unknown.
         self.history.wrote(serial, ClientOutcome::Unknown);
         let visit = self.cluster.visit(node, 0.0, move |running| write_here(running, statement));
         let told = visit.await.map_err(of_silence).and_then(|attempt| attempt.map_err(given_up));
@@ -181,7 +181,7 @@ impl Workload {
         true
     }
 
-    /// Sends several writes at once. Each of them takes effect only if the one before it does.
+    /// Pipelines several writes. Each of them takes effect only if the one before it does.
     async fn write_some(&self, client: u64) {
         let serials: Vec<i64> = (0..self.cluster.world.between(2, 4)).map(|_| self.serial()).collect();
         let write = |serial: &i64| statement(&self.plans.write, &of_write(*serial, client as i64)).0;
@@ -225,7 +225,7 @@ impl Workload {
     }
 
     /// Sends the same increment several times under one key to random nodes, until it was acknowledged twice.
-    /// It must happen only once, and all answers must be the same.
+    /// It must happen only once, and all responses must be the same.
     async fn count_up_under_key(&self) {
         let (name, key) =
             (format!("c{}", self.cluster.world.between(1, COUNTERS)), format!("k{}", self.serial()));
@@ -342,7 +342,8 @@ impl Workload {
         self.larges.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 
-    /// Recreates an index or a constraint, or tries to violate that. A member panics if it applies or indexes a duplicate.
+    /// Recreates an index or a constraint, or tries to violate the constraint. A member panics if it applies
+    /// or indexes a duplicate.
     async fn change_schema(&self) {
         let (plans, world) = (&self.plans, &self.cluster.world);
         let steps = match world.between(0, 15) {
@@ -382,7 +383,7 @@ impl Workload {
         Some(rows.iter().filter_map(|row| of_integer(row.first())).collect())
     }
 
-    /// Makes an auto-commit write, on the leader or by way of any node.
+    /// Makes an auto-commit write, on the leader or through any node.
     async fn write(&self, plan: &Arc<Plan>, parameters: &[(&'static str, Value)]) -> ClientReply {
         if self.cluster.world.chance(self.cluster.setup.forwards) {
             let cluster = Arc::clone(&self.cluster);
@@ -393,7 +394,7 @@ impl Workload {
         self.at_leader(&cancel, |running| write_here(running, Arc::clone(&statement))).await
     }
 
-    /// Lets a random node do something. The node forwards it if another one leads.
+    /// Runs a request on a random node, which forwards it to the leader if necessary.
     async fn at_any<F>(&self, work: impl FnOnce(Running) -> F + Send + 'static) -> ClientReply
     where
         F: Future<Output = ClientReply> + Send + 'static,
@@ -448,7 +449,7 @@ impl Workload {
         self.cluster.world.pick(&self.cluster.ids()).copied()
     }
 
-    /// Makes a linearizable read on a random node. Returns None if there is no answer.
+    /// Makes a linearizable read on a random node. Returns None if there is no response.
     async fn read(&self, plan: &Arc<Plan>, parameters: &[(&str, Value)]) -> Option<(Rows, LogIndex)> {
         let (statement, _) = statement(plan, parameters);
         let node = self.node()?;
@@ -506,7 +507,7 @@ fn outcome_of(told: &ClientReply) -> ClientOutcome {
     }
 }
 
-/// Returns what a client knows after it has asked one node once.
+/// Returns the client's view of the outcome after a single attempt.
 fn given_up(attempt_error: AttemptError<ClientOutcome>) -> SubmitError<ClientOutcome> {
     match attempt_error {
         AttemptError::Unknown => SubmitError::Unknown,

@@ -1,4 +1,4 @@
-//! Starts and crashes the nodes of a cluster, and starts them again from what is left on their disks.
+//! Starts and crashes nodes, and restarts them from their disks.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -51,15 +51,14 @@ pub struct Running {
     pub replica: Arc<ReplicaState>,
     pub writer: WriterHandle,
     pub gate: Arc<ReadIndexBatcher>,
-    /// Draws the keys of the writes that the node forwards.
+    /// Generates the keys of the writes that the node forwards.
     pub ring: Arc<KeyAllocator>,
 }
 
-/// How a life ends.
+/// How a process terminates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// The process has ended. What it has written is still in the memory of the machine, even if it was not
-    /// synced.
+    /// The process was killed. Unsynced writes survive in the page cache.
     Killed,
     /// The machine has lost its power.
     PowerLost,
@@ -68,19 +67,19 @@ pub enum End {
 struct SimNode {
     /// The disk of the node.
     drive: Arc<Drive>,
-    /// The number of lives so far.
+    /// The number of starts so far.
     lives: u32,
-    /// The current life. The node may still be starting.
+    /// The current process. The node may still be starting.
     life: Option<Arc<Life>>,
     /// The parts of the node, once it is up.
     running: Option<Running>,
-    /// How the last life has ended. The disk is changed accordingly before the next one.
+    /// How the last process has ended. The disk is changed accordingly before the next one.
     end: End,
     /// Whether the node was removed from the cluster, and is never started again.
     is_retired: bool,
 }
 
-/// All nodes of a run, with what they share.
+/// All nodes of a run, with their shared state.
 pub struct Cluster {
     pub world: Arc<World>,
     pub setup: Setup,
@@ -88,13 +87,13 @@ pub struct Cluster {
     pub oracle: Arc<Oracle>,
     pub moves: Arc<Moves>,
     links: Links,
-    /// The id of the cluster, which spare nodes need. It is known when a first member has started.
+    /// The id of the cluster, which spare nodes need. It is known when an initial member has started.
     id: OnceLock<ClusterId>,
     nodes: Mutex<BTreeMap<MemberId, SimNode>>,
     addresses: BTreeMap<MemberId, NodeAddress>,
 }
 
-/// Why a request has no answer.
+/// Why a request has no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Silence {
     /// The node could not be reached. Nothing was done.
@@ -103,10 +102,10 @@ pub enum Silence {
     Broken,
 }
 
-/// The folder with the snapshots of another group than the first.
+/// The directory with the snapshots of a group other than the first.
 const OTHER_SNAPSHOTS: &str = "other-snapshots";
 
-/// A member that forwards gives up after this time if the other one does not answer.
+/// The timeout of a forwarded request.
 const FORWARD_SILENCE_MAX: Duration = Duration::from_secs(5);
 
 impl Cluster {
@@ -188,7 +187,7 @@ impl Cluster {
         self.ids().into_iter().filter_map(|id| Some((id, self.running(id)?))).collect()
     }
 
-    /// Returns the current life of a node, even if the node is still starting.
+    /// Returns the current process of a node, even if the node is still starting.
     pub fn life(&self, id: MemberId) -> Option<Arc<Life>> {
         self.nodes.lock().get(&id)?.life.clone().filter(|life| !life.is_over())
     }
@@ -198,7 +197,7 @@ impl Cluster {
         self.ids().into_iter().filter(|id| self.life(*id).is_none()).collect()
     }
 
-    /// Returns a node that leads and is ready to take writes.
+    /// Returns a node that leads and is ready to accept writes.
     pub fn leader(&self) -> Option<MemberId> {
         let leads = |(_, running): &(MemberId, Running)| running.member.writer_ready().borrow().is_some();
         self.all_running().into_iter().find(leads).map(|(id, _)| id)
@@ -226,7 +225,7 @@ impl Cluster {
             node.life = Some(Arc::clone(&life));
             life
         };
-        self.world.note(|| format!("node {id}: life {} begins", life.number));
+        self.world.note(|| format!("node {id}: process {} starts", life.number));
         self.world.count("lives");
         let (cluster, own) = (Arc::clone(self), Arc::clone(&life));
         life.adopt(Box::pin(async move {
@@ -240,7 +239,7 @@ impl Cluster {
         }));
     }
 
-    /// Starts all parts of a node on what its disk holds.
+    /// Starts all components of a node from its disk.
     async fn bring_up(self: &Arc<Self>, life: &Arc<Life>) -> io::Result<Running> {
         let (id, config) = (life.node, self.config(life.node));
         life.drive.wait().await;
@@ -284,7 +283,7 @@ impl Cluster {
         }
         member.form_cluster().await?;
         if self.setup.has_moves && self.world.chance(0.5) {
-            // A server answers its peers while it is still epoch its replicas.
+            // A server responds to peers while it is still opening its replicas.
             sleep(self.world.delay(Duration::from_millis(200))).await;
         }
         let replica_host =
@@ -333,7 +332,7 @@ impl Cluster {
         }
     }
 
-    /// Waits for a fatal error of a node, and then ends its life, as the process of a server would end.
+    /// Waits for a fatal error and then terminates the process, as a real server would.
     async fn watch_over(&self, running: Running) {
         let life = Arc::clone(&running.life);
         let members = [&running.member].into_iter().chain(&running.background);
@@ -342,7 +341,7 @@ impl Cluster {
         life.fail(&fatal.await.0);
     }
 
-    /// Notes that a node has not started. This is a finding, unless its disk has failed.
+    /// Records that a node has not started. This is a finding, unless its disk has failed.
     fn note_failed_start(&self, life: &Arc<Life>, error: &io::Error) {
         self.world.note(|| format!("node {}: does not start: {error}", life.node));
         if life.is_over() {
@@ -355,7 +354,7 @@ impl Cluster {
         }
     }
 
-    /// Ends the life of a node now.
+    /// Crashes a node.
     pub fn crash(&self, id: MemberId, end: End) {
         let life = {
             let mut nodes = self.nodes.lock();
@@ -373,7 +372,7 @@ impl Cluster {
         }
     }
 
-    /// Switches a node off for ever.
+    /// Shuts a node down permanently.
     pub fn retire(&self, id: MemberId) {
         self.crash(id, End::Killed);
         self.nodes.lock().entry(id).and_modify(|node| node.is_retired = true);
@@ -388,7 +387,7 @@ impl Cluster {
         Ok((1..=last).map(GroupId).filter(|group| in_log.contains(group) || has_files(*group)).collect())
     }
 
-    /// Ends the life of a node inside the nth call of its disk from now.
+    /// Crashes a node during its nth disk operation from now.
     pub fn crash_at(&self, id: MemberId, nth: u64, end: End) {
         if let Some(node) = self.nodes.lock().get_mut(&id) {
             node.end = end;
@@ -396,8 +395,7 @@ impl Cluster {
         }
     }
 
-    /// Lets a node do something for a client that is connected to it. The answer is lost with the probability
-    /// `loss`.
+    /// Runs a client request on a node. The response is lost with the probability `loss`.
     pub async fn visit<R: Send + 'static, F: Future<Output = R> + Send + 'static>(
         &self,
         id: MemberId,
@@ -422,15 +420,15 @@ impl Cluster {
         }));
         let done = receiver.await.map_err(|_| Silence::Broken)?;
         if life.is_over() || self.world.chance(loss) {
-            self.world.count("answers to clients lost");
+            self.world.count("responses to clients lost");
             return Err(Silence::Broken);
         }
         sleep(self.world.delay(delay)).await;
         Ok(done)
     }
 
-    /// Lets a node do something for another one, over a connection that may break. Even if it breaks, the
-    /// request may be done: now, or later, if it still lies in the buffer of a socket.
+    /// Sends a request between nodes over a connection that may break. Even then the request may execute,
+    /// either now or later from a socket buffer.
     pub async fn ask<R: Send + 'static, F: Future<Output = R> + Send + 'static>(
         &self,
         from: MemberId,
@@ -462,20 +460,20 @@ impl Cluster {
         }));
         if breaks && is_late {
             sleep(self.world.delay(delay)).await;
-            self.world.count("forwarded requests that lay in a buffer");
+            self.world.count("forwarded requests delayed in a buffer");
             return Err(Silence::Broken);
         }
         let done = SimRuntime::timeout(FORWARD_SILENCE_MAX, receiver).await;
         let Ok(Ok(done)) = done else { return Err(Silence::Broken) };
         if breaks || life.is_over() || self.network.is_cut(to, from) {
-            self.world.count("answers to members lost");
+            self.world.count("responses to members lost");
             return Err(Silence::Broken);
         }
         sleep(self.world.delay(delay)).await;
         Ok(done)
     }
 
-    /// Shows the state of all running nodes to the oracle.
+    /// Reports the state of all running nodes to the oracle.
     pub fn look(&self) {
         for (node, running) in self.all_running() {
             let status = running.member.status();
@@ -586,7 +584,7 @@ pub async fn until(limit: Duration, mut is_so: impl FnMut() -> bool + Send) -> b
     SimRuntime::timeout(limit, waiting).await.is_ok()
 }
 
-/// Returns the leadership of a node, or None if it is not ready to take writes as the leader.
+/// Returns the leadership of a node, or None if it is not ready to accept writes as the leader.
 pub fn leadership_of(running: &Running) -> Option<Leadership> {
     running.member.writer_ready().borrow().map(|(leadership, _)| leadership)
 }

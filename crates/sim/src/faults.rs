@@ -1,5 +1,4 @@
-//! Causes the faults of a run: one after the other, drawn from those that can occur under this seed. Most of
-//! them are undone after a while.
+//! Injects a sequence of faults, drawn from those enabled for this seed. Most are healed after a while.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +14,7 @@ use crate::platform::disk::Call;
 use crate::platform::runtime::sleep;
 use crate::setup::{Fault, LinkQuality};
 
-/// Causes faults until the task is dropped.
+/// Injects faults until the task is dropped.
 pub async fn break_things(cluster: Arc<Cluster>) {
     // The first fault comes before half of the time is over, because a run in which nothing breaks proves
     // nothing.
@@ -28,7 +27,7 @@ pub async fn break_things(cluster: Arc<Cluster>) {
     }
 }
 
-/// Causes one fault. Another task undoes it later.
+/// Injects one fault. Another task heals it later.
 pub async fn inflict(cluster: &Arc<Cluster>, fault: Fault) {
     let world = &cluster.world;
     let ids = cluster.ids();
@@ -109,7 +108,7 @@ fn break_disk(cluster: &Arc<Cluster>, fault: Fault, victim: MemberId) {
     start_when_down(cluster, victim);
 }
 
-/// Lets a node do something while other faults go on.
+/// Runs work on a node concurrently with other faults.
 fn aside<F: Future<Output = ()> + Send + 'static>(
     cluster: &Arc<Cluster>,
     node: MemberId,
@@ -170,7 +169,8 @@ fn start_when_down(cluster: &Arc<Cluster>, victim: MemberId) {
     }));
 }
 
-/// Cuts off the leader. The others believe that its process has ended, as when a firewall refuses their connections.
+/// Isolates the leader. The others believe that its process has exited, as when a firewall refuses their
+/// connections.
 fn give_up(cluster: &Arc<Cluster>) {
     let Some(leader) = cluster.leader() else { return };
     let others = others(&cluster.ids(), leader);

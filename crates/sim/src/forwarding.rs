@@ -42,7 +42,7 @@ impl Write {
     }
 }
 
-/// Gets a write done on the leader, for a client of this member.
+/// Forwards a client's write to the leader.
 pub async fn write_anywhere(cluster: Arc<Cluster>, running: Running, write: Write) -> ClientReply {
     let member = ForwardMember { cluster, running };
     let mut submission = Submission::once(None);
@@ -56,7 +56,7 @@ pub async fn write_anywhere(cluster: Arc<Cluster>, running: Running, write: Writ
             format!("node {}: {:?} at {asked:?} of {:?}", member.own(), attempt_error, write.parameters)
         });
         if attempt_error == AttemptError::Unknown {
-            member.cluster.world.count("forwarded writes without an answer");
+            member.cluster.world.count("forwarded writes without a response");
         }
         let attempt_error = match member.cluster.setup.defect {
             Some(Defect::UnknownIsNotDone) if attempt_error == AttemptError::Unknown => AttemptError::NotDone,
@@ -69,7 +69,7 @@ pub async fn write_anywhere(cluster: Arc<Cluster>, running: Running, write: Writ
     }
 }
 
-/// Gets a transaction done on the leader, for a client of this member.
+/// Forwards a client's transaction to the leader.
 pub async fn pay_anywhere(
     cluster: Arc<Cluster>,
     running: Running,
@@ -91,7 +91,7 @@ impl ForwardMember {
         self.running.life.node
     }
 
-    /// Tries once to get the write done on the node that leads now.
+    /// Makes one attempt to run the write on the current leader.
     async fn attempt(&self, submission: &mut Submission, write: &Write) -> Attempt {
         match self.leader() {
             None => Err(AttemptError::NotDone),
@@ -110,7 +110,7 @@ impl ForwardMember {
         }
     }
 
-    /// Lets another member do something, over a connection that may break.
+    /// Sends a request to another member over a connection that may break.
     async fn ask<F>(&self, node: MemberId, work: impl FnOnce(Running) -> F + Send + 'static) -> Attempt
     where
         F: Future<Output = Attempt> + Send + 'static,

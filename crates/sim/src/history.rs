@@ -1,14 +1,13 @@
-//! Keeps what clients did and what they were told, and checks whether these answers could come from one
-//! database that does one thing after the other:
+//! Records client requests and responses, and checks that they are consistent with a serial execution:
 //!
-//! - Every write has a serial number of its own. If it was acknowledged, it is in the graph exactly once. If
-//!   it has certainly failed, it never is. If its outcome is unknown, both are correct.
+//! - Every write has its own serial number. If it was acknowledged, it is in the graph exactly once. If
+//!   it definitely failed, it never is. If its outcome is unknown, both are correct.
 //! - Every increment of a counter gets a different number.
 //! - Transfers neither create nor destroy money.
 //! - Registers, which clients read and write, are linearizable, each key by itself
 //!   ([`crate::linearizability`]).
-//! - The log index that comes with an answer is never lower than one that any client had been told before the
-//!   question was asked.
+//! - The log index that comes with a response is never lower than one that any client had seen before the
+//!   request was sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,11 +19,11 @@ use samyama_raft::LogIndex;
 use crate::linearizability::{self, Operation, RegisterCall};
 use crate::world::World;
 
-/// What became of a write, as far as its client knows.
+/// The outcome of a write, as seen by its client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClientOutcome {
     Done,
-    /// It was certainly not done and never will be.
+    /// It definitely did not take effect, and never will.
     Never,
     Unknown,
 }
@@ -34,7 +33,7 @@ pub enum ClientOutcome {
 pub struct Asked {
     /// The time of the request, in nanoseconds.
     at: u64,
-    /// The highest log index that any client had been told by then.
+    /// The highest log index that any client had seen by then.
     floor: LogIndex,
 }
 
@@ -50,10 +49,10 @@ pub struct Final {
     pub balances: Vec<i64>,
 }
 
-/// Everything that clients have done and were told.
+/// All client requests and responses.
 #[derive(Default)]
 struct Records {
-    /// The highest log index that any client has been told.
+    /// The highest log index that any client has seen.
     floor: LogIndex,
     writes: BTreeMap<i64, ClientOutcome>,
     payments: BTreeMap<i64, ClientOutcome>,
@@ -61,14 +60,14 @@ struct Records {
     /// The increments, by the name of the counter.
     counters: BTreeMap<String, Counter>,
     registers: BTreeMap<String, Vec<Operation>>,
-    /// The first answer under each idempotency key: the log index at which the write was applied, and the
+    /// The first response under each idempotency key: the log index at which the write was applied, and the
     /// number.
     decided: BTreeMap<String, (LogIndex, Option<i64>)>,
 }
 
 #[derive(Default)]
 struct Counter {
-    /// The numbers that clients were told after an increment.
+    /// The values returned by increments.
     given: BTreeSet<i64>,
     /// The number of increments whose outcome is unknown.
     unknown: i64,
@@ -92,11 +91,11 @@ impl History {
         Asked { at: now(), floor: self.records.lock().floor }
     }
 
-    /// Notes an answer that rests on this log index, and checks that the index is not too low.
+    /// Records a response that depends on this log index, and checks that the index is not too low.
     pub fn told(&self, asked: Asked, what: &str, index: LogIndex) {
         if index < asked.floor {
             self.world.find(format!(
-                "a client was told of index {index} by {what}, and before it asked somebody had been told of {}",
+                "a client saw index {index} in {what}, but index {} had been seen before the request",
                 asked.floor
             ));
         }
@@ -116,7 +115,7 @@ impl History {
         self.records.lock().bulks.insert(serial, outcome);
     }
 
-    /// Notes an increment, with the number that its client was told.
+    /// Records an increment, with the number returned to its client.
     pub fn counted(&self, name: &str, told: Result<i64, ClientOutcome>) {
         let mut records = self.records.lock();
         let counter = records.counters.entry(name.to_owned()).or_default();
@@ -124,7 +123,7 @@ impl History {
             Ok(number) => {
                 if !counter.given.insert(number) {
                     drop(records);
-                    self.world.find(format!("{name}: two increments were both told {number}: one is lost"));
+                    self.world.find(format!("{name}: two increments both returned {number}: one is lost"));
                 }
             }
             Err(ClientOutcome::Unknown) => counter.unknown += 1,
@@ -132,18 +131,18 @@ impl History {
         }
     }
 
-    /// Notes an answer under an idempotency key, and checks that it is the same as the first one.
+    /// Records a response under an idempotency key, and checks that it is the same as the first one.
     pub fn decided(&self, key: &str, index: LogIndex, number: Option<i64>) {
         let now = (index, number);
         let first = *self.records.lock().decided.entry(key.to_owned()).or_insert(now);
         if first != now {
             self.world.find(format!(
-                "key {key} decided twice: (index, number) was told as {first:?} and as {now:?}"
+                "key {key} decided twice: (index, number) was first {first:?} and then {now:?}"
             ));
         }
     }
 
-    /// Notes an operation on a register.
+    /// Records an operation on a register.
     pub fn operated(&self, key: &str, asked: Asked, call: RegisterCall, outcome: ClientOutcome) {
         if outcome == ClientOutcome::Never {
             return;
@@ -198,7 +197,7 @@ impl History {
         check_serials("payment", &records.payments, &last.paid, &mut problems);
         check_bulks(&records.bulks, &last.bulk, &mut problems);
         if last.junk > 0 {
-            problems.push(format!("{} rows of statements that failed are there", last.junk));
+            problems.push(format!("{} rows from failed statements exist", last.junk));
         }
         for (name, counter) in &records.counters {
             counter.check(name, last.counters.get(name).copied().unwrap_or(0), &mut problems);
@@ -242,10 +241,10 @@ fn check_serials(what: &str, told: &BTreeMap<i64, ClientOutcome>, found: &[i64],
     found.iter().for_each(|serial| *times.entry(*serial).or_default() += 1);
     for (serial, times) in &times {
         if *times > 1 {
-            problems.push(format!("{what} {serial} is there {times} times"));
+            problems.push(format!("{what} {serial} exists {times} times"));
         }
         if !told.contains_key(serial) {
-            problems.push(format!("{what} {serial} is there and nobody made it"));
+            problems.push(format!("{what} {serial} exists but was never written"));
         }
     }
     for (serial, outcome) in told {
@@ -254,7 +253,7 @@ fn check_serials(what: &str, told: &BTreeMap<i64, ClientOutcome>, found: &[i64],
             problems.push(format!("{what} {serial} was acknowledged and is lost"));
         }
         if *outcome == ClientOutcome::Never && is_there {
-            problems.push(format!("{what} {serial} certainly failed and is there"));
+            problems.push(format!("{what} {serial} certainly failed but exists"));
         }
     }
 }
@@ -275,7 +274,7 @@ fn check_bulks(
                 problems.push(format!("bulk {serial} certainly failed and has {found} rows"))
             }
             ClientOutcome::Unknown if found > 0 && !is_whole => {
-                problems.push(format!("bulk {serial} is half there: {found}"))
+                problems.push(format!("bulk {serial} is partially applied: {found}"))
             }
             _ => {}
         }
@@ -290,7 +289,7 @@ impl Counter {
                 .push(format!("{name} is {value}; {done} increments are certain, {} possible", self.unknown));
         }
         if self.given.last().is_some_and(|highest| *highest > value) {
-            problems.push(format!("{name} is {value}, and somebody was told {:?}", self.given.last()));
+            problems.push(format!("{name} is {value}, but a client saw {:?}", self.given.last()));
         }
     }
 }

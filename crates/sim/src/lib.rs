@@ -8,35 +8,36 @@
 //!
 //! # A run
 //!
-//! 1. [`run`] plays a seed. [`setup`] draws the settings of the run, and [`cluster`] starts the nodes.
-//! 2. Each start of a node begins a [`life`]. Its tasks run on the simulated [`runtime`] and [`host`], and
-//!    use the simulated [`disk`] and [`network`]. A crash drops all tasks of the life at once.
+//! 1. [`run`] runs a seed. [`setup`] draws the settings of the run, and [`cluster`] starts the nodes.
+//! 2. Each start of a node creates a [`life`]. Its tasks run on the simulated [`runtime`] and [`host`], and
+//!    use the simulated [`disk`] and [`network`]. A crash drops all tasks of the process together.
 //!    In half of the runs a node has two Raft groups ([`background`]).
-//! 3. [`clients`] send statements, whose plans come from [`plans`]. [`sessions`] takes the place of the
+//! 3. [`clients`] send statements, whose plans come from [`plans`]. [`sessions`] stands in for the
 //!    server's sessions and gives the statements to the writer of a node. [`forwards`] sends them from the other
 //!    nodes to the leader.
 //! 4. Meanwhile, [`faults`] cuts links, kills nodes and breaks disks.
-//! 5. [`machine`] wraps the real state machine and reports what it applies. The [`oracle`] shows these
+//! 5. [`machine`] wraps the real state machine and reports what it applies. The [`oracle`] passes these
 //!    reports and others to the [`invariants`], which check them. A panic of a node is a problem too
 //!    ([`panics`]).
-//! 6. At the end everything is repaired. [`history`] compares the content of the graph with what the clients
-//!    were told, and uses [`linearizability`] for some of it. [`report`] sums up what has happened.
+//! 6. At the end everything is healed. [`history`] compares the content of the graph with what the clients
+//!    observed, and uses [`linearizability`] for some of it. [`report`] sums up what has happened.
 //!
-//! Every third seed tells another story: databases and nodes come, move and go while things break ([`moves`]).
+//! Every third seed runs a different scenario, which adds, moves and removes databases and nodes under faults
+//! ([`moves`]).
 //!
-//! # Why it is divided like this
+//! # Design
 //!
 //! - All random numbers, the trace and the findings go through one [`world`]. So a run depends on its seed
 //!   alone.
 //! - An invariant sees only events, and not how the cluster is built. So each of them is a small file of its
 //!   own.
-//! - [`run`] keeps the beginning and the end of a run apart from what happens in between. So a test can write
-//!   down its own sequence of faults (`tests/schedules.rs`) instead of drawing one.
+//! - [`run`] keeps the beginning and the end of a run apart from what happens in between. So a test can script
+//!   its own sequence of faults (`tests/schedules.rs`) instead of drawing one.
 //!
-//! # What it does not do
+//! # Limitations
 //!
-//! It contains no sessions and no Bolt, no TCP connections and no greeting between nodes, and no threads that race
-//! inside one node. Tests with real processes cover those.
+//! It contains no sessions and no Bolt, no TCP connections and no handshake between nodes, and no threads
+//! that race inside one node. Tests with real processes cover those.
 
 pub mod background;
 pub mod clients;

@@ -1,9 +1,9 @@
 //! Checks whether the history of one register is linearizable: whether there is an order of its operations
-//! that explains all answers.
+//! that explains all responses.
 //!
-//! This is the search of Wing and Gong, with the memory that Lowe has added. It puts the operations in order
-//! one by one. The next one must have begun before any of the remaining ones ended. If the search comes again
-//! to the same set of operations with the same value, it does not continue from there.
+//! This is Wing and Gong's algorithm with Lowe's memoization. It puts the operations in order one by one. The
+//! next one must have begun before any of the remaining ones ended. If the search revisits the same set of
+//! operations with the same value, it does not continue from there.
 //!
 //! If the end of an operation is not known, it may take effect at any time after its beginning, or never.
 
@@ -14,8 +14,8 @@ pub enum RegisterCall {
     /// The value that was read. None if there was none.
     Read(Option<i64>),
     Write(i64),
-    /// Changes the value to `new` if it is `old`. `done` is what the client was told, or None if it got no
-    /// answer.
+    /// Changes the value to `new` if it is `old`. `done` is the result that the client saw, or None if it got
+    /// no response.
     Exchange {
         old: i64,
         new: i64,
@@ -32,7 +32,7 @@ pub struct Operation {
 }
 
 impl RegisterCall {
-    /// Returns the value after the operation. Returns None if the operation cannot have had its answer with
+    /// Returns the value after the operation. Returns None if the operation cannot have had its response with
     /// this value.
     fn apply(self, value: Option<i64>) -> Option<Option<i64>> {
         match self {
@@ -49,7 +49,7 @@ impl RegisterCall {
     }
 }
 
-/// The set of operations that have their place in the order already, as bits.
+/// A bitset of the operations that are already linearized.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Taken(Vec<u64>);
 
@@ -70,9 +70,9 @@ impl Taken {
 /// Checks the operations on one register.
 ///
 /// # Errors
-/// When no order explains the answers. The message says how many operations could be put in order at most.
+/// When no order explains the responses. The message says how many operations could be put in order at most.
 pub fn check(operations: &[Operation]) -> Result<(), String> {
-    // A read without an answer says nothing, so it is left out. A write without an answer may have taken
+    // A read without a response says nothing, so it is omitted. A write without a response may have taken
     // effect, so it stays.
     let mut operations: Vec<Operation> = operations
         .iter()

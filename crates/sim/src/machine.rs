@@ -21,8 +21,8 @@ pub struct Observed {
     replica: Arc<ReplicaState>,
     life: Arc<Life>,
     oracle: Arc<Oracle>,
-    /// If set, one in this many entries is lost before it is applied. This is a planted defect that the
-    /// checks must find.
+    /// If set, one in this many entries is lost before it is applied. This is an injected bug that the checks
+    /// must find.
     loses: Option<u64>,
     /// Nothing is published while this is true.
     is_recovering: bool,

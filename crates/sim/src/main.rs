@@ -10,18 +10,17 @@ use std::time::{Duration, Instant};
 use samyama_sim::report::{Report, Total};
 use samyama_sim::run::{Options, run_seed};
 
-const USAGE: &str = "\
-samyama-sim: seeded simulation of whole clusters
+const USAGE: &str = "samyama-sim: seeded simulation of whole clusters
 
   --seeds N      run N seeds (200)
   --first S      the first of them (1)
-  --hours H      go on for H hours of this machine's time instead
-  --seed S       run one seed, and say what it did
+  --hours H      run for H hours of wall-clock time instead
+  --seed S       run one seed, and print its statistics
   --trace FILE   with --seed: write everything that happened to FILE
-  --threads T    run as many at a time (the machine's cores)
+  --threads T    number of parallel runs (one per core)
   --replay K     run every Kth seed twice and compare the traces (20); 0: none
 
-A seed that finds something prints the command that shows it again.";
+A failing seed prints the command that reproduces it.";
 
 struct Arguments {
     seeds: u64,
@@ -40,7 +39,7 @@ fn parse() -> Result<Arguments, String> {
     let mut words = std::env::args().skip(1);
     while let Some(word) = words.next() {
         let mut value = || words.next().ok_or_else(|| format!("{word} needs a value"));
-        let number = |text: String| text.parse::<u64>().map_err(|_| format!("{text} is no number"));
+        let number = |text: String| text.parse::<u64>().map_err(|_| format!("{text} is not a number"));
         match word.as_str() {
             "--seeds" => arguments.seeds = number(value()?)?,
             "--first" => arguments.first = number(value()?)?,
@@ -53,7 +52,7 @@ fn parse() -> Result<Arguments, String> {
                 arguments.limit = Some(Duration::from_secs_f64(hours.max(0.0) * 3600.0));
             }
             "--help" | "-h" => return Err(USAGE.into()),
-            _ => return Err(format!("{word} is not known\n\n{USAGE}")),
+            _ => return Err(format!("unknown option {word}\n\n{USAGE}")),
         }
     }
     Ok(arguments)
@@ -74,7 +73,7 @@ fn main() -> ExitCode {
     if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Runs one seed and prints everything that it has counted. Returns whether it has found nothing.
+/// Runs one seed and prints its counters. Returns whether it passed.
 fn show(seed: u64, trace: Option<&str>) -> bool {
     let report = run_seed(seed, Options { defect: None, is_traced: trace.is_some() });
     if let Some(path) = trace
@@ -163,7 +162,7 @@ fn campaign(arguments: &Arguments) -> bool {
         eprintln!();
     }
     print!("{total}");
-    println!("{:.0} s of this machine's time", began.elapsed().as_secs_f64());
+    println!("{:.0} s of wall-clock time", began.elapsed().as_secs_f64());
     if total.void > 0 {
         println!("void seeds prove nothing: the setup must be drawn so that there are none");
     }

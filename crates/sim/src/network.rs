@@ -1,10 +1,10 @@
-//! Simulates the network between the nodes. It delays messages, loses and doubles them, changes their order,
-//! and cuts links.
+//! Simulates the network between the nodes. It delays, drops, duplicates and reorders messages, and cuts
+//! links.
 //!
-//! Each direction of each link has a [`LinkQuality`] of its own. A request and its answer travel separately, so the
-//! answer can be lost after the request was done. In half of the runs, the requests of one connection are
-//! answered in order, as in production. In the other half any message may overtake any other. That is harsher
-//! than TCP, and Raft must bear it.
+//! Each direction of each link has a [`LinkQuality`] of its own. A request and its response travel
+//! separately, so the response can be lost after the request was done. In half of the runs, the requests of
+//! one connection are handled in order, as in production. In the other half any message may overtake any
+//! other. That is harsher than TCP, and Raft must tolerate it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -29,15 +29,15 @@ use crate::world::World;
 
 type CallReply = oneshot::Sender<Result<Bytes, CallError>>;
 
-/// The life of a node that answers requests.
+/// The process of a node that handles requests.
 struct Station {
     life: Arc<Life>,
     answerer: Answerer,
 }
 
-/// A connection on which requests are answered in order.
+/// A connection on which requests are handled in order.
 struct OrderedConnection {
-    /// The life that answers it.
+    /// The process that serves it.
     life: Arc<Life>,
     requests: mpsc::UnboundedSender<SentRequest>,
     /// The time at which the last request arrives. Later ones must not overtake it.
@@ -53,11 +53,11 @@ struct SentRequest {
 
 #[derive(Default)]
 struct NetworkState {
-    /// The newest life of each node.
+    /// The newest process of each node.
     stations: BTreeMap<MemberId, Station>,
     /// The directions that faults have cut.
     blocked: BTreeSet<(MemberId, MemberId)>,
-    /// The directions that behave unusually because of a fault.
+    /// Link directions degraded by a fault.
     moods: BTreeMap<(MemberId, MemberId), LinkQuality>,
     /// Whether a direction is open after the phase with faults. These entries override `blocked` and `moods`.
     settled: BTreeMap<(MemberId, MemberId), bool>,
@@ -67,13 +67,13 @@ struct NetworkState {
 pub struct Network {
     world: Arc<World>,
     oracle: Arc<Oracle>,
-    /// The behaviour of all directions that have no other one.
+    /// The default link quality.
     usual: LinkQuality,
-    /// Whether the requests of one connection are answered in order.
+    /// Whether the requests of one connection are handled in order.
     is_ordered: bool,
     /// The group whose log the oracle checks.
     checked: GroupId,
-    /// Whether voters promise leaders more than they keep.
+    /// Whether voters overstate their lease promises.
     exaggerates: bool,
     state: Mutex<NetworkState>,
 }
@@ -85,12 +85,12 @@ impl Network {
         Arc::new(Network { world, oracle, usual, is_ordered, checked, exaggerates, state: Mutex::default() })
     }
 
-    /// Connects a new life of a node, which answers requests from now on.
+    /// Connects a new process of a node, which handles requests from now on.
     pub fn enter(&self, life: &Arc<Life>, answerer: Answerer) {
         self.state.lock().stations.insert(life.node, Station { life: Arc::clone(life), answerer });
     }
 
-    /// Forgets all nodes and their connections.
+    /// Removes all nodes and their connections.
     pub fn disconnect_all(&self) {
         // The nodes are dropped after the lock is released.
         let _state = std::mem::take(&mut *self.state.lock());
@@ -172,7 +172,7 @@ impl Network {
         self.world.note(|| format!("net {}->{to} {channel:?} {}", from.node, describe_request(&asked.bytes)));
         let Some(delay) = self.set_out(from.node, to, mood) else { return self.lose(reply) };
         if self.world.chance(mood.doubling) {
-            self.world.count("messages doubled");
+            self.world.count("messages duplicated");
             let (unheard, _) = oneshot::channel();
             let late = delay + self.world.delay(mood.delay * 4);
             let second = SentRequest { from: from.node, asked: asked.clone(), reply: unheard };
@@ -181,8 +181,7 @@ impl Network {
         self.deliver_later(to, channel, SentRequest { from: from.node, asked, reply }, delay);
     }
 
-    /// Lets a request stay without an answer. The sender waits until its own timeout, or until the connection
-    /// breaks.
+    /// Drops a request. The sender waits until its own timeout, or until the connection breaks.
     fn lose(&self, reply: CallReply) {
         let breaks = self.world.chance(0.3);
         let after = self.world.delay(Duration::from_millis(if breaks { 30 } else { 3_000 }));
@@ -207,7 +206,7 @@ impl Network {
         }));
     }
 
-    /// Hands a request that has arrived to the node.
+    /// Delivers a request to the node.
     fn deliver(self: &Arc<Self>, to: MemberId, channel: Channel, sent: SentRequest) {
         if self.is_cut(sent.from, to) {
             self.world.count("messages stopped by a cut");
@@ -246,7 +245,7 @@ impl Network {
         self.answer(life, from, answer, reply);
     }
 
-    /// Returns the connection to this life of a node. Opens it if there is none.
+    /// Returns the connection to this process of a node. Opens it if there is none.
     fn connection(
         self: &Arc<Self>,
         from: MemberId,
@@ -273,7 +272,7 @@ impl Network {
         requests
     }
 
-    /// Sends an answer.
+    /// Sends a response.
     fn answer(self: &Arc<Self>, from: &Arc<Life>, to: MemberId, answer: Bytes, reply: CallReply) {
         if from.is_over() {
             return;
@@ -301,7 +300,7 @@ fn promise_asked_for(request: &Bytes) -> Option<Vote> {
     }
 }
 
-/// Returns whether the receiver has accepted the vote. It must never go back behind that vote.
+/// Returns whether the receiver has accepted the vote. Its vote must never regress below it.
 fn is_promise(answer: &Bytes) -> bool {
     matches!(
         Response::decode(answer.clone()),
@@ -311,7 +310,7 @@ fn is_promise(answer: &Bytes) -> bool {
     )
 }
 
-/// Makes the promise in an answer ten times as long.
+/// Makes the promise in a response ten times as long.
 fn exaggerated(answer: Bytes) -> Bytes {
     match Response::decode(answer.clone()) {
         Ok(Response::AppendSuccess { promise_ms }) => {
@@ -343,7 +342,7 @@ fn describe_answer(answer: &Bytes) -> String {
     Response::decode(answer.clone()).map_or_else(|error| format!("unreadable: {error}"), |a| format!("{a:?}"))
 }
 
-/// The network as one life of a node uses it.
+/// The network as one process of a node uses it.
 pub struct Wire {
     pub network: Arc<Network>,
     pub life: Arc<Life>,

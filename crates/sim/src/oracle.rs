@@ -1,4 +1,4 @@
-//! Shows every event of a cluster to every invariant. Each invariant checks one property.
+//! Passes every event of a cluster to every invariant. Each invariant checks one property.
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
-//! Keeps the panics of simulated nodes for the report, with the place where they have happened, instead of
-//! printing them.
+//! Captures the panics of simulated nodes and their locations for the report, instead of printing them.
 
 use std::any::Any;
 use std::cell::{Cell, RefCell};
@@ -44,7 +43,7 @@ pub fn untold() -> Option<String> {
     (!seen.is_empty()).then_some(seen)
 }
 
-/// Returns the message of a panic with its place. If that was not kept, returns the text of the payload.
+/// Returns the message of a panic with its location. If that was not kept, returns the text of the payload.
 pub fn describe(payload: &(dyn Any + Send)) -> String {
     let seen = LAST.with(|last| std::mem::take(&mut *last.borrow_mut()));
     if !seen.is_empty() {

@@ -1,5 +1,5 @@
-//! Makes the statements that simulated clients send. The Python front end has made their plans from the texts
-//! beside them in `plans`.
+//! The statements that simulated clients send. The Python front end compiled their plans from the queries in
+//! `plans`.
 //!
 //! `tests/unit/plan_format/test_simulation_plans.py` compiles the texts again and compares. With `--update` it
 //! writes the plans.
@@ -78,8 +78,8 @@ pub fn keyed_statement(
         program: Program::Plan(Arc::clone(plan)),
         parameters: Parameters { named: Arc::new(named), literals: Vec::new() },
         memory_bytes_max: MEMORY_BYTES_MAX,
-        // The executor would compare a deadline with the real clock. Clients that lose timeout raise the
-        // flag instead.
+        // The executor would compare a deadline with the real clock. Clients that time out set the flag
+        // instead.
         deadline: None,
         cancel: cancel.clone(),
         isolation: Default::default(),

@@ -1,4 +1,4 @@
-//! Sums up what has happened in one run, and in many.
+//! Summaries of single runs and of campaigns.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -10,7 +10,7 @@ pub struct Report {
     pub seed: u64,
     /// The virtual time that the run has taken.
     pub elapsed: Duration,
-    /// How often things have happened, by name.
+    /// Event counts by name.
     pub counts: BTreeMap<&'static str, u64>,
     /// The problems that were found.
     pub findings: Vec<String>,
@@ -23,12 +23,12 @@ impl Report {
         self.counts.get(what).copied().unwrap_or(0)
     }
 
-    /// Returns the number of faults that were caused.
+    /// Returns the number of faults that were injected.
     pub fn faults(&self) -> u64 {
         self.counts.iter().filter(|(what, _)| what.starts_with("fault: ")).map(|(_, times)| times).sum()
     }
 
-    /// Returns whether the run proves nothing, because no fault was caused or no write was acknowledged.
+    /// Returns whether the run proves nothing, because no fault was injected or no write was acknowledged.
     pub fn is_void(&self) -> bool {
         self.findings.is_empty() && (self.faults() == 0 || self.count("writes acknowledged") == 0)
     }

@@ -1,5 +1,5 @@
-//! Does the part of the server's sessions that concerns the writer, without Bolt: it hands in statements and
-//! returns their answers. Like a session, it first makes sure that this node led when the answer was made.
+//! A minimal session without Bolt, which submits statements to the writer and returns their results. Like a
+//! real session, it first confirms that this node was the leader when the result was computed.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +20,7 @@ pub const READ_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub type Rows = Vec<Vec<Value>>;
 
-/// The answer to a client.
+/// The response to a client.
 pub struct Done {
     pub rows: Rows,
     pub index: LogIndex,
@@ -29,7 +29,7 @@ pub struct Done {
 /// The outcome of one attempt on one node.
 pub type Attempt = Result<Done, AttemptError<ClientOutcome>>;
 
-/// The answer that a client gets in the end.
+/// The response that a client gets in the end.
 pub type ClientReply = Result<Done, SubmitError<ClientOutcome>>;
 
 fn check_leads(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
@@ -45,7 +45,7 @@ pub async fn write_here(running: Running, statement: Arc<Statement>) -> Attempt 
         Reply::Answer(answer) => {
             let mut index = answer.index;
             if !answer.proven {
-                // Nothing was written. The result or the error is true if this node still leads.
+                // Nothing was written. The result or the error is valid if this node still leads.
                 match running.gate.read_index(READ_TIMEOUT).await {
                     Ok(point) if running.replica.is_led_by(answer.leader) => index = point,
                     Ok(_) => return Err(AttemptError::NotDone),
@@ -69,17 +69,17 @@ fn refused(refusal: &Refusal) -> AttemptError<ClientOutcome> {
     }
 }
 
-/// Returns the first answer to a write that was done before under the same key.
+/// Returns the first response to a write that was done before under the same key.
 fn repeated(running: &Running, applied: &AppliedTransaction) -> Attempt {
     let world = &running.life.world;
     if applied.is_abandoned {
         return Err(AttemptError::Failed(ClientOutcome::Never));
     }
-    world.count("answers told again");
+    world.count("stored results replayed");
     let Some(answered) =
         samyama_replica::answer::read(&applied.answers).and_then(|mut answers| answers.pop())
     else {
-        world.find("what was answered under a key cannot be read");
+        world.find("could not decode the result stored under a key");
         return Err(AttemptError::Failed(ClientOutcome::Never));
     };
     let rows = answered.rows.iter().flat_map(Batch::to_rows).collect();

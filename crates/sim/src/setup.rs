@@ -11,7 +11,7 @@ use samyama_replica::writer::{Bounds, LockSettings};
 use crate::platform::disk::{DiskDefect, NameOrder};
 use crate::world::World;
 
-/// A defect that is planted to prove that the checks find it.
+/// A bug that is injected to prove that the checks find it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Defect {
     /// One in this many syncs does nothing.
@@ -25,7 +25,7 @@ pub enum Defect {
     /// Linearizable reads do not ask the leader for a read index. They use the view that is published on
     /// their node.
     LocalReads,
-    /// A proposal that has no outcome after this time counts as refused, so its statements run again.
+    /// A proposal that has no outcome after this time counts as rejected, so its statements run again.
     LateIsRefused(Duration),
     /// A member that sends a client's write again draws another key for it.
     AnotherKeyEachTime,
@@ -33,7 +33,7 @@ pub enum Defect {
     UnknownIsNotDone,
     /// A member that cannot ask the leader about a key assumes that nothing with the key takes effect.
     ResolvedTooEarly,
-    /// Voters promise leaders ten times as much as they keep.
+    /// Voters promise ten times as long as they actually wait.
     UnkeptPromises,
 }
 
@@ -41,20 +41,20 @@ pub enum Defect {
 #[derive(Clone, Debug)]
 pub struct Setup {
     pub nodes: u64,
-    /// How many of these nodes, the last ones, are no members at first and wait to be added.
+    /// How many of these nodes, the last ones, are not initial members and wait to be added.
     pub spares: u64,
-    /// Whether the nodes keep replicas of databases that move ([`crate::run::moves`]).
+    /// Whether the nodes host replicas of databases that move ([`crate::run::moves`]).
     pub has_moves: bool,
     /// The Raft group of the database that is checked. If it is not the first one, each node has two groups.
     pub group: GroupId,
     /// The number of groups besides these two ([`crate::background`]).
     pub further_groups: u32,
-    /// Whether all clients pause for some seconds now and then, so that the group can become idle.
+    /// Whether all clients pause for a few seconds periodically, so that the group can become idle.
     pub has_pauses: bool,
     pub election_timeout_ms: (u64, u64),
     pub heartbeat_interval_ms: u64,
-    /// How fast the clocks of the nodes run, in the order of their ids. Missing ones run at the rate of 1. Leases allow that
-    /// one runs a tenth faster than another.
+    /// How fast the clocks of the nodes run, in the order of their ids. Missing ones run at the rate of 1.
+    /// Leases tolerate 10% drift.
     pub clock_rates: Vec<f64>,
     /// The probability that a read relies on a lease of the leader, if there is one.
     pub leases: f64,
@@ -67,7 +67,7 @@ pub struct Setup {
     pub name_order: NameOrder,
     /// How links behave without a fault.
     pub mood: LinkQuality,
-    /// Whether the requests of one connection are answered in order.
+    /// Whether the requests of one connection are handled in order.
     pub is_ordered: bool,
     /// The probability that a task which could run lets the others run first.
     pub give_way: f64,
@@ -80,9 +80,9 @@ pub struct Setup {
     pub clients: u64,
     /// The mean pause of a client between two operations.
     pub think: Duration,
-    /// The time for which a client waits for an answer.
+    /// The time for which a client waits for a response.
     pub timeout: Duration,
-    /// The probability that the answer to a client is lost.
+    /// The probability that the response to a client is lost.
     pub client_loss: f64,
     /// The probability that a client lets any member forward a write, instead of looking for the leader itself.
     pub forwards: f64,
@@ -234,17 +234,17 @@ pub enum Fault {
     Kill,
     /// One machine loses its power.
     PowerLoss,
-    /// All machines lose their power at once.
+    /// All machines lose their power immediately.
     PowerLossEverywhere,
-    /// A node crashes inside a call of its disk, with or without a loss of power.
+    /// A node crashes during a disk operation, with or without a power failure.
     CrashInsideCall,
-    /// A node is told to stop. It may hand over its leadership first.
+    /// A node is told to stop. It may transfer leadership first.
     Stop,
-    /// A node stands still for a while, as after SIGSTOP.
+    /// A node pauses for a while, as after SIGSTOP.
     Pause,
     /// The links between one node and all others are cut.
     Isolate,
-    /// The leader is cut off, and the others take its process for dead.
+    /// The leader is isolated, and the others believe that its process has exited.
     GivenUp,
     /// The links between two halves of the cluster are cut.
     Halves,
@@ -254,15 +254,15 @@ pub enum Fault {
     DeafOrMute,
     /// The links between two groups of nodes are cut. One more node can reach both groups.
     Bridge,
-    /// Some links become slow and lose or double many messages.
+    /// Some links become slow and drop or duplicate many messages.
     BadLinks,
-    /// A disk does nothing for a while.
+    /// A disk hangs for a while.
     SlowDisk,
-    /// A call of a disk fails.
+    /// A disk operation fails.
     DiskError,
     /// A disk has no space for a while.
     DiskFull,
-    /// The leader is asked to hand over its leadership.
+    /// The leader is asked to transfer leadership.
     Transfer,
     /// A node is asked for a snapshot.
     Snapshot,
@@ -287,11 +287,11 @@ impl Fault {
             Kill => "fault: kill",
             PowerLoss => "fault: power loss",
             PowerLossEverywhere => "fault: power loss everywhere",
-            CrashInsideCall => "fault: crash inside a call of the disk",
+            CrashInsideCall => "fault: crash during a disk operation",
             Stop => "fault: stop",
             Pause => "fault: pause",
             Isolate => "fault: isolated node",
-            GivenUp => "fault: leader taken for dead",
+            GivenUp => "fault: leader presumed dead",
             Halves => "fault: two halves",
             OneWay => "fault: one-way cut",
             DeafOrMute => "fault: deaf or mute leader",
@@ -300,8 +300,8 @@ impl Fault {
             SlowDisk => "fault: slow disk",
             DiskError => "fault: disk error",
             DiskFull => "fault: full disk",
-            Transfer => "fault: leadership handed over",
-            Snapshot => "fault: snapshot asked for",
+            Transfer => "fault: leadership transfer",
+            Snapshot => "fault: snapshot requested",
         }
     }
 }

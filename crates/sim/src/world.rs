@@ -1,7 +1,7 @@
-//! Holds what everything in a run shares: the random numbers, the trace, the counters and the findings.
+//! The shared state of a run: the random numbers, the trace, the counters and the findings.
 //!
-//! One thread plays one run, so the seed alone decides the order in which numbers are drawn. Nothing here may
-//! depend on an address, a hash or the machine's clock.
+//! Each run is single-threaded, so the seed alone decides the order in which numbers are drawn. Nothing here
+//! may depend on an address, a hash or the machine's clock.
 
 use std::collections::BTreeMap;
 use std::panic::AssertUnwindSafe;
@@ -20,13 +20,13 @@ use crate::panics;
 /// Makes the random numbers of the world differ from those of the runtime, which has the same seed.
 const OWN_STREAM: u64 = 0x5EED_0F5A_3A9A_0001;
 
-/// What everything in one run shares.
+/// The shared state of one run.
 pub struct World {
     pub seed: u64,
     random: Mutex<SmallRng>,
     /// The lines of the trace that were not taken yet. None if the run is not traced.
     trace: Option<Mutex<Vec<String>>>,
-    /// How often things have happened, by name.
+    /// Event counts by name.
     counts: Mutex<BTreeMap<&'static str, u64>>,
     /// The problems that were found.
     findings: Mutex<Vec<String>>,
@@ -59,7 +59,7 @@ impl World {
         probability > 0.0 && self.random.lock().random::<f64>() < probability
     }
 
-    /// Draws a whole number in `low..=high`.
+    /// Draws an integer in `low..=high`.
     pub fn between(&self, low: u64, high: u64) -> u64 {
         self.random.lock().random_range(low..=high.max(low))
     }
@@ -117,7 +117,7 @@ impl World {
         self.counts.lock().clone()
     }
 
-    /// Reports that something has happened that must never happen. The run then ends.
+    /// Reports a violation, which ends the run.
     pub fn find(&self, what: impl Into<String>) {
         let what = format!("{Stamp} {}", what.into());
         self.note(|| format!("BROKEN {what}"));

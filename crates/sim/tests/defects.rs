@@ -1,5 +1,4 @@
-//! Plants defects. Each must be found by the property that is there for it, because a check that cannot fail
-//! checks nothing.
+//! Injects bugs, and verifies that the intended check detects each one.
 #![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
@@ -18,16 +17,17 @@ const DONE_TWICE_OR_DENIED: [&str; 9] = [
     " times",
     "certainly failed",
     "a reader saw a write twice",
-    "both told",
+    "both returned",
     "increments are certain",
     "is not linearizable",
-    "half there",
+    "partially applied",
     "was acknowledged and has",
     "balances",
 ];
 
-/// Runs seeds until one has a finding that contains one of the `expected` texts. Other findings do not end the search: a
-/// defect has many symptoms, and any change to the timing of the cluster changes which one a seed shows first.
+/// Runs seeds until one has a finding that contains one of the `expected` strings. Other findings do not end
+/// the search: a defect has many symptoms, and any change to the timing of the cluster changes which one a
+/// seed shows first.
 fn assert_found(defect: Defect, expected: &[&str]) {
     assert_found_from(1, defect, expected);
 }
@@ -70,19 +70,19 @@ fn an_entry_that_one_node_does_not_apply_is_found() {
 fn reads_that_do_not_ask_the_leader_are_found() {
     assert_found(
         Defect::LocalReads,
-        &["is not linearizable", "did not see it", "a client was told of index"],
+        &["is not linearizable", "did not see it", "a client saw index"],
     );
 }
 
 #[test]
 fn calling_an_unknown_outcome_certain_is_found() {
     let expected = [
-        "is there 2 times",
+        "exists 2 times",
         "certainly failed",
         "a reader saw a write twice",
-        "both told",
+        "both returned",
         "is not linearizable",
-        "half there",
+        "partially applied",
     ];
     assert_found(Defect::LateIsRefused(Duration::from_millis(30)), &expected);
 }

@@ -1,5 +1,5 @@
-//! Many Raft groups on the same nodes, and changes of the members. Clients work on the checked database all the time, half of
-//! their reads rely on a lease, and their history is judged at the end.
+//! Many Raft groups on the same nodes, and changes of the members. Clients work on the checked database all
+//! the time, half of their reads rely on a lease, and their history is verified at the end.
 #![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
@@ -32,7 +32,8 @@ fn setup(nodes: u64, further_groups: u32) -> Setup {
     }
 }
 
-/// Runs a story under some seeds. Afterwards every group must take a write, and all nodes must apply it.
+/// Runs a scenario under several seeds. Afterwards every group must accept a write, and all nodes must apply
+/// it.
 fn tell<F: Future<Output = ()> + Send + 'static>(seeds: u64, setup: &Setup, story: fn(Arc<Cluster>) -> F) {
     for seed in 1..=seeds {
         let setup = setup.clone();
@@ -71,7 +72,7 @@ async fn leader(cluster: &Cluster, group: GroupId) -> MemberId {
     find().unwrap()
 }
 
-/// Lets the leader of a group do something, again and again until it succeeds.
+/// Retries an operation on the group's leader until it succeeds.
 async fn insist<R: Send + 'static, E: std::fmt::Debug + Send + 'static, F>(
     cluster: &Cluster,
     group: GroupId,
@@ -165,7 +166,7 @@ fn a_silent_leader_is_replaced_after_150_to_300_ms() {
                 let term = |running: &Running| member(running, *group).status().term;
                 let before = term(&cluster.running(1).unwrap());
                 let stands = || cluster.all_running().iter().any(|(_, running)| term(running) > before);
-                assert!(until(TIMEOUT, stands).await, "nobody stands for election in group {group}");
+                assert!(until(TIMEOUT, stands).await, "no election starts in group {group}");
                 now() - began
             }));
             // The last heartbeat may be 60 ms old, and the clocks of some nodes run a tenth too fast.

@@ -1,5 +1,5 @@
-//! Reads on a leader's lease while clocks run apart and leaders are replaced as early as the rules allow. A stale read shows
-//! as a history that is not linearizable.
+//! Reads on a leader's lease while clocks drift and leaders are replaced as early as the rules allow. A stale
+//! read shows as a history that is not linearizable.
 #![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
@@ -9,8 +9,8 @@ use samyama_sim::report::Report;
 use samyama_sim::run::run_setup;
 use samyama_sim::setup::{Defect, Fault, Setup};
 
-/// Returns a setup in which most reads want a lease, and leaders are often taken for dead. The clocks run as far apart as
-/// leases allow.
+/// Returns a setup in which most reads want a lease, and leaders are often presumed dead. The clocks drift as
+/// much as leases allow.
 fn leasing(nodes: u64) -> Setup {
     Setup {
         clients: 6,
@@ -65,7 +65,7 @@ fn finds_a_stale_read(setup: &Setup) {
     let Some(report) = reports.into_iter().find(|report| !report.findings.is_empty()) else {
         panic!("30 seeds found nothing")
     };
-    let stale = ["is not linearizable", "did not see it", "a client was told of index"];
+    let stale = ["is not linearizable", "did not see it", "a client saw index"];
     let found = report.findings.join("\n");
     assert!(stale.iter().any(|what| found.contains(what)), "seed {}: {found}", report.seed);
 }

@@ -1,4 +1,4 @@
-//! Tests that the check of registers finds what is wrong, and nothing else.
+//! Tests the linearizability checker for false negatives and false positives.
 
 use samyama_sim::linearizability::*;
 

@@ -1,4 +1,5 @@
-//! Stories about the life cycle of replicas, written by hand. Every third seed of `make long NAME=simulation` draws one.
+//! Scripted scenarios for the replica life cycle. Every third seed of `make long NAME=simulation` runs a
+//! random one.
 #![allow(clippy::unwrap_used)]
 
 use std::sync::Arc;
@@ -147,7 +148,7 @@ fn a_replica_that_differs_is_quarantined_until_it_is_rebuilt() {
             sleep(Duration::from_secs(3)).await;
             assert!(is_quarantined() && served(&cluster.running(victim).unwrap(), GROUP).is_none());
             assert_eq!(cluster.groups_on_disk(victim, 1).unwrap(), [GROUP], "its files are kept");
-            assert!(write(&cluster, GROUP).await.is_some(), "the others go on");
+            assert!(write(&cluster, GROUP).await.is_some(), "the others continue");
             cluster.running(victim).unwrap().replicas.unwrap().rebuild(GROUP).unwrap();
             settles(&cluster).await;
         }

@@ -1,6 +1,5 @@
-//! Runs the setups in which the simulation has found problems. The comment of each test describes the
-//! problem, which is solved. The setups are written down here, so that a later change of how setups are drawn
-//! does not change what is tested.
+//! Regression tests for bugs that the simulation found, each described in its test's comment. The setups are
+//! spelled out, so that changes to the random generator do not change what is tested.
 #![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
@@ -27,8 +26,8 @@ fn busy(nodes: u64) -> Setup {
     }
 }
 
-/// If more was queued than may be uncommitted, the writer woke itself again and again until an entry was
-/// applied. This kept a processor busy for the time of a flush.
+/// If more was queued than may be uncommitted, the writer woke itself repeatedly until an entry was applied.
+/// This kept a processor busy for the time of a flush.
 #[test]
 fn a_writer_that_is_full_waits_for_what_is_in_flight() {
     let setup = Setup {
@@ -47,8 +46,8 @@ fn a_writer_that_is_full_waits_for_what_is_in_flight() {
     is_clean(&setup, 1..=4);
 }
 
-/// A leader that is cut off refuses proposals at once. The writer opened again at once and proposed again, so
-/// that it and consensus kept two processors busy until the next election.
+/// A leader that is isolated rejects proposals immediately. The writer reopened immediately and proposed
+/// again, so that it and consensus kept two processors busy until the next election.
 #[test]
 fn a_writer_whose_proposals_are_refused_pauses() {
     let setup = Setup {
@@ -60,8 +59,8 @@ fn a_writer_whose_proposals_are_refused_pauses() {
 }
 
 /// A node crashed after it had sealed a segment and before it had written the header of the next one.
-/// Recovery began the next segment with a batch number that did not follow, and the start after that took it
-/// for damage.
+/// Recovery began the next segment with a batch number that did not follow, and the start after that mistook
+/// it for corruption.
 #[test]
 fn a_crash_between_two_segments() {
     let setup = Setup {

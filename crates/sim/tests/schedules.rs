@@ -20,7 +20,7 @@ use samyama_sim::world::World;
 const SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Runs a story under each seed. The test fails if a seed finds something.
+/// Runs a scenario under each seed. The test fails if a seed finds something.
 fn tell<F>(setup: Setup, story: impl Fn(Arc<Workload>) -> F + Clone + Send + Sync + 'static)
 where
     F: Future<Output = ()> + Send + 'static,
@@ -36,7 +36,7 @@ where
     }
 }
 
-/// Waits until one of these nodes leads and is ready to take writes.
+/// Waits until one of these nodes leads and is ready to accept writes.
 async fn leader(cluster: &Arc<Cluster>, among: &[MemberId]) -> Option<MemberId> {
     let leads = |id: &MemberId| {
         cluster.running(*id).is_some_and(|running| running.member.writer_ready().borrow().is_some())
@@ -72,7 +72,7 @@ async fn write_in_vain(workload: &Arc<Workload>, nodes: &[MemberId], timeout: Du
 }
 
 /// openraft#2080: an old leader can reach only one node, the bridge, which can reach all others. It keeps the
-/// bridge from voting for ever, unless it gives up by itself.
+/// bridge from voting forever, unless it steps down.
 #[test]
 fn a_leader_that_sees_only_the_bridge_gives_way() {
     tell(Setup::plain(5), |workload| async move {
@@ -121,13 +121,13 @@ fn a_follower_behind_a_purged_log_is_brought_up() {
             })
         };
         if !until(TIMEOUT, there).await {
-            cluster.world.find("the follower was not brought up by a snapshot");
+            cluster.world.find("the follower did not catch up from a snapshot");
         }
     });
 }
 
 /// openraft#1808, without the change of the members: a node that was brought up to date by a snapshot knows
-/// the other members. So it must not take itself for a majority when it is alone after a restart.
+/// the other members. So it must not consider itself a majority when it is alone after a restart.
 #[test]
 fn a_node_that_came_by_snapshot_is_no_majority_by_itself() {
     let setup = Setup { snapshot_entries: 10, ..Setup::plain(3) };
@@ -202,8 +202,8 @@ fn two_of_five_commit_nothing() {
     });
 }
 
-/// openraft#2088: the leader hands over its leadership to a node that cannot be reached. It has already
-/// stopped taking writes.
+/// openraft#2088: the leader transfers leadership to a node that cannot be reached. It has already stopped
+/// accepting writes.
 #[test]
 fn leadership_handed_to_nobody_is_taken_up_again() {
     tell(Setup::plain(3), |workload| async move {
@@ -221,14 +221,14 @@ fn leadership_handed_to_nobody_is_taken_up_again() {
         use openraft_rt::AsyncRuntime;
         let able = but(&ids, &[lost]);
         if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, workload.write_at(&able)).await.is_err() {
-            cluster.world.find(format!("no write in {TIMEOUT:?} after leadership was handed to nobody"));
+            cluster.world.find(format!("no write in {TIMEOUT:?} after a transfer to an unreachable node"));
         }
     });
 }
 
-/// A leader that is cut off does not know what becomes of the writes that are under way, and says so within a
-/// limited time. It refuses new ones. After the repair it works again, and each of its proposals has taken
-/// effect on all nodes or on none.
+/// A leader that is isolated does not know the outcome of its in-flight writes, and reports that in bounded
+/// time. It rejects new ones. After the repair it works again, and each of its proposals has taken effect on
+/// all nodes or on none.
 #[test]
 fn a_leader_that_is_cut_off_answers_in_bounded_time() {
     tell(Setup::plain(3), |workload| async move {
@@ -238,8 +238,8 @@ fn a_leader_that_is_cut_off_answers_in_bounded_time() {
             let Some(old) = leader(cluster, &ids).await else { return };
             let others = but(&ids, &[old]);
             cut(cluster, &[old], &others);
-            // If no other node comes to lead, the writes that were given up are committed after the repair.
-            // Otherwise they are lost.
+            // If no other node becomes leader, the abandoned writes are committed after the repair. Otherwise
+            // they are lost.
             let is_replaced = cluster.world.chance(0.5);
             if !is_replaced {
                 cut(cluster, &others[..1], &others[1..]);

@@ -32,7 +32,7 @@ fn the_same_seed_gives_the_same_run_byte_for_byte() {
     assert!(once.trace.len() > 100_000, "the trace holds what happened: {} bytes", once.trace.len());
     assert!(once.trace == again.trace, "two runs of one seed differ");
     assert_eq!(once.counts, again.counts);
-    assert!(once.trace != other.trace, "another seed is another run");
+    assert!(once.trace != other.trace, "different seeds produce different runs");
 }
 
 #[test]

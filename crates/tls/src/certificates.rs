@@ -1,4 +1,4 @@
-//! The certificate and the private key of a node, loaded again whenever their files change.
+//! The certificate and the private key of a node, reloaded whenever their files change.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -17,11 +17,11 @@ use crate::nodes::{NodeConfigurations, node_configurations};
 /// The files of a node. All are PEM.
 #[derive(Clone, Debug)]
 pub struct Files {
-    /// The node's certificate, then those between it and its authority.
+    /// The node's certificate, followed by any intermediates.
     pub certificate: PathBuf,
     /// The private key of the node's certificate.
     pub key: PathBuf,
-    /// The authorities that sign the certificates of the cluster's nodes. None if the nodes speak without TLS.
+    /// The CAs that sign the certificates of the cluster's nodes. None if peer TLS is disabled.
     pub authorities: Option<PathBuf>,
 }
 
@@ -57,7 +57,7 @@ impl Files {
     }
 }
 
-/// Returns the second since 1970 at which a certificate expires.
+/// Returns a certificate's expiry as a Unix timestamp.
 pub(crate) fn expiry(certificate: &CertificateDer<'_>) -> Result<i64, String> {
     let (_, parsed) = parse_x509_certificate(certificate)
         .map_err(|error| format!("contains a certificate that cannot be read: {error}"))?;
@@ -70,15 +70,15 @@ struct Loaded {
     expires_at_s: i64,
 }
 
-/// The state of the files at two moments.
+/// File metadata used to detect changes.
 struct Seen {
-    /// When they were loaded last, successfully or not.
+    /// As of the last load attempt.
     loaded: Stamps,
-    /// When they were looked at last.
+    /// As of the last check.
     looked: Stamps,
 }
 
-/// The certificate that a node shows on new connections.
+/// The certificate that a node presents on new connections.
 pub struct Certificates {
     files: Files,
     loaded: ArcSwap<Loaded>,
@@ -89,7 +89,7 @@ impl Certificates {
     /// Loads the files.
     ///
     /// # Errors
-    /// If a file cannot be used, or if certificate and key do not belong together. The error names the file.
+    /// If a file cannot be used, or if certificate and key do not match. The error names the file.
     pub fn load(files: Files) -> Result<Self, TlsError> {
         let stamps = files.stamps();
         let loaded = ArcSwap::from_pointee(files.load()?);
@@ -101,23 +101,23 @@ impl Certificates {
         Arc::clone(&self.loaded.load().configuration)
     }
 
-    /// Returns the configurations for new connections between nodes. None if there are no authorities.
+    /// Returns the configurations for new connections between nodes. None if there are no CAs.
     pub fn between_nodes(&self) -> Option<NodeConfigurations> {
         self.loaded.load().nodes.clone()
     }
 
-    /// Returns in how many seconds the first certificate of the chain expires. The number is negative if it
-    /// has expired.
+    /// Returns the seconds until the first certificate of the chain expires. The number is negative if it has
+    /// expired.
     pub fn expires_in_s(&self) -> i64 {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         self.loaded.load().expires_at_s.saturating_sub_unsigned(now.as_secs())
     }
 
-    /// Looks whether the files have changed, and loads them if so. Returns None if there was nothing to load.
-    /// If the new files cannot be used, the old certificate stays in use.
+    /// Checks whether the files have changed, and loads them if so. Returns None if there was nothing to
+    /// load. If the new files cannot be used, the old certificate stays in use.
     ///
-    /// Files are loaded when two calls in a row have found them in the same new state. Somebody who copies a
-    /// certificate and then its key is therefore not told that they do not belong together.
+    /// Files are loaded when two calls in a row have found them in the same new state. This avoids a spurious
+    /// mismatch error when the certificate is copied before its key.
     pub fn look(&self) -> Option<Result<(), TlsError>> {
         let stamps = self.files.stamps();
         let mut seen = self.seen.lock();

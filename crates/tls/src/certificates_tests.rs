@@ -11,7 +11,7 @@ use crate::{Issued, Trust, client_configuration, make_authority, make_certificat
 
 const DAY_S: i64 = 24 * 60 * 60;
 
-/// A directory with the files of a node and of the authority that has signed its certificate.
+/// A directory with the files of a node and of the CA that has signed its certificate.
 struct Place {
     directory: TempDir,
     authority: Issued,
@@ -30,7 +30,7 @@ impl Place {
         self.directory.path().join(name)
     }
 
-    /// Replaces a file in one step, as careful programs do.
+    /// Replaces a file atomically.
     fn write(&self, name: &str, text: &str) {
         let temporary = self.path("temporary");
         fs::write(&temporary, text).unwrap();
@@ -59,7 +59,7 @@ impl Place {
         Certificates::load(Files { certificate, key, authorities })
     }
 
-    /// Lets a client and a server shake hands in memory, and returns the server's certificate.
+    /// Performs a handshake in memory, and returns the server's certificate.
     fn greet(
         &self,
         certificates: &Certificates,
@@ -115,7 +115,7 @@ fn a_renewed_certificate_is_used_once_both_files_are_there() {
 
     let renewed = place.issue(200);
     place.write("node.pem", &renewed.certificate);
-    assert!(certificates.look().is_none(), "the key may still be on its way");
+    assert!(certificates.look().is_none(), "the key may not be written yet");
     place.write("node.key", &renewed.key);
     assert!(certificates.look().is_none());
     assert_eq!(greet(), first);
@@ -134,7 +134,7 @@ fn the_old_certificate_stays_while_the_new_files_are_wrong() {
     let error = look_twice().unwrap().unwrap_err().to_string();
     assert!(error.contains("node.pem: does not match the private key in"), "{error}");
     assert!(about_days(&certificates, 90));
-    assert!(look_twice().is_none(), "it is said once");
+    assert!(look_twice().is_none(), "it is reported once");
     fs::remove_file(place.path("node.key")).unwrap();
     let error = look_twice().unwrap().unwrap_err().to_string();
     assert!(error.contains("node.key: cannot be read: No such file"), "{error}");
@@ -146,7 +146,7 @@ fn the_old_certificate_stays_while_the_new_files_are_wrong() {
 #[test]
 fn errors_name_the_file_and_what_is_wrong() {
     let place = Place::new();
-    let error = |place: &Place| place.load().err().expect("it is refused").to_string();
+    let error = |place: &Place| place.load().err().expect("it is rejected").to_string();
     let mode = |mode| fs::set_permissions(place.path("node.key"), fs::Permissions::from_mode(mode)).unwrap();
     mode(0o644);
     assert!(error(&place).contains("node.key: other users can read this private key (mode 644)"));
@@ -173,7 +173,7 @@ fn nodes_use_only_certificates_that_the_others_accept() {
     assert!(certificates.look().is_none());
 
     place.write("authority.pem", &make_authority("another", 1).unwrap().certificate);
-    let error = load().err().expect("the node has a certificate of the old authority").to_string();
+    let error = load().err().expect("the node has a certificate from the old CA").to_string();
     assert!(error.contains("authority.pem: does not accept this node's own certificate"), "{error}");
     assert!(certificates.look().is_none());
     assert!(certificates.look().expect("the files have settled").is_err());

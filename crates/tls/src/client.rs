@@ -18,18 +18,18 @@ use crate::files::{TlsError, read_authorities};
 /// The servers that a client trusts.
 #[derive(Clone, Debug)]
 pub enum Trust {
-    /// Those whose certificate is signed by an authority that the system trusts.
+    /// Those whose certificate is signed by a CA that the system trusts.
     System,
-    /// Those whose certificate is signed by an authority in this PEM file.
+    /// Those whose certificate is signed by a CA in this PEM file.
     Authorities(PathBuf),
-    /// Every server. The connection is encrypted, but it may lead to somebody else.
+    /// Every server. The connection is encrypted, but the server is not authenticated.
     Anybody,
 }
 
 /// Returns the configuration of a client.
 ///
 /// # Errors
-/// If the authorities cannot be read. The error names the file.
+/// If the CAs cannot be read. The error names the file.
 pub fn client_configuration(trust: &Trust) -> Result<ClientConfig, TlsError> {
     let system = PathBuf::from("the system's certificates");
     let provider = cryptography();
@@ -44,7 +44,7 @@ pub fn client_configuration(trust: &Trust) -> Result<ClientConfig, TlsError> {
     Ok(builder.with_no_client_auth())
 }
 
-/// Says why a handshake has failed, and what to do about it.
+/// Explains why a handshake has failed, and what to do about it.
 pub fn explain(error: &io::Error) -> String {
     let cause = error.get_ref().and_then(|inner| inner.downcast_ref::<Error>());
     let advice = match cause {
@@ -62,7 +62,7 @@ pub fn explain(error: &io::Error) -> String {
     format!("{advice} ({error})")
 }
 
-/// Accepts every certificate, but still demands that the server has its private key.
+/// Accepts every certificate, but still verifies that the server has its private key.
 #[derive(Debug)]
 struct Everybody(Arc<CryptoProvider>);
 

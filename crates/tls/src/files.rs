@@ -9,7 +9,7 @@ use rustls::RootCertStore;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 
-/// The bits of a file's mode with which other users than the owner can use it.
+/// The group and other permission bits.
 const OTHERS: u32 = 0o077;
 /// The same for a file that belongs to root. Root may let one group read it, as Kubernetes and many
 /// distributions do for services that do not run as root.
@@ -42,7 +42,7 @@ pub(crate) fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'stati
     Ok(certificates)
 }
 
-/// Reads the private key in a file. Refuses a key that other users can read.
+/// Reads the private key in a file. Rejects a key that other users can read.
 pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
     let (text, metadata) = read(path)?;
     let forbidden = if metadata.uid() == 0 { OTHERS_OF_ROOT } else { OTHERS };
@@ -67,7 +67,7 @@ pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> 
     })
 }
 
-/// Returns the bytes of a file, and what the system says about the same file.
+/// Returns a file's content and metadata, from the same open file.
 fn read(path: &Path) -> Result<(Vec<u8>, Metadata), TlsError> {
     let read = || {
         let mut file = File::open(path)?;
@@ -78,8 +78,7 @@ fn read(path: &Path) -> Result<(Vec<u8>, Metadata), TlsError> {
     read().map_err(|error: std::io::Error| TlsError::new(path, format!("cannot be read: {error}")))
 }
 
-/// What tells two versions of a file apart without reading it. The time is that of the last change of any
-/// kind, which no program can set.
+/// Metadata that identifies a version of a file. It uses the ctime, which programs cannot set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamp {
     changed: (i64, i64),
@@ -97,7 +96,7 @@ pub(crate) fn stamp(path: &Path) -> Option<Stamp> {
     })
 }
 
-/// Reads the authorities in a PEM file.
+/// Reads the CAs in a PEM file.
 pub(crate) fn read_authorities(path: &Path) -> Result<RootCertStore, TlsError> {
     let mut authorities = RootCertStore::empty();
     for certificate in read_certificates(path)? {

@@ -1,4 +1,4 @@
-//! Makes an authority, and certificates that it signs.
+//! Creates a CA and issues certificates.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -12,7 +12,7 @@ use rustls::pki_types::pem::PemObject;
 use crate::certificates::expiry;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// A new certificate is valid from this long ago, because the clocks of machines differ.
+/// New certificates are backdated by this much to allow for clock skew.
 const CLOCKS_DIFFER: Duration = Duration::from_secs(60 * 60);
 
 /// A certificate and its private key, both as PEM.
@@ -22,7 +22,7 @@ pub struct Issued {
     pub key: String,
 }
 
-/// The reason why no certificate was made.
+/// Why a certificate could not be issued.
 #[derive(Debug, thiserror::Error)]
 pub enum IssueError {
     #[error(transparent)]
@@ -31,11 +31,11 @@ pub enum IssueError {
     Authority(String),
 }
 
-/// Makes an authority with this name, which can sign the certificates of nodes.
+/// Creates a CA with this name, which can sign the certificates of nodes.
 pub fn make_authority(name: &str, days: u32) -> Result<Issued, IssueError> {
     let mut parameters = valid_for(CertificateParams::default(), now() + DAY * days);
     parameters.distinguished_name = named(name);
-    // It may sign certificates, but no further authorities.
+    // It may sign certificates, but not intermediate CAs.
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     let key = new_key()?;
@@ -43,8 +43,8 @@ pub fn make_authority(name: &str, days: u32) -> Result<Issued, IssueError> {
     Ok(Issued { certificate: certificate.pem(), key: key.serialize_pem() })
 }
 
-/// Makes a certificate for a node that is reached at these hosts, which are names or IP addresses. It expires
-/// with its authority at the latest.
+/// Issues a certificate for a node that is reached at these hosts, which are names or IP addresses. It
+/// expires with its CA at the latest.
 pub fn make_certificate(
     authority: &Issued,
     name: &str,
@@ -72,7 +72,7 @@ pub fn make_certificate(
     Ok(Issued { certificate: certificate.pem(), key: key.serialize_pem() })
 }
 
-/// Makes a key. With the larger P-384, every new connection would cost the node much more.
+/// Generates a key. With the larger P-384, every new connection would cost the node much more.
 fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
 }

@@ -1,12 +1,13 @@
-//! Certificates, and the configurations that the library `rustls` makes of them.
+//! Certificates and `rustls` configurations.
 //!
-//! - [`Certificates`] loads a node's certificate and private key for its listeners. It loads them again when
+//! - [`Certificates`] loads a node's certificate and private key for its listeners. It reloads them when
 //!   the files change, so that a node gets a new certificate without a restart.
-//! - [`NodeConfigurations`] are for TLS between nodes, in which both sides show a certificate.
+//! - [`NodeConfigurations`] are for TLS between nodes, in which both sides present a certificate.
 //! - [`client_configuration`] is for clients of nodes: it says which servers they trust.
-//! - [`make_authority`] and [`make_certificate`] make the certificates of a new cluster.
+//! - [`make_authority`] and [`make_certificate`] issue the certificates of a new cluster.
 //!
-//! This crate opens no connections and starts no tasks. Whoever uses it decides when files are looked at.
+//! This crate opens no connections and starts no tasks. The caller decides when to check the files for
+//! changes.
 
 use std::sync::Arc;
 
@@ -25,7 +26,7 @@ pub use files::TlsError;
 pub use issue::{IssueError, Issued, make_authority, make_certificate};
 pub use nodes::NodeConfigurations;
 
-/// Returns the cryptography that all configurations use.
+/// Returns the crypto provider that all configurations use.
 #[expect(
     deprecated,
     reason = "ring lacks post-quantum key exchange: docs/dependencies.md says why we use it"

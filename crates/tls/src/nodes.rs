@@ -1,8 +1,8 @@
-//! TLS between the nodes of a cluster. Each side shows a certificate, and checks that of the other.
+//! Mutual TLS between cluster nodes.
 //!
-//! A certificate is accepted if one of the cluster's authorities has signed it for a server. Its names do not
-//! matter, because the addresses of nodes change. Which node it is, and that it belongs to the cluster, is proven
-//! inside TLS, by the hello of `crates/raft`.
+//! A certificate is accepted if one of the cluster's CAs has signed it for a server. Its names do not matter,
+//! because the addresses of nodes change. Node identity and cluster membership are verified over TLS by the
+//! handshake in `crates/raft`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -59,7 +59,7 @@ pub(crate) fn node_configurations(
         .with_custom_certificate_verifier(nodes)
         .with_client_auth_cert(chain.to_vec(), key.clone_key())
         .map_err(wrong)?;
-    // Each connection checks the certificates anew. A resumed one would not.
+    // Disable resumption, so that every connection verifies the certificates.
     accepting.session_storage = Arc::new(NoServerSessionStorage {});
     accepting.send_tls13_tickets = 0;
     calling.resumption = Resumption::disabled();
@@ -67,8 +67,8 @@ pub(crate) fn node_configurations(
     Ok((Arc::new(accepting), Arc::new(calling)))
 }
 
-/// Returns cryptography whose handshakes cost little, because strangers can cause many. Clients may also choose P-384,
-/// which takes a millisecond and a half.
+/// Returns a provider with cheap handshakes, because unauthenticated clients can trigger many. Clients may
+/// also choose P-384, which takes a millisecond and a half.
 fn quick_cryptography() -> Arc<CryptoProvider> {
     let usual = cryptography();
     Arc::new(CryptoProvider { kx_groups: vec![X25519], ..(*usual).clone() })
@@ -102,7 +102,8 @@ impl NodeTls {
         )
     }
 
-    /// Checks the certificate of this node. Its dates are left to the others: it may be renewed while the node runs.
+    /// Checks the certificate of this node. Only peers check its validity period: it may be renewed while the
+    /// node runs.
     fn check_own(&self, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
         let Some((certificate, intermediates)) = chain.split_first() else { return Ok(()) };
         match self.check(certificate, intermediates, UnixTime::now()) {
@@ -158,7 +159,7 @@ impl ServerCertVerifier for NodeTls {
 }
 
 impl ClientCertVerifier for NodeTls {
-    /// Strangers are not told the names of the authorities.
+    /// Do not reveal CA names to unauthenticated clients.
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }

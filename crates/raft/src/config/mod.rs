@@ -10,12 +10,12 @@ use std::{fmt, io};
 use self::tls::PeerTls;
 use crate::types::{ClusterId, MemberId, NodeAddress};
 
-/// Where a node keeps its log.
+/// The log backend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogStore {
-    /// In segment files of its own format.
+    /// Samyama's own segment files.
     Files,
-    /// In RocksDB. Only programs with the cargo feature `rocksdb` can do that.
+    /// RocksDB. Requires the `rocksdb` cargo feature.
     RocksDb,
 }
 
@@ -70,29 +70,28 @@ pub struct NodeConfig {
     /// instead.
     pub members: BTreeMap<MemberId, NodeAddress>,
     /// The id of the cluster that this node joins. The node then waits to be added, and `members` contains
-    /// only the node itself. None if the node is one of the first members; the cluster's id is then computed
-    /// from `members`. Once the node has a log, this field is only compared with the cluster to which the
-    /// directory belongs.
+    /// only the node itself. None if the node is one of the initial members; the cluster's id is then
+    /// computed from `members`. Once the node has a log, this field is only compared with the cluster to
+    /// which the directory belongs.
     pub joins: Option<ClusterId>,
     /// Addresses to dial instead of the members' own `peer` addresses, for tunnels and tests. They are never
     /// replicated.
     pub dial: BTreeMap<MemberId, String>,
-    /// The file with the secrets of the cluster, by which its nodes recognise each other. None if there is none.
+    /// The file of shared secrets that authenticate peers, if any.
     pub secret_file: Option<PathBuf>,
-    /// Whether this node speaks with nodes that cannot prove themselves, although it has a secret itself.
+    /// Whether to accept unauthenticated peers even though this node has a secret.
     pub unproven_peers_allowed: bool,
     /// None if the connections between the nodes are not encrypted.
     pub tls: Option<PeerTls>,
-    /// The data directory. None for a database in memory, which must be a single node.
+    /// The data directory. None for an in-memory database, which must be a single node.
     pub directory: Option<PathBuf>,
     pub election_timeout_ms_min: u64,
     pub election_timeout_ms_max: u64,
     pub heartbeat_interval_ms: u64,
-    /// Whether this node answers reads on a lease as a leader, and gives other leaders the promises for it.
+    /// Whether this node serves lease reads as leader, and grants leases as a voter.
     pub leases_allowed: bool,
-    /// Where the log is kept.
     pub log_store: LogStore,
-    /// The size of one file of the log.
+    /// The size of a log segment.
     pub segment_bytes: u64,
     /// Maximum size of the newest log entries of a group that stay in memory, in bytes of payload. Older ones are
     /// read from disk.
@@ -104,7 +103,7 @@ pub struct NodeConfig {
     pub snapshot_log_entries: u64,
     /// The size that the log since the last snapshot must have reached, in percent of that snapshot's size.
     pub snapshot_log_percent: u64,
-    /// Whether a write is acknowledged only after it was flushed to disk. If false, a power cut can lose
+    /// Whether a write is acknowledged only after it was flushed to disk. If false, a power failure can lose
     /// acknowledged writes.
     pub sync: bool,
 }

@@ -11,18 +11,17 @@ use tokio_rustls::rustls::{ClientConfig, ServerConfig};
 
 use crate::MemberId;
 
-/// The configurations for connections that other nodes open, and for those that this node opens. Both let TLS check
-/// the certificate of the other side.
+/// The TLS configurations for inbound and outbound connections. Both verify the peer's certificate.
 pub type TlsConfigurations = (Arc<ServerConfig>, Arc<ClientConfig>);
 
-/// What a node needs to use TLS with others.
+/// TLS state for peer connections.
 #[derive(Clone)]
 pub struct PeerTls {
-    /// Whether this node also speaks with nodes without TLS.
+    /// Whether plaintext peers are also accepted.
     pub(crate) is_optional: bool,
     /// For new connections.
     configurations: watch::Receiver<TlsConfigurations>,
-    /// Where handshakes are computed.
+    /// The runtime for handshakes.
     pub(crate) runtime: Handle,
     pub(crate) accepted_handshakes: Arc<FairQueue>,
     /// Limits how often connections without TLS are logged.
@@ -32,8 +31,8 @@ pub struct PeerTls {
 impl PeerTls {
     /// The owner replaces the configurations when it renews the certificate.
     ///
-    /// Handshakes run on `runtime`. One can take milliseconds, and strangers can cause many. Consensus, which has a
-    /// thread of its own, must not wait for them.
+    /// Handshakes run on `runtime`. One can take milliseconds, and unauthenticated clients can trigger many.
+    /// Consensus, which has its own thread, must not wait for them.
     pub fn new(
         is_optional: bool,
         configurations: watch::Receiver<TlsConfigurations>,
@@ -48,7 +47,7 @@ impl PeerTls {
         }
     }
 
-    /// Logs now and then that a connection is not encrypted.
+    /// Logs periodically that a connection is not encrypted.
     pub(crate) fn note_plain(&self, peer: MemberId, why: &str) {
         if let Some(suppressed) = self.plain.due() {
             tracing::warn!(

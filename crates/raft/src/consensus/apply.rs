@@ -1,8 +1,9 @@
 //! The boxed state machine behind openraft's trait. It collects the committed entries that are ready, applies
-//! them as one batch, and then answers their proposers.
+//! them as one batch, and then notifies their proposers.
 //!
-//! This task shares its thread with the heartbeats of all groups. So it applies only quick batches itself. All else that
-//! grows with the data runs on another thread, also the freeing of memory (`docs/architecture/replication.md`).
+//! This task shares its thread with the heartbeats of all groups. So it applies only quick batches itself.
+//! All work proportional to the data size, including deallocation, runs on another thread
+//! (`docs/architecture/replication.md`).
 
 use std::io;
 use std::marker::PhantomData;
@@ -33,14 +34,14 @@ use crate::{Applied, CommittedEntry, LogIndex, SnapshotSource, StateMachine};
 
 /// The maximum number of entries in one batch. One view is published for each batch.
 const BATCH_MAX: usize = 1_024;
-/// A batch ends with the entry that makes it this large, so that a start can stop before the memory is full.
+/// A batch ends once it reaches this size, so that startup can abort before memory runs out.
 const BATCH_BYTES_MAX: usize = 1 << 20;
-/// How often a member that is shut down looks whether the last batch is applied.
+/// How often shutdown checks whether the last batch has been applied.
 const CLOSE_RETRY: Duration = Duration::from_millis(2);
-/// How soon a snapshot is tried again after the disk was full.
+/// How soon a snapshot is retried after the disk was full.
 const NO_ROOM_RETRY: Duration = Duration::from_secs(5);
-/// How soon a snapshot is tried again after it panicked. It may panic again, and each attempt takes longer
-/// the larger the graph is.
+/// How soon a snapshot is retried after it panicked. It may panic again, and each attempt takes longer the
+/// larger the graph is.
 const PANICKED_RETRY: Duration = Duration::from_secs(60);
 
 /// The state machine of a member, until the member is shut down. The task that applies entries lends it to other threads.
@@ -62,7 +63,7 @@ impl SharedMachine {
         pooled::<T, _>(move || machine.with(work)).await?
     }
 
-    /// Waits until nothing is being applied, and lets nothing be applied afterwards. Another thread frees the state.
+    /// Waits until nothing is being applied, and prevents further applies. Another thread frees the state.
     pub(crate) async fn close<T: Runtime>(&self) {
         let taken = loop {
             if let Some(mut machine) = self.0.try_lock() {
@@ -77,10 +78,11 @@ impl SharedMachine {
 /// Keeps the memory of the state before a batch ([`StateMachine::keep_state`]).
 type Replaced = Option<Box<dyn Send>>;
 
-/// Applies a batch. Also returns the state before it, which is freed after the proposers have their answers.
+/// Applies a batch. Also returns the state before it, which is freed after the proposers have their
+/// responses.
 ///
-/// After a panic the state may contain half of an entry, so it is never used again. With `panicked`, the panic is noted there
-/// and ends only this member. Without it, the node ends.
+/// After a panic the state may contain half of an entry, so it is never used again. With `panicked`, the
+/// panic is recorded there and stops only this member. Without it, the node stops.
 fn apply_batch(
     machine: &mut dyn StateMachine,
     batch: Vec<CommittedEntry>,
@@ -114,7 +116,7 @@ pub(crate) struct Machine<T: Runtime> {
     building: Arc<tokio::sync::Mutex<()>>,
     applied: Arc<watch::Sender<LogIndex>>,
     cluster_membership: Arc<ClusterMembership>,
-    /// Counts the entries that are applied during the start.
+    /// Counts the entries that are applied during startup.
     starting: Arc<StartProgress>,
     traces: Arc<EntryTraces>,
     runtime: PhantomData<T>,
@@ -127,7 +129,7 @@ impl<T: Runtime> Machine<T> {
     /// (`first_state.rs`).
     ///
     /// # Errors
-    /// When that snapshot is damaged.
+    /// When that snapshot is corrupt.
     pub(crate) fn open(
         inner: Box<dyn StateMachine>,
         snapshots: Option<SnapshotStore>,
@@ -281,7 +283,8 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
             (Some(foreign), Some(store)) => store.copy(&foreign)?.finish(decode)?.0,
             _ => return Err(io::Error::other("the snapshot has no content")),
         };
-        // The old state goes first, so that the node never needs memory for both. From here on an error stops the node.
+        // The old state is dropped first, so that the node never needs memory for both. From here on an error
+        // stops the node.
         drop(self.building.lock().await);
         self.inner.with_pooled::<T, _>(|machine| machine.release()).await?;
         let source = file.clone();
@@ -289,7 +292,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         let staged = match decoding.await.and_then(|staged| staged) {
             Ok(staged) => staged,
             Err(error) if is_received => {
-                // The log is not purged yet, so the node can start again with what it had.
+                // The log is not purged yet, so the node can restart from its previous state.
                 file.remove()?;
                 let why = "could not load the leader's snapshot, so it was removed; restart the node";
                 return Err(io::Error::other(format!("{why}. Cause: {error}")));
@@ -322,7 +325,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
     }
 }
 
-/// Writes the state of one moment to a snapshot while writes go on.
+/// Writes a point-in-time snapshot while writes continue.
 pub(crate) struct SnapshotBuilder<T: Runtime> {
     /// None if the database was closed, or the snapshot is written.
     source: Option<Arc<dyn SnapshotSource>>,
@@ -341,7 +344,7 @@ impl<T: Runtime> RaftSnapshotBuilder<Cfg<T>> for SnapshotBuilder<T> {
     ) -> Result<Snapshot<LeaderId, u64, MemberRecord, SnapshotData>, io::Error> {
         let source = self.source.take().ok_or_else(|| io::Error::other("the database was closed"))?;
         let built = self.write(&source).await;
-        // This frees all that writes have replaced in the meantime.
+        // This frees everything that concurrent writes have replaced.
         T::offload(Box::new(move || drop(source)));
         built
     }

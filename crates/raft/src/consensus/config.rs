@@ -22,17 +22,16 @@ pub(crate) fn build(config: &NodeConfig) -> Result<Config, String> {
         // not count.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: u64::MAX,
-        // The transport applies this time limit to each piece of a snapshot. A peer answers each within seconds, also while
-        // it installs the snapshot (`serve.rs`).
+        // The transport applies this time limit to each chunk of a snapshot. A peer answers each within
+        // seconds, even while it installs the snapshot (`serve.rs`).
         install_snapshot_timeout: 60_000,
-        // A node that was cut off must not depose the leader when it returns.
+        // A node that was partitioned must not depose the leader when it returns.
         enable_pre_vote: Some(true),
         // A restarted leader would continue in its old term with an older applied state. The fence would
         // accept writes from a writer that opens in that state.
         enable_leader_restore: Some(false),
-        // The watcher does this itself, because openraft would count the time in which the node was idle or did not run.
         quorum_loss_probe_interval: None,
-        // The pauses before a follower that did not answer is tried again.
+        // Retry delays for an unresponsive follower.
         backoff: "20ms 40ms 80ms ...300ms".into(),
         ..Config::default()
     }

@@ -56,7 +56,7 @@ pub(crate) fn log_entry<T: Runtime>(entry: OEntry<T>) -> LogEntry {
 /// Converts an entry of the log to an entry of openraft.
 ///
 /// # Errors
-/// When a membership cannot be read, because the log is damaged or a later version has written it.
+/// When a membership cannot be read, because the log is corrupt or a later version has written it.
 pub(crate) fn open_entry<T: Runtime>(entry: LogEntry) -> io::Result<OEntry<T>> {
     let payload = match entry.kind {
         EntryKind::Blank => EntryPayload::Blank,

@@ -1,7 +1,7 @@
-//! Gives the state machine the state with which a member starts: its newest snapshot, or a seed.
+//! Loads a member's initial state from its newest snapshot or from a seed.
 //!
-//! A seed is a state that a new group has from its beginning. The only initial member of the group writes it as a snapshot
-//! that stands for the start of the log. Every later member therefore gets it as a snapshot.
+//! A seed is the initial state of a new group. The only initial member of the group writes it as a snapshot
+//! that covers the start of the log. Every later member therefore gets it as a snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -19,7 +19,7 @@ use crate::{GroupId, Leadership, NodeConfig, StateMachine};
 /// Returns the machine in the state of the newest snapshot, if there is one.
 ///
 /// # Errors
-/// When that snapshot is damaged, or a seed cannot begin the group.
+/// When that snapshot is corrupt, or the group cannot be seeded.
 pub(crate) async fn first_state<T: Runtime>(
     mut machine: Box<dyn StateMachine>,
     store: Option<&SnapshotStore>,

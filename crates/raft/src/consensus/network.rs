@@ -52,7 +52,7 @@ pub(crate) struct Network<T> {
     /// For each peer to which a snapshot is being sent: the bytes that have arrived there, and the size of
     /// the snapshot.
     pub(crate) sending: Sending,
-    /// Is set when a peer has found this node's snapshot damaged.
+    /// Set when a peer reports this node's snapshot as corrupt.
     pub(crate) is_snapshot_damaged: Arc<AtomicBool>,
     pub(crate) runtime: PhantomData<T>,
 }
@@ -69,12 +69,12 @@ pub(crate) struct Peer<T> {
 const NO_VOTE: crate::log::Vote =
     crate::log::Vote { leader: crate::Leadership { term: 0, node: 0 }, committed: false };
 
-/// The answer to entries may take this many heartbeat intervals.
+/// The timeout for appending entries, in heartbeat intervals.
 const APPEND_HEARTBEATS: u32 = 4;
 
 impl<T: Runtime> Network<T> {
     fn peer(&self, to: MemberId, record: &MemberRecord, channel: Channel) -> Peer<T> {
-        // All groups share the connections, and the system group has the present addresses of all nodes.
+        // All groups share the connections, and the system group has the current addresses of all nodes.
         if self.group == GroupId::SYSTEM {
             self.transport.meet(to, &record.address);
         }
@@ -187,7 +187,8 @@ impl<T: Runtime> Peer<T> {
             let chunk = SnapshotChunk { vote: sender, name, offset, total, data: data.into() };
             let len = chunk.data.len() as u64;
             match self.call(Channel::Snapshot, Request::SnapshotChunk(chunk), ttl).await? {
-                // At the end of the snapshot, the next piece is empty: it asks whether the snapshot is installed.
+                // At the end of the snapshot, the next chunk is empty: it asks whether the snapshot is
+                // installed.
                 Response::SnapshotChunk { received } if received == offset + len => offset = received,
                 Response::SnapshotDone { vote } => return Ok(vote),
                 Response::Refused(why) => {
@@ -212,8 +213,8 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         rpc: AppendEntriesRequest<Cfg<T>>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<Cfg<T>>, RPCError<Cfg<T>>> {
-        // openraft allows one heartbeat interval. A follower that is a little slower than that would get every
-        // request again and again, which makes it slower still.
+        // openraft allows one heartbeat interval. A follower that is a little slower than that would get
+        // every request repeatedly, which makes it slower still.
         let ttl = option.hard_ttl() * APPEND_HEARTBEATS;
         // Requests without entries are heartbeats. They must never wait behind entries, even if openraft
         // sends them with the client for entries.
@@ -321,7 +322,7 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         self.network.timer.note_transfer(T::now());
         let ttl = option.hard_ttl();
         let from = vote::<T>(rpc.from_leader());
-        // The receiver takes this request for a release from its promise.
+        // The receiver treats this request as a release from its promise.
         self.network.leases.own.give_up(from.leader);
         let request =
             Request::Transfer { from, to: *rpc.to_node_id(), last: rpc.last_log_id().map(log_id::<T>) };

@@ -1,12 +1,12 @@
 //! Sends the log to one follower, so that entries never wait for a commit notice.
 //!
-//! After each commit openraft makes a request without entries, the *commit notice*. If requests were simply sent one after
-//! the other, the next entry would wait for the answer to the notice, and each write would take two round trips. But every
-//! request carries the commit index. So a notice is held back for a moment, and the next request replaces it, whether the
-//! notice was sent by then or not.
+//! After each commit openraft makes a request without entries, the *commit notice*. If requests were simply
+//! sent sequentially, the next entry would wait for the response to the notice, and each write would take two
+//! round trips. But every request carries the commit index. So a notice is held back briefly, and the next
+//! request replaces it, whether the notice was sent by then or not.
 //!
-//! openraft takes an answer as proof that it still led when it made the newest request that the answer covers. Therefore
-//! only the answer to the newest request is ever passed on.
+//! openraft treats a response as proof that it was still the leader when it made the newest request that the
+//! response covers. Therefore only the response to the newest request is ever passed on.
 
 use std::pin::pin;
 use std::time::Duration;
@@ -30,7 +30,8 @@ const NOTICE_DELAY_MIN: Duration = Duration::from_millis(2);
 type Append<T> = AppendEntriesRequest<Cfg<T>>;
 pub(super) type AppendOutcome<T> = Result<StreamAppendResult<Cfg<T>>, RPCError<Cfg<T>>>;
 
-/// Sends the requests and yields their outcomes. Ends after the first request that the follower has not taken completely.
+/// Sends the requests and yields their outcomes. Ends after the first request that the follower has not fully
+/// accepted.
 pub(super) fn replicate<T: Runtime>(
     peer: &mut Peer<T>,
     requests: impl Stream<Item = Append<T>> + Send + Unpin + 'static,
@@ -61,7 +62,7 @@ pub(super) fn replicate<T: Runtime>(
     })
 }
 
-/// Returns the id of the last entry that a follower has after it has taken the request.
+/// Returns the id of the last entry that a follower has after it has accepted the request.
 fn last_of<T: Runtime>(request: &Append<T>) -> Option<OLogId<T>> {
     request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)
 }
@@ -71,8 +72,8 @@ async fn send<T: Runtime>(peer: &mut Peer<T>, request: Append<T>, option: &RPCOp
     Ok(peer.append_entries(request, option.clone()).await?.into_stream_result(previous, last))
 }
 
-/// Returns the outcome of a request without entries, or the request that has replaced it. A heartbeat is the only request of
-/// its stream, so it is sent at once.
+/// Returns the outcome of a request without entries, or the request that has replaced it. A heartbeat is the
+/// only request of its stream, so it is sent immediately.
 async fn send_notice<T: Runtime>(
     peer: &mut Peer<T>,
     notice: Append<T>,

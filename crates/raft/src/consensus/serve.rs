@@ -1,4 +1,4 @@
-//! Answers the requests of peers.
+//! Handles peer requests.
 
 use std::io;
 use std::marker::PhantomData;
@@ -24,24 +24,24 @@ use crate::messages::{Request, Response, SnapshotChunk};
 use crate::runtime::offloaded;
 use crate::{Decode, FreesSpace};
 
-/// How long the leader waits for news of an installation before it asks again. It is far below the time limit of a request,
-/// because a large snapshot takes minutes to install.
+/// How long the leader waits between polls of a snapshot installation. It is far below the time limit of a
+/// request, because a large snapshot takes minutes to install.
 const INSTALLATION_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
-/// A snapshot on its way to this node.
+/// An incoming snapshot.
 #[derive(Default)]
 enum Incoming {
     #[default]
     Nothing,
     Receiving(Receiving),
-    /// All pieces are here. A task reads the snapshot, puts it in place of the graph and sends the answer.
+    /// All chunks have arrived. A task decodes and installs the snapshot, then sends the response.
     Installing {
         name: String,
         answer: oneshot::Receiver<io::Result<Response>>,
     },
 }
 
-/// Answers the requests that peers send to this node.
+/// Handles the requests that peers send to this node.
 pub(crate) struct Server<T: Runtime> {
     pub(crate) raft: Raft<T>,
     log: Log,
@@ -86,8 +86,8 @@ impl<T: Runtime> Server<T> {
     async fn try_answer(&self, request: Request) -> Result<Response, String> {
         match request {
             Request::Append { vote, previous, committed, entries, wants_promise } => {
-                // If the disk is full, entries are refused here. Accepted entries must be written in order,
-                // so later votes would have to wait for room too.
+                // If the disk is full, entries are rejected here. Accepted entries must be written in order,
+                // so later votes would have to wait for space too.
                 if let Some(why) = self.shortage_for(&entries) {
                     return Err(why.to_string());
                 }
@@ -123,7 +123,7 @@ impl<T: Runtime> Server<T> {
             Request::Room => Ok(Response::Room { has_room: self.log.shortage().is_none() }),
             // `Member::answerer` has handled it, because only the task for membership changes may do this.
             Request::Moved { .. } => Err("address changes are not handled here".into()),
-            // `Member::answerer` has handled these, because they need what the node knows for all its groups.
+            // `Member::answerer` has handled these, because they need node-wide state.
             Request::Beat { .. }
             | Request::Report
             | Request::Crashing
@@ -142,8 +142,9 @@ impl<T: Runtime> Server<T> {
         }
     }
 
-    /// Returns the reason why these entries are refused, if the disk is full. A new leader sends entries that are here
-    /// already, and its blank first entry, which fits into the reserved space. Linearizable reads wait for that entry.
+    /// Returns the reason why these entries are rejected, if the disk is full. A new leader sends entries
+    /// that are here already, and its blank first entry, which fits into the reserved space. Linearizable
+    /// reads wait for that entry.
     fn shortage_for(&self, entries: &[LogEntry]) -> Option<Arc<str>> {
         self.log.shortage()?;
         let is_new = |entry: &LogEntry| self.log.id_at(entry.id.index) != Some(entry.id);
@@ -176,7 +177,7 @@ impl<T: Runtime> Server<T> {
         to: u64,
         last: Option<crate::log::LogId>,
     ) -> Result<Response, String> {
-        // Before it sent this request, the leader has given up its lease.
+        // The leader relinquished its lease before sending this request.
         self.leases.promises.release(from.leader);
         let request = TransferLeaderRequest::new(open_vote::<T>(from), to, last.map(open_log_id::<T>));
         let response = self.raft.handle_transfer_leader(request).await.map_err(|error| error.to_string())?;
@@ -193,10 +194,10 @@ impl<T: Runtime> Server<T> {
         })
     }
 
-    /// Collects the pieces of a snapshot in order, and installs the snapshot after the last one.
+    /// Collects the chunks of a snapshot in order, and installs the snapshot after the last one.
     ///
-    /// If the installation takes long, the answer is that all pieces are here. The leader then asks again with an empty piece
-    /// behind the last one, until the snapshot is installed.
+    /// If the installation is slow, the response only acknowledges all chunks. The leader then polls with an
+    /// empty final chunk until the snapshot is installed.
     async fn receive(&self, chunk: SnapshotChunk) -> io::Result<Response> {
         let Some(store) = &self.snapshots else {
             return Err(io::Error::other("this node runs in memory and cannot receive snapshots"));
@@ -231,7 +232,7 @@ impl<T: Runtime> Server<T> {
         let (sender, answer) = oneshot::channel();
         *incoming = Incoming::Installing { name: chunk.name, answer };
         let installation = install::<T>(self.raft.clone(), self.check, current, chunk.vote);
-        // Nobody may be waiting for the answer any more.
+        // The receiver may have been dropped.
         drop(T::Rt::spawn(async move { drop(sender.send(installation.await)) }));
         self.installed(&mut incoming, chunk.total).await
     }
@@ -251,7 +252,7 @@ impl<T: Runtime> Server<T> {
     }
 }
 
-/// Verifies a snapshot whose pieces are all here, and puts it in place of the graph.
+/// Verifies and installs a fully received snapshot.
 async fn install<T: Runtime>(
     raft: Raft<T>,
     check: Decode,

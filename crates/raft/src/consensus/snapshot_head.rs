@@ -1,4 +1,4 @@
-//! The header of a snapshot file. It stands before the state machine's own stream and has its own checksum.
+//! The header of a snapshot file. It precedes the state machine's own stream and has its own checksum.
 
 use std::io::{self, Read, Write};
 

@@ -1,5 +1,6 @@
-//! Explores the interleavings of the threads that use the snapshots of one group: one builds snapshots, one receives them
-//! from the leader, and one opens the newest to send it. Meanwhile the group may be closed and opened again.
+//! Explores the interleavings of the threads that use the snapshots of one group: one builds snapshots, one
+//! receives them from the leader, and one opens the newest to send it. Meanwhile the group may be closed and
+//! reopened.
 #![allow(clippy::unwrap_used)]
 
 use std::io::{self, Read};
@@ -62,7 +63,7 @@ fn snapshots_are_built_received_and_read_at_the_same_time() {
             })
         });
         let seen: Vec<_> = (0..3).map(|_| read_newest(&store).unwrap()).collect();
-        assert!(seen.is_sorted(), "the newest snapshot went back: {seen:?}");
+        assert!(seen.is_sorted(), "the newest snapshot regressed: {seen:?}");
         let newest = threads.map(|thread| thread.unwrap().join().unwrap().unwrap()).into_iter().max();
         assert_eq!(read_newest(&store), newest);
         assert_eq!(world.live().names().len(), 2, "{:?}", world.live().names());
@@ -75,7 +76,7 @@ fn the_threads_of_a_closed_group_leave_its_snapshots_alone() {
         let world = World::default();
         let (old, make) = (open(&world), [build, receive][draw(2) as usize]);
         let same = old.clone();
-        // Nobody waits for this thread when the group is closed, and nobody looks at its result.
+        // Closing the group does not join this thread, and its result is ignored.
         let thread = spawn_thread("snapshots", move || drop(make(&same, 5))).unwrap();
         old.close();
         let store = open(&world);

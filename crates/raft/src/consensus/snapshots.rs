@@ -1,4 +1,4 @@
-//! Snapshot files. A snapshot is written from the state of one moment while writes go on. A snapshot that is
+//! Snapshot files. A snapshot is written from a point-in-time view while writes continue. A snapshot that is
 //! read is verified before it replaces anything.
 //!
 //! A file is named `snap-<index, 16 hex>-<term, 16 hex>`. It contains magic bytes, a header with its own
@@ -19,7 +19,7 @@ use crate::disk::{Disk, DiskFile};
 use crate::threads::{Mutex, MutexGuard};
 use crate::{Decode, StagedState};
 
-/// How a peer's refusal begins if a snapshot has reached it completely, and cannot be read.
+/// The prefix of a peer's error when a fully received snapshot cannot be read.
 pub(crate) const RECEIVED_DAMAGED: &str = "the received snapshot is corrupt";
 
 /// The content of a snapshot as openraft passes it on.
@@ -43,7 +43,7 @@ pub(crate) struct SnapshotFile {
 #[derive(Clone)]
 pub(crate) struct SnapshotStore {
     disk: Arc<dyn Disk>,
-    /// The cluster of this node. Snapshots of another cluster are refused.
+    /// The cluster of this node. Snapshots of another cluster are rejected.
     cluster: [u8; 16],
     /// The size of the newest finished snapshot, or 0 if there is none.
     newest_bytes: Arc<AtomicU64>,
@@ -51,7 +51,7 @@ pub(crate) struct SnapshotStore {
     is_closed: Arc<Mutex<bool>>,
 }
 
-/// A snapshot that arrives in pieces, in order. It counts as a snapshot only after [`Receiving::finish`].
+/// A snapshot that arrives in chunks, in order. It counts as a snapshot only after [`Receiving::finish`].
 pub(crate) struct Receiving {
     store: SnapshotStore,
     name: String,
@@ -66,7 +66,7 @@ impl SnapshotStore {
     /// durable.
     ///
     /// # Errors
-    /// Any error of the disk.
+    /// Any I/O error.
     pub(crate) fn open(disk: Arc<dyn Disk>, cluster: [u8; 16]) -> io::Result<SnapshotStore> {
         for name in disk.list()?.iter().filter(|name| name.ends_with(".tmp") || name.ends_with(".recv")) {
             disk.remove(name)?;
@@ -77,8 +77,8 @@ impl SnapshotStore {
         Ok(store)
     }
 
-    /// Gives up the directory. A thread that is still building or receiving a snapshot then fails and changes no name, so
-    /// the directory can be removed or opened again at once.
+    /// Releases the directory. A thread that is still building or receiving a snapshot then fails and changes
+    /// no name, so the directory can be removed or reopened immediately.
     pub(crate) fn close(&self) {
         *self.is_closed.lock() = true;
     }
@@ -133,7 +133,7 @@ impl SnapshotStore {
         }
     }
 
-    /// Creates an empty file, in place of one that has this name.
+    /// Creates an empty file, replacing any existing one.
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
         self.remove_if_there(name)?;
         let _names = self.lock()?;
@@ -143,7 +143,7 @@ impl SnapshotStore {
     fn remove_if_there(&self, name: &str) -> io::Result<()> {
         let names = self.lock()?;
         if self.disk.list()?.iter().any(|other| other == name) {
-            // It takes long to free the space of a large file. That happens when the file is closed, without the lock.
+            // Freeing a large file is slow. That happens when the file is closed, without the lock.
             let file = self.disk.open(name);
             self.disk.remove(name)?;
             drop((names, file));
@@ -163,7 +163,7 @@ impl SnapshotStore {
         self.disk.sync_directory()
     }
 
-    /// Notes the size of the newest snapshot, and returns the names of all, newest first.
+    /// Records the size of the newest snapshot, and returns the names of all, newest first.
     fn note_newest(&self) -> io::Result<Vec<String>> {
         let names = self.names()?;
         if let Some(name) = names.first() {
@@ -184,7 +184,7 @@ impl SnapshotStore {
         Ok(Some((file, head)))
     }
 
-    /// Reads the header of the file `name`, and checks that it fits this cluster and the name.
+    /// Reads the header of the file `name`, and checks that it matches this cluster and the name.
     fn read_head(&self, name: &str, input: &mut dyn Read) -> io::Result<SnapshotHead> {
         let (cluster, head) = read_head(input)?;
         let damaged = |what: String| Err(io::Error::new(io::ErrorKind::InvalidData, what));
@@ -218,7 +218,7 @@ impl SnapshotStore {
     /// Copies a snapshot from another store. The copy still has to be finished.
     ///
     /// # Errors
-    /// Any error of either disk.
+    /// Any I/O error.
     pub(crate) fn copy(&self, file: &SnapshotFile) -> io::Result<Receiving> {
         let (mut receiving, len) = (self.receive(&file.name)?, file.content.len()?);
         let mut piece = vec![0; Sequential::PIECE_BYTES];
@@ -235,7 +235,7 @@ impl SnapshotFile {
     /// Reads the header.
     ///
     /// # Errors
-    /// When the snapshot is damaged.
+    /// When the snapshot is corrupt.
     pub(crate) fn head(&self) -> io::Result<SnapshotHead> {
         let mut input = SnapshotInput::of(&self.content)?;
         self.store.read_head(&self.name, &mut input).map_err(|error| self.refuse(input.offset, error))
@@ -244,7 +244,7 @@ impl SnapshotFile {
     /// Reads and verifies the state in the snapshot.
     ///
     /// # Errors
-    /// When the snapshot is damaged.
+    /// When the snapshot is corrupt.
     pub(crate) fn decode(&self, decode: Decode) -> io::Result<StagedState> {
         let mut input = SnapshotInput::of(&self.content)?;
         let head = self.store.read_head(&self.name, &mut input);
@@ -260,7 +260,7 @@ impl SnapshotFile {
     /// Removes the file.
     ///
     /// # Errors
-    /// Any error of the disk.
+    /// Any I/O error.
     pub(crate) fn remove(&self) -> io::Result<()> {
         self.store.remove_if_there(&self.name)?;
         self.store.disk.sync_directory()
@@ -296,7 +296,7 @@ impl Receiving {
         self.received
     }
 
-    /// Adds the next piece. If it does not follow the last one, or the disk fails, the whole snapshot is
+    /// Adds the next chunk. If it does not follow the last one, or the disk fails, the whole snapshot is
     /// discarded.
     pub(crate) fn with(mut self, offset: u64, piece: &[u8]) -> io::Result<Self> {
         match self.put(offset, piece) {
@@ -326,16 +326,16 @@ impl Receiving {
     /// Discards the unfinished snapshot, so that it does not use up disk space.
     ///
     /// # Errors
-    /// Any error of the disk.
+    /// Any I/O error.
     pub(crate) fn discard(self) -> io::Result<()> {
         self.store.remove_if_there(&format!("{}.recv", self.name))
     }
 
     /// Reads and verifies the complete snapshot, makes it durable, and gives it its final name. If it is
-    /// damaged, it is discarded.
+    /// corrupt, it is discarded.
     ///
     /// # Errors
-    /// When the snapshot is damaged, or the disk fails.
+    /// When the snapshot is corrupt, or the disk fails.
     pub(crate) fn finish(self, decode: Decode) -> io::Result<(SnapshotFile, SnapshotHead)> {
         let receiving = format!("{}.recv", self.name);
         let finished = self.read(decode).and_then(|decoded| {
@@ -370,7 +370,7 @@ impl Receiving {
     }
 }
 
-/// Writes a file from start to end in large pieces. It syncs regularly, because a large write-back would
+/// Writes a file from start to end in large chunks. It syncs regularly, because a large write-back would
 /// delay the log's flushes.
 struct Sequential {
     file: Arc<dyn DiskFile>,
@@ -417,7 +417,7 @@ impl Write for Sequential {
     }
 }
 
-/// Reads a file from start to end in large pieces, and knows the current offset.
+/// Reads a file from start to end in large chunks, and knows the current offset.
 struct SnapshotInput {
     file: Arc<dyn DiskFile>,
     len: u64,
@@ -504,7 +504,7 @@ mod tests {
             file.decode(decode).unwrap_or_else(|error| panic!("{}: {error}", describe(&image)));
             seen.insert(head.last.unwrap().index);
             let rest = store.disk.list().unwrap();
-            assert!(rest.iter().all(|name| !name.contains('.')), "unfinished files stay: {rest:?}");
+            assert!(rest.iter().all(|name| !name.contains('.')), "unfinished files remain: {rest:?}");
             states += 1;
         });
         assert_eq!(seen.into_iter().collect::<Vec<_>>(), [5, 9, 12], "in {states} states");
@@ -563,7 +563,7 @@ mod tests {
         let error = store.write(&head(6), write_content).err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::StorageFull);
         assert!(error.to_string().contains("s/snap-0000000000000006"), "{error}");
-        assert_eq!(store.disk.list().unwrap().len(), 1, "a half-written snapshot takes room from the log");
+        assert_eq!(store.disk.list().unwrap().len(), 1, "a half-written snapshot takes space from the log");
         world.set_capacity(None);
         store.write(&head(6), write_content).unwrap();
         assert_eq!(store.newest().unwrap().unwrap().1.last.unwrap().index, 6);

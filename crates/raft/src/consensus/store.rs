@@ -1,7 +1,7 @@
 //! The log behind openraft's storage traits.
 //!
 //! openraft's core task runs this code. Nothing in it blocks, except that `save_vote` has to wait for the
-//! disk, and until this node has kept its promise to vote for nobody ([`crate::lease`]).
+//! disk, and until this node's promise not to vote has expired ([`crate::lease`]).
 
 use std::fmt::Debug;
 use std::io;
@@ -85,8 +85,8 @@ impl<T: Runtime> RaftLogReader<Cfg<T>> for LogStore<T> {
         self.read(start..end, APPEND_BYTES_MAX).await
     }
 
-    /// Reads the entries for the state machine. After a start there may be more than fit into memory, so they
-    /// are read in pieces.
+    /// Reads the entries for the state machine. After startup there may be more than fit into memory, so they
+    /// are read in chunks.
     async fn entries_stream<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,

@@ -1,5 +1,5 @@
-//! Runs openraft's test suite for storage on the log on disk, with segments of 4 KiB, on the log in memory, and on the
-//! log in RocksDB.
+//! Runs openraft's test suite for storage on the log in disk, with segments of 4 KiB, on the log in memory,
+//! and on the log in RocksDB.
 #![allow(clippy::unwrap_used)]
 
 use std::io::{self, Read, Write};

@@ -1,5 +1,5 @@
-//! A disk that measures how long its syncs take, and counts what a start has read. It reads the real clock,
-//! so only production uses it.
+//! A disk wrapper that measures sync latency and the bytes read during startup. It uses the real clock, so
+//! simulations do not use it.
 
 use std::io;
 use std::sync::Arc;
@@ -10,17 +10,17 @@ use samyama_base::histogram::{Histogram, RecentHistogram};
 use super::{Disk, DiskFile};
 use crate::starting::StartProgress;
 
-/// What a [`MeasuredDisk`] reports to.
+/// The metrics that a [`MeasuredDisk`] updates.
 #[derive(Clone, Default)]
 pub(crate) struct Meters {
     /// The duration of each successful sync of a file.
     pub(crate) syncs: Arc<Histogram>,
     pub(crate) recent_syncs: Arc<RecentHistogram>,
-    /// The bytes that are read. After the start nobody looks at them.
+    /// Counts bytes read. Only used during startup.
     pub(crate) starting: Arc<StartProgress>,
 }
 
-/// Passes all calls on to `inner`, and measures them.
+/// Delegates to `inner` and records metrics.
 pub(crate) struct MeasuredDisk<D> {
     inner: D,
     meters: Meters,

@@ -1,5 +1,5 @@
 //! The disk as this crate uses it: a flat directory of files. It is a trait, so that a simulation can run the
-//! real log on a disk that forgets what was not synced.
+//! real log in a disk that loses unsynced writes.
 
 pub(crate) mod measured;
 pub(crate) mod real;
@@ -22,15 +22,14 @@ pub trait Disk: Send + Sync + 'static {
     fn sync_directory(&self) -> io::Result<()>;
     /// Returns the names of all files, in ascending order.
     fn list(&self) -> io::Result<Vec<String>>;
-    /// Returns the name of the file for messages to people.
+    /// Returns the file name to show in messages.
     fn describe(&self, name: &str) -> String;
 }
 
 /// The directories that a group uses.
 #[derive(Clone)]
 pub struct Disks {
-    /// The data directory itself, which all groups share. It holds the node's identity and the peers that the
-    /// node has met.
+    /// The data directory itself, which all groups share. It holds the node's identity and its known peers.
     pub root: Arc<dyn Disk>,
     /// The log of the group.
     pub log: Arc<dyn Disk>,
@@ -43,8 +42,7 @@ pub trait DiskFile: Send + Sync + 'static {
     /// Fills `buffer`. Reading past the end of the file fails with `UnexpectedEof`.
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
-    /// Makes the written bytes durable (`fdatasync`). A failure is final: it is then not known what the file
-    /// holds.
+    /// Makes the written bytes durable (`fdatasync`). A failure is final: the file's content is then unknown.
     fn sync_data(&self) -> io::Result<()>;
     /// Reserves space, so that writes below offset `bytes` cannot fail because the disk is full. The content
     /// and the length of the file stay the same, or zeros are appended.
@@ -60,11 +58,11 @@ pub trait DiskFile: Send + Sync + 'static {
     }
 }
 
-/// Writes a small file completely or not at all: writes it under a temporary name, syncs it, renames it, and
-/// syncs the directory.
+/// Writes a small file atomically: writes it under a temporary name, syncs it, renames it, and syncs the
+/// directory.
 ///
 /// # Errors
-/// Any error of the disk. The old content, if any, is then still there.
+/// Any I/O error. The old content, if any, is then still there.
 pub fn write_atomically(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result<()> {
     let temporary = format!("{name}.tmp");
     if disk.list()?.contains(&temporary) {
@@ -80,7 +78,7 @@ pub fn write_atomically(disk: &dyn Disk, name: &str, bytes: &[u8]) -> io::Result
 /// Returns the whole content of a file.
 ///
 /// # Errors
-/// Any error of the disk.
+/// Any I/O error.
 pub fn read_whole(disk: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
     let file = disk.open(name)?;
     let mut bytes = vec![0; file.len()? as usize];

@@ -42,8 +42,8 @@ pub(crate) fn check_not_deleted(file: &File) -> io::Result<()> {
 /// A directory in the operating system's file system.
 pub struct RealDisk(pub(crate) Arc<Directory>);
 
-/// The error when the process, or the machine, has as many files and sockets open as it may. Its kind is
-/// `QuotaExceeded`, so that whoever can wait until a disk has room also waits until a file can be opened.
+/// The process or system is out of file descriptors. The error kind is `QuotaExceeded`, so that callers retry
+/// as they would for a full disk.
 #[derive(Debug, thiserror::Error)]
 #[error("too many files and sockets are open (process limit: {limit})")]
 pub struct OutOfFiles {
@@ -51,12 +51,12 @@ pub struct OutOfFiles {
 }
 
 impl OutOfFiles {
-    /// Returns whether an error says that no file could be opened for lack of a free descriptor.
+    /// Returns whether an error indicates file descriptor exhaustion.
     pub fn is(error: &io::Error) -> bool {
         error.get_ref().is_some_and(|inner| inner.is::<OutOfFiles>())
     }
 
-    /// Returns the error of the system, or this one in its place.
+    /// Converts a file descriptor exhaustion error to this type. Other errors pass through.
     fn recognise(error: io::Error) -> io::Error {
         use rustix::io::Errno;
         match Errno::from_io_error(&error) {

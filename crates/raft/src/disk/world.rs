@@ -1,5 +1,5 @@
-//! A disk in memory for tests. It records all calls that change something, computes which states a crash may
-//! leave, and fails on demand.
+//! An in-memory disk for tests. It records all mutations, computes which states a crash may leave, and fails
+//! on demand.
 //!
 //! The model: the bytes of a file are durable after its `sync_data`, and names are durable after the
 //! directory's `sync_directory`. Before that, a crash may keep any of the written blocks of 512 bytes, each
@@ -29,7 +29,7 @@ pub(crate) struct Image {
     files: Vec<Vec<u8>>,
 }
 
-/// A call that changed something.
+/// A recorded mutation.
 #[derive(Clone, Debug)]
 pub(crate) enum Call {
     Create {
@@ -61,7 +61,7 @@ pub(crate) enum Call {
     },
 }
 
-/// A failure that a test asks for.
+/// An injected fault.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// The nth write from now fails after half of its bytes were written.
@@ -81,21 +81,20 @@ struct DiskState {
     writes_refused: usize,
 }
 
-/// Several directories with one record of the calls that change them. All clones are the same world.
+/// A set of directories with a shared mutation log. Clones share state.
 #[derive(Clone, Default)]
 pub(crate) struct World {
     state: Arc<Mutex<DiskState>>,
 }
 
 impl World {
-    /// Creates a world as a machine finds it after a crash.
+    /// Creates the state after a machine crash.
     pub(crate) fn after(image: Image) -> World {
         let state = DiskState { live: image, ..DiskState::default() };
         World { state: Arc::new(Mutex::new(state)) }
     }
 
-    /// Creates a world as a process finds it that starts again on the same machine, which has not lost
-    /// anything.
+    /// Creates the state after a process restart, in which unsynced data is still cached.
     pub(crate) fn replaying(calls: &[Call]) -> World {
         let mut live = Image::default();
         for call in calls {
@@ -350,7 +349,7 @@ impl DiskFile for WorldFile {
     }
 }
 
-/// The place of the newest write, which a crash may tear.
+/// The location of the newest write, which a crash may tear.
 pub(crate) struct LastWrite {
     name: Option<Name>,
     bytes: Range<usize>,
@@ -380,14 +379,14 @@ impl World {
     }
 }
 
-/// Computes what a crash may leave, while the calls are made one after the other.
+/// Tracks the possible crash states as calls are replayed.
 struct Volatile {
     durable: Image,
     /// The blocks that are not synced, in the order in which they were written: file, block number, content.
     blocks: Vec<(usize, usize, Vec<u8>)>,
     /// The contents of the files in memory.
     live: Image,
-    /// The changes of names that are not durable.
+    /// Directory operations that are not yet durable.
     names: Vec<Call>,
 }
 
@@ -447,7 +446,7 @@ impl Volatile {
         now.names[name]
     }
 
-    /// Returns the changes of names in groups. A crash keeps all of a group or nothing; a rename is one
+    /// Returns the directory operations in groups. A crash keeps all of a group or nothing; a rename is one
     /// group.
     fn name_groups(&self) -> Vec<&[Call]> {
         let mut groups = Vec::new();

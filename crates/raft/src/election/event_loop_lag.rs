@@ -1,7 +1,8 @@
-//! Measures how slow this node is: how much later than planned its Raft thread wakes from a sleep.
+//! Measures event loop lag: how late the Raft thread wakes from a sleep.
 //!
-//! The thread is late if it has too much work, or if the system gives it too little processor time. Every write that
-//! the node leads waits several times as long, so a node that is much later than another one should not lead.
+//! The thread is late if it has too much work, or if the system gives it too little CPU time. Every write
+//! that the node leads waits several times as long, so a node with much more lag than another one should not
+//! lead.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -11,12 +12,12 @@ use openraft::AsyncRuntime;
 use crate::runtime::Runtime;
 
 const SAMPLE_EVERY: Duration = Duration::from_millis(200);
-/// A sample counts as at most this, so that one long pause does not make a node slow.
+/// Samples are capped, so that one long pause does not mark a node as slow.
 const SAMPLE_MAX: Duration = Duration::from_millis(300);
-/// A sample is one of this many parts of the new mean.
+/// The inverse of a new sample's weight in the moving average.
 const PARTS: u32 = 10;
 
-/// A moving mean of the last few seconds.
+/// A moving average of the last few seconds.
 #[derive(Default)]
 pub(crate) struct EventLoopLag {
     mean_us: AtomicU32,
@@ -27,7 +28,7 @@ impl EventLoopLag {
         self.mean_us.load(Ordering::Relaxed)
     }
 
-    /// Takes samples for ever.
+    /// Takes samples forever.
     pub(crate) async fn measure<T: Runtime>(&self) {
         loop {
             let planned = T::now() + SAMPLE_EVERY;

@@ -1,4 +1,4 @@
-//! The newest changes of leadership that a member has noticed, for people who ask who leads since when, and why.
+//! Recent leader changes observed by a member, for diagnostics.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -7,19 +7,19 @@ use parking_lot::Mutex;
 
 use crate::{MemberId, Term};
 
-/// The number of changes that are remembered.
+/// The number of changes that are retained.
 const CHANGES_MAX: usize = 32;
 
-/// Why a member has come to lead.
+/// Why a member became leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// It knew no leader before.
+    /// There was no previous leader.
     First,
-    /// The process of the leader had ended.
+    /// The leader's process exited.
     ProcessEnded,
     /// The leader had sent nothing for an election timeout.
     Silence,
-    /// The leader handed leadership over.
+    /// The leader transferred leadership.
     HandedOver,
 }
 
@@ -29,9 +29,9 @@ pub struct Election {
     /// When this member noticed it, by the clock of its runtime.
     pub at: Instant,
     pub term: Term,
-    /// None if nobody led from then on.
+    /// None if the group became leaderless.
     pub leader: Option<MemberId>,
-    /// None if another member won, because only that one knows.
+    /// None if another member won, because only the winner knows the reason.
     pub reason: Option<Reason>,
 }
 
@@ -42,19 +42,19 @@ pub(crate) struct Elections(Mutex<Remembered>);
 struct Remembered {
     /// Oldest first.
     changes: VecDeque<Election>,
-    /// Why this member stands for election, if it does so without having waited for the leader.
+    /// The reason for an election that this member started without waiting for the timeout.
     membership_state: Option<Reason>,
     /// Whether a leader has been known since this member started.
     has_known_leader: bool,
 }
 
 impl Elections {
-    /// Notes that this member is about to stand for election.
+    /// Records that this member is about to start an election.
     pub(crate) fn stand(&self, reason: Reason) {
         self.0.lock().membership_state = Some(reason);
     }
 
-    /// Notes who leads from now on.
+    /// Records a leader change.
     pub(crate) fn note(&self, at: Instant, term: Term, leader: Option<MemberId>, own: MemberId) {
         let mut remembered = self.0.lock();
         let membership_state = remembered.membership_state.take_if(|_| leader.is_some());

@@ -1,4 +1,4 @@
-//! The timers and measurements that decide when a member stands for election, and the history of elections.
+//! The timers and measurements that decide when a member starts an election, and the history of elections.
 
 pub(crate) mod event_loop_lag;
 pub(crate) mod history;

@@ -1,6 +1,6 @@
-//! Measures when the thread of consensus did not run, because the process was stopped, the host was overloaded, or the thread
-//! had other work. In that time the node has neither read nor sent heartbeats, so it says nothing about other nodes
-//! (`docs/architecture/replication.md`).
+//! Measures when the consensus thread did not run, because the process was stopped, the host was overloaded,
+//! or the thread had other work. In that time the node has neither read nor sent heartbeats, so it says
+//! nothing about other nodes (`docs/architecture/replication.md`).
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use crate::runtime::Runtime;
 
 /// Timers are this late on an idle machine too.
 const STALL_MIN: Duration = Duration::from_millis(4);
-/// How long a stall is remembered after its end.
+/// How long a stall is retained after its end.
 const MEMORY: Duration = Duration::from_secs(10);
 /// One stall adds at most this to the margin, so that a single long pause does not count as overload.
 const MARGIN_PER_STALL_MAX: Duration = Duration::from_millis(100);
@@ -26,7 +26,8 @@ pub(crate) struct Stalls(Mutex<StallState>);
 
 #[derive(Default)]
 struct StallState {
-    /// When the measuring task should wake next. If that has passed, a stall is going on or has just ended.
+    /// When the measuring task should wake next. If that has passed, a stall is in progress or has just
+    /// ended.
     due: Option<Instant>,
     /// The beginning and the end of each, oldest first.
     past: VecDeque<(Instant, Instant)>,
@@ -34,8 +35,8 @@ struct StallState {
 }
 
 impl Stalls {
-    /// Returns how long this node has run since a moment, less the margin. Timeouts about other nodes are compared with
-    /// this.
+    /// Returns how long this node has run since an instant, minus the margin. Timeouts about other nodes are
+    /// compared with this.
     pub(crate) fn silence(&self, since: Instant, now: Instant) -> Duration {
         let state = self.0.lock();
         let present =
@@ -45,13 +46,13 @@ impl Stalls {
         now.saturating_duration_since(since).saturating_sub(stalled + state.margin)
     }
 
-    /// Returns by how much all timeouts are longer at present. A host that has often stalled this node of late probably
-    /// stalls its peers too, or their packets. On an idle machine this is zero.
+    /// Returns the margin currently added to all timeouts. A host that has often stalled this node recently
+    /// probably stalls its peers too, or their packets. On an idle machine this is zero.
     pub(crate) fn margin(&self) -> Duration {
         self.0.lock().margin
     }
 
-    /// Notes that the measuring task has woken, and when it should wake next.
+    /// Records that the measuring task has woken, and when it should wake next.
     fn note_wake(&self, now: Instant, next: Instant, margin_max: Duration) {
         let mut state = self.0.lock();
         if let Some(due) =
@@ -65,7 +66,7 @@ impl Stalls {
         state.margin = margin.min(margin_max);
     }
 
-    /// Measures for ever.
+    /// Measures forever.
     pub(crate) async fn measure<T: Runtime>(&self, config: &NodeConfig) {
         let interval = Duration::from_millis(config.heartbeat_interval_ms);
         let margin_max = Duration::from_millis(config.election_timeout_ms_max) * MARGIN_TIMEOUTS_MAX;
@@ -79,7 +80,8 @@ impl Stalls {
 
 #[cfg(test)]
 impl Stalls {
-    /// Wakes at `begin`, and then so many times, each 50 ms later and `late` too late. Returns the last moment.
+    /// Wakes at `begin`, then `times` more times at intervals of 50 ms plus `late`. Returns the last wakeup
+    /// time.
     pub(crate) fn run_late(&self, begin: Instant, times: u32, late: Duration) -> Instant {
         let interval = Duration::from_millis(50);
         let wake = |count| begin + (interval + late) * count;

@@ -1,4 +1,4 @@
-//! Decides whether a member has waited long enough to stand for election.
+//! Decides whether a member has waited long enough to start an election.
 //!
 //! openraft's own timer counts the time in which the node did not run, and the time in which the group was idle. So its
 //! requests for pre-votes are sent only if this timer has expired too. If elections follow each other closely, each waits twice
@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use super::stalls::Stalls;
 use crate::NodeConfig;
 
-/// The election timeout is doubled at most this often.
+/// The election timeout is doubled at most this many times.
 const DOUBLINGS_MAX: u32 = 3;
 /// An election repeats the one before if it comes within this many of the longest election timeouts, with their backoff.
 const REPEAT_TIMEOUTS: u32 = 4;
@@ -31,7 +31,7 @@ struct TimerState {
     started_at: Instant,
     /// When the term last changed.
     term_began: Option<Instant>,
-    /// Until then a new term is taken for a transfer of leadership.
+    /// Until then a new term is treated as a transfer of leadership.
     transfer_until: Instant,
     doublings: u32,
     /// Until then the doublings apply, and another election adds one.
@@ -60,12 +60,12 @@ impl ElectionTimer {
         self.state.lock().started_at = now;
     }
 
-    /// Notes that the leader is handing leadership over. That election is wanted, and causes no backoff.
+    /// Records a leadership transfer. The resulting election is intentional and causes no backoff.
     pub(crate) fn note_transfer(&self, now: Instant) {
         self.state.lock().transfer_until = now + self.timeout_max;
     }
 
-    /// Notes that the term has changed.
+    /// Records that the term has changed.
     pub(crate) fn note_election(&self, now: Instant) {
         let timeouts = if self.is_overloaded() { REPEAT_TIMEOUTS_OVERLOADED } else { REPEAT_TIMEOUTS };
         let mut state = self.state.lock();
@@ -83,8 +83,8 @@ impl ElectionTimer {
         self.state.lock().term_began
     }
 
-    /// Returns the factor by which the election timeout is longer at present. Unless the host is overloaded, the backoff ends
-    /// as soon as a leader has been heard for a few timeouts.
+    /// Returns the current election timeout multiplier. Unless the host is overloaded, the backoff ends as
+    /// soon as a leader has been heard for a few timeouts.
     pub(crate) fn backoff(&self, now: Instant) -> u32 {
         let is_overloaded = self.is_overloaded();
         let state = self.state.lock();
@@ -128,7 +128,7 @@ mod tests {
         assert!(!timer.has_expired(now + ms(1_199)) && timer.has_expired(now + ms(1_200)));
         assert_eq!(timer.backoff(now + ms(10_000)), 1, "there was no further election");
         timer.restart(now + ms(1_200));
-        assert_eq!(timer.backoff(now + ms(1_200)), 1, "the leader has lasted");
+        assert_eq!(timer.backoff(now + ms(1_200)), 1, "the leader is stable");
         now = stalls.run_late(now, 200, ms(20));
         assert_eq!(backoffs(&mut now, 5_000), [1, 2, 4, 8, 8], "an overloaded host");
     }

@@ -1,4 +1,4 @@
-//! The leader's side: until when no other node can lead.
+//! The leader's side of a lease: tracks how long no other node can become leader.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -10,9 +10,9 @@ use super::{Clock, DRIFT_PERCENT_MAX};
 use crate::log::LogId;
 use crate::{Leadership, LogIndex, MemberId};
 
-/// The leader asks for promises until no read has wanted a lease for this long.
+/// The leader stops requesting promises once no read has needed a lease for this long.
 const WANTED_FOR: Duration = Duration::from_secs(10);
-/// Reads note that they want a lease only this often, because they all would write the same memory.
+/// Reads record their demand for a lease at most this often, to avoid cache line contention.
 const NOTE_WANTED_EVERY: Duration = Duration::from_secs(1);
 
 /// The lease of this node, if it leads.
@@ -24,7 +24,7 @@ pub(crate) struct Lease {
     end_ns: AtomicU64,
     /// When a read last wanted a lease, in nanoseconds of the clock. 0 if none ever has.
     wanted_ns: AtomicU64,
-    /// The highest index that this node has told others is committed.
+    /// The highest commit index that this node has sent to peers.
     told: AtomicU64,
     state: Mutex<LeaseState>,
 }
@@ -40,7 +40,7 @@ struct LeaseState {
     membership: Option<LogId>,
     /// The leadership of the last vote of this node. Earlier ones are over.
     voted: Option<Leadership>,
-    /// The leadership whose lease was given up.
+    /// The leadership whose lease was relinquished.
     given_up: Option<Leadership>,
 }
 
@@ -62,8 +62,8 @@ impl Lease {
         (self.clock)().as_nanos() as u64
     }
 
-    /// Returns a read index if this node has a lease: an index at or after everything that was acknowledged or visible
-    /// on any node before this call. Otherwise notes that a lease is wanted.
+    /// Returns a read index if this node has a lease: an index at or after everything that was acknowledged
+    /// or visible on any node before this call. Otherwise requests a lease.
     pub(crate) fn read_index(&self) -> Option<LogIndex> {
         if !self.is_allowed {
             return None;
@@ -76,20 +76,20 @@ impl Lease {
         (now_ns < self.end_ns.load(Ordering::SeqCst)).then(|| self.committed_elsewhere())
     }
 
-    /// Returns the highest index that this node has told others is committed. It may not be applied here yet.
+    /// Returns the highest commit index that this node has sent to peers. It may not be applied here yet.
     pub(crate) fn committed_elsewhere(&self) -> LogIndex {
         self.told.load(Ordering::SeqCst)
     }
 
-    /// Notes that others are about to be told that the log is committed up to this index.
+    /// Records a commit index that is about to be sent to peers.
     pub(crate) fn note_commit_sent(&self, committed: LogIndex) {
         if self.told.load(Ordering::Relaxed) < committed {
             self.told.fetch_max(committed, Ordering::SeqCst);
         }
     }
 
-    /// Returns the present time if a request of this leadership should ask for a promise. The time belongs to the
-    /// answer ([`Lease::note_promise`]).
+    /// Returns the current time if a request of this leadership should ask for a promise. Pass it to
+    /// [`Lease::note_promise`] with the response.
     pub(crate) fn begin_request(&self, leadership: Leadership) -> Option<Duration> {
         let wanted_ns = self.wanted_ns.load(Ordering::Relaxed);
         if !self.is_allowed || wanted_ns == 0 {
@@ -100,7 +100,7 @@ impl Lease {
         (is_wanted && self.state.lock().given_up != Some(leadership)).then_some(now)
     }
 
-    /// Notes the promise of a member to vote for nobody for this long. `sent_at` is when the request was begun.
+    /// Records a member's promise not to vote for this long. `sent_at` is when the request started.
     pub(crate) fn note_promise(
         &self,
         member: MemberId,
@@ -119,8 +119,8 @@ impl Lease {
         self.end_ns.store(state.end_ns(self.id), Ordering::SeqCst);
     }
 
-    /// Notes that this node leads and has applied an entry of its own. `applied` is the index that it has applied.
-    /// `membership` is the id of the newest membership, whose sets of voters `voters` returns.
+    /// Records that this node leads and has applied an entry of its own. `applied` is the index that it has
+    /// applied. `membership` is the id of the newest membership, whose sets of voters `voters` returns.
     pub(crate) fn lead(
         &self,
         leadership: Leadership,
@@ -144,7 +144,8 @@ impl Lease {
         state.voters = voters();
     }
 
-    /// Notes that a membership is being appended to the log. The lease ends, because other voters may count from now on.
+    /// Records that a membership is being appended to the log. The lease ends, because other voters may count
+    /// from now on.
     pub(crate) fn note_membership(&self, id: LogId) {
         let mut state = self.state.lock();
         state.membership = Some(id);
@@ -152,7 +153,7 @@ impl Lease {
         self.end_ns.store(0, Ordering::SeqCst);
     }
 
-    /// Notes that this node is about to store a vote. If it belongs to another leadership, the lease ends.
+    /// Records that this node is about to store a vote. If it belongs to another leadership, the lease ends.
     pub(crate) fn note_vote(&self, leadership: Leadership) {
         let mut state = self.state.lock();
         state.voted = state.voted.max(Some(leadership));
@@ -162,12 +163,13 @@ impl Lease {
         }
     }
 
-    /// Ends the lease for ever, because this node is about to stop. Another process or this one may open the group again.
+    /// Ends the lease permanently, because this node is about to stop. Another process or this one may open
+    /// the group again.
     pub(crate) fn close(&self) {
         self.note_vote(Leadership { term: u64::MAX, node: u64::MAX });
     }
 
-    /// Gives up the lease of a leadership for ever, so that another node can lead at once.
+    /// Permanently relinquishes the lease of a leadership, so that another node can take over immediately.
     pub(crate) fn give_up(&self, leadership: Leadership) {
         let mut state = self.state.lock();
         state.given_up = Some(leadership);
@@ -186,7 +188,7 @@ impl LeaseState {
         let ends = self.voters.iter().map(|voters| {
             let mut bound: Vec<u64> = voters.iter().map(bound_ns).collect();
             bound.sort_unstable_by(|a, b| b.cmp(a));
-            // The last one of the majority that is bound the longest.
+            // The earliest expiry within the longest-bound majority.
             bound.get(voters.len() / 2).copied().unwrap_or(0)
         });
         ends.min().unwrap_or(0)

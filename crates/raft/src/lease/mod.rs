@@ -1,34 +1,36 @@
-//! Lets a leader answer reads without a message, for as long as no other node can lead.
+//! Leader leases, which let a leader serve reads without a round trip while no other node can be elected.
 //!
-//! A leader asks the voters for a *promise* with its log entries and heartbeats. A voter that accepts them answers:
-//! "I vote for nobody during the next 150 ms", which includes itself. While a majority is bound by such promises,
-//! no other node can win an election. This time is the leader's *lease* ([`Lease`]). A voter keeps its promise in
-//! one place, where it stores its vote ([`Promises::wait_to_vote`]). So it does not matter why there is an election.
+//! A leader asks the voters for a *promise* with its log entries and heartbeats. A voter that accepts them
+//! promises not to vote for any node, including itself, for the next 150 ms. While a majority is bound by
+//! such promises, no other node can win an election. This time is the leader's *lease* ([`Lease`]). A voter
+//! keeps its promise in one place, where it stores its vote ([`Promises::wait_to_vote`]). So it does not
+//! matter why there is an election.
 //!
 //! # Why a read during a lease is linearizable
 //!
 //! - Each promise counts from the moment at which the leader *sent* its request, which is before the voter gave it.
-//!   Each node measures time with a clock of its own. The leader therefore trusts only ten elevenths of the promised
+//!   Each node measures time with its own clock. The leader therefore trusts only ten elevenths of the promised
 //!   time. That is enough as long as no clock runs more than a tenth faster than another ([`DRIFT_PERCENT_MAX`]).
-//! - The voter notes the promise after openraft has accepted the request. If it has begun to vote since it received
+//! - The voter records the promise after openraft has accepted the request. If it has begun to vote since it received
 //!   the request, it promises nothing. If it begins to vote later, it waits until the promise is over.
 //! - The leader is a voter as well. Its lease ends before it stores a vote for another leadership.
 //! - A read asks for the lease after it has arrived. At that moment no other node leads, so all that was acknowledged
 //!   or visible anywhere was committed by this leader or before it. It is in the view that is read, because
 //!   [`Lease::read_index`] is at least the highest index that this leader has told others is committed. The view is
-//!   taken after the question. If the process stands still in between, the view can only be newer.
+//!   taken after the lease check. If the process pauses in between, the view can only be newer.
 //! - A new leader has no lease before it has applied an entry of its own.
-//! - After a restart, a voter does not know whom it has promised something. So it waits as long as its longest promise
+//! - After a restart, a voter does not know which promises it made. So it waits as long as its longest promise
 //!   before it votes ([`PromiseRecord`]).
 //! - With a joint membership, the promises must come from a majority of the old voters and one of the new voters. When
-//!   the leader appends another membership, its lease ends, and begins anew under that membership.
-//! - A leader that hands over its leadership gives up its lease first. Its request then releases the voters.
+//!   the leader appends another membership, its lease ends, and restarts under that membership.
+//! - A leader that transfers leadership relinquishes its lease first. Its request then releases the voters.
 //!
-//! # What it costs
+//! # Cost
 //!
-//! Promises are asked for only if a read wanted a lease within the last ten seconds. Without such reads, a leader whose
-//! process has ended is replaced at once ([`crate::member::failover`]); with them, after the promises. An idle group sends no
-//! heartbeats, so its leases end. The next read asks a majority, and the answers begin another lease.
+//! Promises are requested only if a read wanted a lease within the last ten seconds. Without such reads, a
+//! leader whose process has exited is replaced immediately ([`crate::member::failover`]); with them, after
+//! the promises expire. An idle group sends no heartbeats, so its leases expire. The next read asks a
+//! majority, and the responses begin another lease.
 
 mod leader;
 mod record;
@@ -47,10 +49,10 @@ pub(crate) use self::leader::Lease;
 pub(crate) use self::record::PromiseRecord;
 pub(crate) use self::voter::Promises;
 
-/// The clock of one node may run faster than that of another by this share.
+/// The maximum clock drift between nodes.
 const DRIFT_PERCENT_MAX: u32 = 10;
 
-/// A clock that also goes on while the machine sleeps. Only differences between its values count.
+/// A clock that keeps running during system suspend. Only differences are meaningful.
 type Clock = fn() -> Duration;
 
 /// Both sides of the leases of a member: those that it has as a leader, and the promises that it gives as a voter.
@@ -60,7 +62,7 @@ pub(crate) struct Leases {
 }
 
 impl Leases {
-    /// `length` is how long a voter binds itself at a time. Zero switches leases off.
+    /// `length` is the duration of each promise. Zero disables leases.
     pub(crate) fn new<T: Runtime>(
         id: MemberId,
         length: Duration,

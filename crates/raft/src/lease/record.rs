@@ -1,4 +1,5 @@
-//! Remembers on disk how long a promise of this node can last, because a restart forgets the promises themselves.
+//! Persists the maximum duration of this node's promises, because the promises themselves are lost on
+//! restart.
 
 use std::io;
 use std::sync::Arc;
@@ -18,7 +19,7 @@ const VERSION: u16 = 1;
 /// The length of the longest promise that this node may have given. All its groups share it.
 #[derive(Default)]
 pub(crate) struct PromiseRecord {
-    /// None for a database in memory, which has no other nodes.
+    /// None for an in-memory database, which has no other nodes.
     disk: Option<Arc<dyn Disk>>,
     state: Mutex<RecordState>,
 }
@@ -27,7 +28,7 @@ pub(crate) struct PromiseRecord {
 struct RecordState {
     /// It never becomes shorter, because a longer promise may still bind this node.
     longest: Duration,
-    /// Whether a longer time is being written down, or could not be.
+    /// Whether a longer duration is being persisted, or persisting it failed.
     is_writing: bool,
 }
 
@@ -35,7 +36,7 @@ impl PromiseRecord {
     /// Reads the file `PROMISES`, if there is one.
     ///
     /// # Errors
-    /// When the file is damaged.
+    /// When the file is corrupt.
     pub(crate) fn load(disk: Arc<dyn Disk>) -> io::Result<PromiseRecord> {
         let mut longest = Duration::ZERO;
         if disk.list()?.iter().any(|name| name == NAME) {
@@ -57,8 +58,8 @@ impl PromiseRecord {
         self.state.lock().longest
     }
 
-    /// Returns whether the disk knows of promises of this length. If not, another task writes it down, so that a later
-    /// promise can be given.
+    /// Returns whether the persisted duration covers promises of this length. If not, a background task
+    /// persists it for later promises.
     pub(super) fn covers<T: Runtime>(record: &Arc<Self>, length: Duration) -> bool {
         let mut state = record.state.lock();
         if state.longest >= length || state.is_writing {

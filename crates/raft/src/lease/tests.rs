@@ -19,7 +19,7 @@ fn clock() -> Duration {
     Duration::from_millis(NOW_MS.get())
 }
 
-/// Lets so many milliseconds pass.
+/// Advances the clock.
 fn pass(ms: u64) {
     NOW_MS.set(NOW_MS.get() + ms);
 }
@@ -44,7 +44,7 @@ fn leading(sets: &[&[MemberId]]) -> Lease {
     lease
 }
 
-/// Lets a member promise something in answer to a request that is sent now.
+/// Simulates a member's promise in response to a request sent now.
 fn promise(lease: &Lease, from: MemberId) {
     let begun = lease.begin_request(leadership(3)).unwrap();
     lease.note_promise(from, leadership(3), begun, Duration::from_millis(110));
@@ -54,7 +54,7 @@ fn promise(lease: &Lease, from: MemberId) {
 fn a_lease_lasts_as_long_as_a_majority_is_bound() {
     let lease = leading(&[&[1, 2, 3, 4, 5]]);
     promise(&lease, 2);
-    assert_eq!(lease.read_index(), None, "two of five are no majority");
+    assert_eq!(lease.read_index(), None, "two of five are not a majority");
     pass(50);
     promise(&lease, 3);
     assert_eq!(lease.read_index(), Some(10));
@@ -104,7 +104,7 @@ fn a_lease_ends_with_a_vote_for_another_or_when_it_is_given_up() {
         let begun = lease.begin_request(leadership(3)).unwrap();
         ends(&lease);
         assert_eq!(lease.read_index(), None);
-        // What comes late changes nothing.
+        // Late promises are ignored.
         lease.note_promise(3, leadership(3), begun, Duration::from_secs(9));
         lease.lead(leadership(3), 10, Some(id(1, 0)), || voters(&[&[1, 2, 3]]));
         lease.note_promise(3, leadership(3), begun, Duration::from_secs(9));
@@ -141,7 +141,7 @@ async fn a_promise_is_kept_and_a_vote_that_has_begun_prevents_it() {
     let record = Arc::new(PromiseRecord::load(disk).unwrap());
     let promises = Promises::new(LENGTH, true, Arc::clone(&record), Tokio::lease_clock);
     let before = promises.begin_request();
-    assert!(promises.give::<Tokio>(leadership(3), before).is_zero(), "the disk does not know of it yet");
+    assert!(promises.give::<Tokio>(leadership(3), before).is_zero(), "the duration is not persisted yet");
     recorded(&record).await;
     promises.wait_to_vote::<Tokio>().await;
     assert!(promises.give::<Tokio>(leadership(3), before).is_zero(), "this node has voted since");
@@ -162,7 +162,7 @@ async fn a_leader_releases_from_its_own_promise_and_from_no_later_one() {
     assert!(long.left().is_some());
     long.release(leadership(3));
     long.wait_to_vote::<Tokio>().await;
-    assert!(long.give::<Tokio>(leadership(3), long.begin_request()).is_zero(), "it has given up its lease");
+    assert!(long.give::<Tokio>(leadership(3), long.begin_request()).is_zero(), "it relinquished its lease");
     assert_eq!(long.give::<Tokio>(leadership(4), long.begin_request()), LENGTH);
 }
 
@@ -174,7 +174,7 @@ async fn a_restarted_voter_waits_as_long_as_its_longest_promise() {
     recorded(&load()).await;
     let record = load();
     assert_eq!(record.longest(), LENGTH);
-    // Leases may have been switched off since.
+    // Leases may have been disabled since.
     let again = Promises::new(Duration::ZERO, true, Arc::clone(&record), clock);
     assert_eq!(again.left(), Some(LENGTH));
     let new_group = Promises::new(Duration::ZERO, false, record, clock);

@@ -1,4 +1,4 @@
-//! The voter's side: gives promises to vote for nobody, and keeps them.
+//! The voter's side of a lease: makes and enforces promises not to vote.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,12 +11,12 @@ use super::{Clock, PromiseRecord};
 use crate::Leadership;
 use crate::runtime::Runtime;
 
-/// The shortest pause before a voter looks again whether a promise is over.
+/// The minimum interval between checks for an expired promise.
 const PAUSE_MIN: Duration = Duration::from_millis(1);
 
 /// The promises of this node in one group.
 pub(crate) struct Promises {
-    /// How long this node binds itself at a time. Zero if it gives no promises.
+    /// The duration of each promise. Zero if leases are disabled.
     length: Duration,
     record: Arc<PromiseRecord>,
     clock: Clock,
@@ -26,7 +26,7 @@ pub(crate) struct Promises {
 }
 
 struct PromiseState {
-    /// This node votes for nobody before this time.
+    /// This node does not vote before this time.
     end: Duration,
     /// The leadership that has the last promise. None if it was given before the start of this node.
     to: Option<Leadership>,
@@ -41,19 +41,20 @@ struct PromiseState {
 pub(crate) struct VotesBefore(u64);
 
 impl Promises {
-    /// `has_voted` tells whether this member has existed before and may be bound by a promise that it does not remember.
+    /// `has_voted` indicates whether this member has existed before and may be bound by a promise that it
+    /// does not remember.
     pub(super) fn new(length: Duration, has_voted: bool, record: Arc<PromiseRecord>, clock: Clock) -> Self {
         let forgotten = if has_voted { record.longest() } else { Duration::ZERO };
         let state = PromiseState { end: clock() + forgotten, to: None, released_by: None, votes: 0 };
         Promises { length, record, clock, state: Mutex::new(state), released: Notify::new() }
     }
 
-    /// To be called before a leader's request is handed to openraft, for [`Promises::give`].
+    /// Call this before a leader's request is passed to openraft, for [`Promises::give`].
     pub(crate) fn begin_request(&self) -> VotesBefore {
         VotesBefore(self.state.lock().votes)
     }
 
-    /// Promises the leader whose request was accepted to vote for nobody for the returned time, which may be zero.
+    /// Promises the leader whose request was accepted not to vote for the returned time, which may be zero.
     pub(crate) fn give<T: Runtime>(&self, leader: Leadership, before: VotesBefore) -> Duration {
         if self.length.is_zero() || !PromiseRecord::covers::<T>(&self.record, self.length) {
             return Duration::ZERO;
@@ -67,8 +68,8 @@ impl Promises {
         self.length
     }
 
-    /// Releases this node from its promise to a leader that has given up its lease. Promises to earlier leaders are void
-    /// since this one was elected.
+    /// Releases this node from its promise to a leader that has relinquished its lease. Promises to earlier
+    /// leaders are void since this one was elected.
     pub(crate) fn release(&self, leader: Leadership) {
         let mut state = self.state.lock();
         state.released_by = state.released_by.max(Some(leader));
@@ -78,7 +79,7 @@ impl Promises {
         }
     }
 
-    /// Waits until this node may vote. To be called before it stores a vote, whoever gets it.
+    /// Waits until this node may vote. Call this before storing any vote.
     pub(crate) async fn wait_to_vote<T: Runtime>(&self) {
         self.state.lock().votes += 1;
         while let Some(left) = self.left() {
@@ -87,7 +88,8 @@ impl Promises {
         }
     }
 
-    /// Waits until the present promise is over. Returns false if the leader has got another one meanwhile, so it is alive.
+    /// Waits for the current promise to expire. Returns false if it was renewed, which means that the leader
+    /// is alive.
     pub(crate) async fn wait_for_silence<T: Runtime>(&self) -> bool {
         let end = self.state.lock().end;
         while let Some(left) = self.left() {

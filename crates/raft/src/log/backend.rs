@@ -1,10 +1,10 @@
-//! The interface between the log and the place where its records are stored.
+//! The interface between the log and its storage backends.
 //!
 //! One thread calls [`RaftLogBackend::write`] with all records that have queued since its last call, from all
 //! groups. So one flush serves them all. Entries that are no longer in memory are read back with an
-//! [`EntryReader`], on other threads. Each backend has its own way to be opened; what it found then goes to
-//! [`NodeLog::over`](super::NodeLog::over). The usual backend is the segment files of [`super::segments`]. With
-//! the feature `rocksdb` there is a second one, in `super::rocks`.
+//! [`EntryReader`], on other threads. Each backend has its own constructor, and passes the recovered state to
+//! [`NodeLog::over`](super::NodeLog::over). The default backend is the segment files of [`super::segments`].
+//! With the feature `rocksdb` there is a second one, in `super::rocks`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -23,28 +23,27 @@ use crate::{GroupId, LogIndex};
 /// Stores records durably and in order.
 pub trait RaftLogBackend: Send {
     /// Writes the records in order. They are durable when it returns, with one exception: commit marks alone
-    /// become durable with a later call. What a purge has made superfluous may be removed once the purge is
-    /// durable.
+    /// become durable with a later call. Purged data may be removed once the purge is durable.
     ///
     /// # Errors
     /// [`WriteError::NoRoom`]: nothing is written, and the same call may succeed later.
-    /// [`WriteError::Failed`]: it is not known what is on the disk, and there is no further call.
+    /// [`WriteError::Failed`]: the disk state is unknown, and no further calls are made.
     fn write(&mut self, records: &[(GroupId, LogRecord)]) -> Result<(), WriteError>;
 
-    /// Returns what reads entries back. It may be used while `write` is called.
+    /// Returns a reader, which may be used concurrently with `write`.
     fn reader(&self) -> Arc<dyn EntryReader>;
 
-    /// Returns the figures that this backend updates.
+    /// Returns the metrics that this backend updates.
     fn gauges(&self) -> Arc<Gauges>;
 
     /// Called before anything is written, except in a simulation. The backend may start helper threads here.
     fn begin(&mut self) {}
 
     /// Called when nothing more will be written. When it returns, no write is in progress, so another process
-    /// may open the files at once.
+    /// may open the files immediately.
     fn end(&mut self) {}
 
-    /// Called now and then while there is nothing to write, so that the backend can check whether a shortage
+    /// Called periodically while there is nothing to write, so that the backend can check whether a shortage
     /// of disk space has ended.
     ///
     /// # Errors
@@ -67,20 +66,20 @@ pub trait EntryReader: Send + Sync {
 /// Why records were not written.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WriteError {
-    /// The disk is full. The text says what to do.
+    /// The disk is full. The message says what to do.
     NoRoom(String),
-    /// A write or sync has failed. The text names the file and says what to do.
+    /// A write or sync has failed. The message names the file and says what to do.
     Failed(String),
 }
 
-/// What a backend found when it was opened.
+/// The state that a backend recovered on opening.
 #[derive(Debug, Default)]
 pub struct Recovered {
     pub groups: BTreeMap<GroupId, RecoveredGroup>,
     pub repair: Option<Repair>,
 }
 
-/// The log of one group, as a backend found it.
+/// The recovered log of one group.
 #[derive(Debug, Default)]
 pub struct RecoveredGroup {
     /// All entries after the last purged one, without a gap.
@@ -107,7 +106,7 @@ impl RecoveredGroup {
     }
 }
 
-/// The place of a torn tail that was cut off: the file, the offset, and the number of bytes.
+/// The location and size of a torn tail that was truncated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Repair {
     pub file: String,
@@ -115,20 +114,21 @@ pub struct Repair {
     pub bytes: u64,
 }
 
-/// What a backend reports to the rest of the node.
+/// Metrics and status that a backend reports to the node.
 #[derive(Default)]
 pub struct Gauges {
     fsyncs: AtomicU64,
     bytes: AtomicU64,
     is_short: AtomicBool,
-    /// Whether the log has failed for good.
+    /// Whether the log has failed permanently.
     has_failed: AtomicBool,
     shortage: Mutex<Option<Arc<str>>>,
     /// How much can still be written during a shortage.
     room_bytes: AtomicU64,
-    /// When the write and sync began that are in progress. It is only shown, so a simulation may read the real clock here.
+    /// When the current write and sync started. It is only displayed, so using the real clock does not affect
+    /// simulations.
     writing_since: Mutex<Option<Instant>>,
-    /// The groups whose old entries keep the log long.
+    /// The groups whose old entries prevent compaction.
     holding: Mutex<BTreeSet<GroupId>>,
 }
 
@@ -159,29 +159,29 @@ impl Gauges {
         self.writing_since.lock().map_or(Duration::ZERO, |since| since.elapsed())
     }
 
-    /// Notes how much can still be written if the disk is full.
+    /// Records how much can still be written if the disk is full.
     pub fn set_room(&self, bytes: u64) {
         self.room_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Returns the number of [`Gauges::set_room`].
+    /// Returns the value set by [`Gauges::set_room`].
     pub fn room_bytes(&self) -> u64 {
         self.room_bytes.load(Ordering::Relaxed)
     }
 
-    /// Notes the groups that write little or nothing and whose old entries keep the log from becoming
-    /// shorter. They should make a snapshot and purge their entries.
+    /// Records the mostly idle groups whose old entries prevent compaction. They should take a snapshot and
+    /// purge their entries.
     pub fn set_holding(&self, groups: BTreeSet<GroupId>) {
         *self.holding.lock() = groups;
     }
 
-    /// Returns whether the old entries of a group keep the log long.
+    /// Returns whether the old entries of a group prevent compaction.
     pub fn is_holding(&self, group: GroupId) -> bool {
         self.holding.lock().contains(&group)
     }
 
-    /// Sets the reason why there will soon be no room for the log, or clears it with None. What was accepted
-    /// before usually still fits.
+    /// Sets the reason why there will soon be no space for the log, or clears it with None. Writes that were
+    /// already accepted usually still fit.
     pub fn set_shortage(&self, why: Option<String>) {
         let mut shortage = self.shortage.lock();
         if shortage.is_some() == why.is_some() {
@@ -195,8 +195,9 @@ impl Gauges {
         *shortage = why.map(Arc::from);
     }
 
-    /// Notes that the log has failed for good. A shortage then ends, so that the next write meets the failure and stops the
-    /// node. Otherwise a failure for which no write was waiting would pass for a full disk for ever.
+    /// Records that the log has failed permanently. A shortage then ends, so that the next write hits the
+    /// failure and stops the node. Otherwise a failure for which no write was waiting would look like a full
+    /// disk forever.
     pub(super) fn note_failure(&self) {
         self.has_failed.store(true, Ordering::Release);
     }

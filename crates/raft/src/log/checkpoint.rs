@@ -1,6 +1,6 @@
-//! The state of a group's log apart from its entries. It follows from the records written so far. The writer
-//! keeps a current one, recovery computes one, and each segment begins with the one of every group. All three
-//! use [`Checkpoint::note`].
+//! The state of a group's log apart from its entries. It is derived from the records written so far. The
+//! writer keeps a current one, recovery computes one, and each segment begins with one for every group. All
+//! three use [`Checkpoint::note`].
 
 use borsh::{BorshDeserialize, BorshSerialize};
 

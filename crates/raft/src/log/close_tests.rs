@@ -43,7 +43,7 @@ async fn nothing_is_written_after_a_log_is_closed() {
     assert_eq!(
         (new.ends().1, new.committed()),
         (Some(id(0)), Some(id(0))),
-        "all that was handed over is there"
+        "all submitted entries are present"
     );
     node.close().await;
 }

@@ -1,5 +1,5 @@
-//! What the segment files contain, without the payloads. Recovery builds it from the records that it reads, and
-//! the writer updates it with the records that it writes.
+//! An index of the segment files, without the payloads. Recovery builds it from the records that it reads,
+//! and the writer updates it with the records that it writes.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -28,7 +28,7 @@ pub(super) struct Contents {
     pub(super) locations: Arc<Locations>,
 }
 
-/// Where the records of a segment that has just begun continue.
+/// The write position in a newly started segment.
 pub(super) struct Begun {
     pub(super) offset: u64,
     /// The sequence number of the next record.
@@ -41,7 +41,7 @@ impl Contents {
         self.groups.get(&GroupId::SYSTEM).copied().unwrap_or_default()
     }
 
-    /// Notes that the following records are in a new segment.
+    /// Records that the following records are in a new segment.
     pub(super) fn begin_segment(&mut self, first_sequence: u64, file: Arc<dyn DiskFile>, owner: &[u8; 24]) {
         self.locations.lock().begin_segment(first_sequence, file, seed(owner, first_sequence));
         self.segments.push(SegmentInfo { first_sequence, newest: BTreeMap::new() });
@@ -75,7 +75,7 @@ impl Contents {
         }
     }
 
-    /// Returns the records with which every segment begins: the state of each group. That of the system group
+    /// Returns the records with which every segment begins: the state of each group. The system group's state
     /// is in the header.
     pub(super) fn states(&self) -> Vec<(GroupId, LogRecord)> {
         let others = self.groups.iter().filter(|(group, _)| **group != GroupId::SYSTEM);
@@ -87,7 +87,7 @@ impl Contents {
     /// Turns the spare file into a segment that begins with these records.
     ///
     /// # Errors
-    /// Any error of the disk. If it says that there is no room, nothing has changed, and the file is again a spare file.
+    /// Any I/O error. If the disk is full, nothing has changed, and the file is again a spare file.
     pub(super) fn begin(
         &mut self,
         disk: &dyn Disk,

@@ -28,7 +28,7 @@ const OPTIONS: LogOptions = LogOptions { segment_bytes: 4096, sync: true, memory
 const GROUPS: [GroupId; 2] = [GroupId::SYSTEM, GroupId(7)];
 const SNAPSHOTS: [&str; 2] = ["snapshots", "snapshots-7"];
 
-/// What the log of one group holds, except for commit marks, which are written without a flush.
+/// The content of one group's log, except for commit marks, which are written without a flush.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Held {
     entries: Vec<LogEntry>,
@@ -36,7 +36,7 @@ struct Held {
     vote: Option<Vote>,
 }
 
-/// What the log holds of each group.
+/// The log content of every group.
 type AllHeld = [Held; 2];
 
 fn all(logs: &[Log; 2]) -> AllHeld {
@@ -61,7 +61,7 @@ struct Run {
     writer: WriterLoop,
     snapshots: [SnapshotStore; 2],
     random: u64,
-    /// The place in [`GROUPS`] of the group for which the next request is made.
+    /// The index in [`GROUPS`] of the group for which the next request is made.
     at: usize,
     term: [u64; 2],
     committed: [Option<LogId>; 2],
@@ -69,7 +69,7 @@ struct Run {
     held: Vec<AllHeld>,
     /// The number of records that are known to be durable.
     acknowledged: Arc<AtomicUsize>,
-    /// (calls made, records acknowledged, records requested), noted whenever one of the last two changed.
+    /// (calls made, records acknowledged, records requested), recorded whenever one of the last two changed.
     timeline: Vec<(usize, usize, usize)>,
 }
 
@@ -219,7 +219,7 @@ impl Run {
     /// Returns how many records were acknowledged and how many were requested when `calls` calls had been
     /// made. A crash at that point may leave any number of records between the two.
     fn bounds(&self, calls: usize) -> (usize, usize) {
-        // The last note that was taken before the next call.
+        // The last sample taken before the next call.
         let then = self.timeline.iter().rev().find(|(made, ..)| *made <= calls);
         then.map_or((0, 0), |(_, acknowledged, asked)| (*acknowledged, *asked))
     }
@@ -254,7 +254,7 @@ struct Tally {
     second_states: usize,
 }
 
-/// Opens the log on one crash state and checks it. Then simulates further crashes.
+/// Opens the log in one crash state and checks it. Then simulates further crashes.
 fn check(run: &Run, calls: usize, image: &Image, tally: &mut Tally) {
     tally.states += 1;
     let here = || format!("after {calls} calls, {}", describe(image));
@@ -267,7 +267,7 @@ fn check(run: &Run, calls: usize, image: &Image, tally: &mut Tally) {
     let fits = (acknowledged..=asked).rev().any(|count| run.held[count] == found);
     assert!(
         fits,
-        "{}: {acknowledged} records were acknowledged, {asked} asked for, and the log is as after none between: {found:?}",
+        "{}: {acknowledged} records were acknowledged, {asked} requested, but the log matches no state in between: {found:?}",
         here()
     );
     // A snapshot must cover everything that is purged.
@@ -279,14 +279,14 @@ fn check(run: &Run, calls: usize, image: &Image, tally: &mut Tally) {
     // The recovered log must be durable. Here the machine stops before anything else is written.
     let second = synced_only(image, &world.calls());
     let (again, ..) = open(&World::after(second)).unwrap();
-    assert_eq!(all(&again), found, "{}: what was recovered was not durable", here());
+    assert_eq!(all(&again), found, "{}: the recovered log was not durable", here());
     // The log must accept further entries.
     append_one(&logs[0], &mut writer, 0xEE);
     let grown = all(&logs);
     let second = World::after(synced_only(image, &world.calls()));
     let (again, _, repair) = open(&second).unwrap();
-    assert!(repair.is_none(), "{}: a tail that was cut is still there", here());
-    assert_eq!(all(&again), grown, "{}: what was appended after recovery is not there", here());
+    assert!(repair.is_none(), "{}: the truncated tail is still present", here());
+    assert_eq!(all(&again), grown, "{}: entries appended after recovery are missing", here());
     // For every fortieth state, also crash in the middle of this recovery and this append.
     if tally.states.is_multiple_of(40) {
         crash_states(image, &world.calls(), |_, image| {
@@ -316,7 +316,7 @@ fn every_state_a_crash_may_leave_is_recovered_from() {
         tally.states, tally.repaired, tally.second_states
     );
     assert!(tally.states >= 10_000, "only {} states", tally.states);
-    assert!(tally.repaired > 100, "the enumeration has hardly torn anything: {}", tally.repaired);
+    assert!(tally.repaired > 100, "too few torn states: {}", tally.repaired);
 }
 
 #[test]
@@ -331,11 +331,11 @@ fn what_is_recovered_after_a_kill_survives_a_power_cut_that_follows() {
         let (logs, mut writer, _) = open(&world).unwrap();
         let found = all(&logs);
         let (after, ..) = open(&World::after(synced_only(&Image::default(), &world.calls()))).unwrap();
-        assert_eq!(all(&after), found, "after {made} calls: what was recovered was not durable");
+        assert_eq!(all(&after), found, "after {made} calls: the recovered log was not durable");
         append_one(&logs[0], &mut writer, 0xEE);
         let grown = all(&logs);
         let (after, ..) = open(&World::after(synced_only(&Image::default(), &world.calls()))).unwrap();
-        assert_eq!(all(&after), grown, "after {made} calls: what was appended after recovery is gone");
+        assert_eq!(all(&after), grown, "after {made} calls: entries appended after recovery are missing");
     }
 }
 
@@ -376,7 +376,7 @@ fn a_clean_stop_leaves_the_same_log_and_nothing_to_repair() {
     assert_eq!(
         logs.map(|log| log.committed()),
         run.committed,
-        "the last commit mark rode along with the last batch"
+        "the last commit mark was written with the last batch"
     );
 }
 
@@ -404,14 +404,14 @@ fn what_a_failed_sync_lost_is_written_anew_at_the_next_start() {
             run.log().append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], told).unwrap();
             run.writer.step();
         }
-        assert!(failed.load(Ordering::Relaxed) > 0, "the fault did not strike");
+        assert!(failed.load(Ordering::Relaxed) > 0, "the fault did not trigger");
         let calls = run.world.call_count();
         // The process starts again on the same machine. What it reads may exist in memory only.
         let (logs, ..) = open(&run.world).unwrap();
         assert!(run.world.call_count() > calls, "recovery wrote nothing");
         let believed = all(&logs);
         let (after, ..) = open(&World::after(synced_only(&Image::default(), &run.world.calls()))).unwrap();
-        assert_eq!(all(&after), believed, "sync {nth} failed: what the next start believed was lost");
+        assert_eq!(all(&after), believed, "sync {nth} failed: entries recovered at the next startup were lost");
     }
 }
 
@@ -440,7 +440,7 @@ fn a_failed_write_stops_the_log_and_leaves_nothing_that_was_acknowledged_behind(
         }
         let outcomes = outcomes.lock();
         let acknowledged = outcomes.values().filter(|outcome| outcome.is_none()).count();
-        assert!(acknowledged < 30, "the fault did not strike");
+        assert!(acknowledged < 30, "the fault did not trigger");
         let error = outcomes.values().flatten().next().unwrap();
         assert!(error.contains("log/") && error.contains("this node is stopping"), "{error}");
         assert!(
@@ -451,7 +451,7 @@ fn a_failed_write_stops_the_log_and_leaves_nothing_that_was_acknowledged_behind(
         let kept = run.held[before][0].entries.len() + acknowledged;
         assert!(
             logs[0].read(0..u64::MAX, usize::MAX).unwrap().len() >= kept,
-            "what was acknowledged is not there"
+            "acknowledged entries are missing"
         );
     }
 }

@@ -1,6 +1,6 @@
-//! Tests every kind of damage to a log on disk. The log must open with its old content, or be refused with
-//! file and offset. A torn tail must be cut off and reported. The log must never open with other content,
-//! lose entries silently, or panic.
+//! Tests every kind of corruption of a log in disk. The log must open with its old content, or be rejected
+//! with file and offset. A torn tail must be truncated and reported. The log must never open with other
+//! content, lose entries silently, or panic.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use crate::disk::world::{Image, World};
 const OWNER: [u8; 24] = [7; 24];
 const BLOCK: usize = 512;
 
-/// What a log holds.
+/// The content of a log.
 #[derive(Debug, PartialEq)]
 struct Content {
     entries: Vec<LogEntry>,
@@ -41,7 +41,7 @@ fn make(owner: [u8; 24], segment_bytes: u64, entries: u64) -> (World, Log, Write
     log.save_vote(Vote { leader, committed: true }, quiet()).unwrap();
     for number in 0..entries {
         let index = log.ends().1.map_or(0, |last| last.index + 1);
-        // The lengths put the end of a record at many places of a block. Blank entries end in zeros.
+        // The lengths put the end of a record at many offsets in a block. Blank entries end in zeros.
         let len = [0, 1, 40, 480, 900, 7, 1_100, 61][number as usize % 8];
         let payload = Bytes::from(vec![(number % 3) as u8; len]);
         let kind = if len == 0 { EntryKind::Blank } else { EntryKind::Normal };
@@ -53,7 +53,7 @@ fn make(owner: [u8; 24], segment_bytes: u64, entries: u64) -> (World, Log, Write
             log.purge(log.id_at(index / 2).unwrap()).unwrap();
             log.save_committed(log.id_at(index).unwrap());
         }
-        // Every third entry is not flushed at once, and so shares a batch with the next.
+        // Every third entry is not flushed immediately, and so shares a batch with the next.
         if number % 3 != 0 {
             while writer.step() == WriteProgress::Wrote {}
         }
@@ -66,7 +66,7 @@ fn segments(image: &Image) -> Vec<String> {
     image.names().into_iter().map(|(_, name)| name).filter(|name| name.ends_with(".wal")).collect()
 }
 
-/// Opens the log and returns whether it was refused. Panics if the log opens with other content than before.
+/// Opens the log and returns whether it was rejected. Panics if the log opens with other content than before.
 fn assert_refused_or_same(image: Image, segment_bytes: u64, before: &Content, what: &str) -> bool {
     match read(image, segment_bytes) {
         Err(DamageError::Damaged { file, what: why, .. }) => {
@@ -75,7 +75,7 @@ fn assert_refused_or_same(image: Image, segment_bytes: u64, before: &Content, wh
         }
         Err(other) => panic!("{what}: {other}"),
         Ok((content, _)) => {
-            assert!(content == *before, "{what}: the log opens with another content");
+            assert!(content == *before, "{what}: the log opens with different content");
             false
         }
     }
@@ -151,7 +151,7 @@ fn a_tail_torn_at_any_byte_is_cut_and_reported() {
             }
         }
     }
-    assert_eq!(boundaries.get(&end), Some(&before.entries.len()), "nothing torn, nothing cut");
+    assert_eq!(boundaries.get(&end), Some(&before.entries.len()), "an intact log is not truncated");
     assert!(boundaries.len() > 5 && boundaries.keys().all(|at| at % 8 == 0), "{boundaries:?}");
 }
 
@@ -301,7 +301,7 @@ fn segments_and_records_of_another_node_are_refused() {
         // The records are at the same place and have the same sequence numbers, but belong to another node.
         let mut with_records = image.clone();
         with_records.content_mut("log", name)[BLOCK..].copy_from_slice(&there[BLOCK..]);
-        assert!(assert_refused_or_same(with_records, 4096, &before, &format!("{name}: another's records")));
+        assert!(assert_refused_or_same(with_records, 4096, &before, &format!("{name}: foreign records")));
     }
     // A segment under the name of another segment.
     let mut renamed = image.clone();

@@ -1,11 +1,11 @@
-//! Decides whether an error of the disk ends the log or only delays it, and says what the operator can do.
+//! Classifies disk errors as fatal or retryable, and adds advice for the operator.
 
 use std::io;
 
 use super::backend::WriteError;
 use crate::disk::{Disk, OutOfFiles, is_no_room};
 
-/// Returns the error for a call that can be repeated if it has found no room.
+/// Classifies the error of a call that can be retried if the disk was full.
 pub(super) fn classify(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteError {
     if OutOfFiles::is(error) {
         return WriteError::NoRoom(format!(
@@ -25,7 +25,7 @@ pub(super) fn classify(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteE
     failed(disk, name, error)
 }
 
-/// Returns the error after which nothing more is written.
+/// Returns a fatal error, after which nothing more is written.
 pub(super) fn failed(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteError {
     WriteError::Failed(format!(
         "{}: writing or flushing the log failed: {error}. The state of the file is unknown, so this node is \

@@ -19,9 +19,9 @@
 //! of the log.
 //!
 //! Recovery must distinguish a block that was never written from a block whose bytes have changed. The file
-//! contains zeros where nothing was written, and a disk writes blocks of 512 bytes whole or not at all. So no
-//! block of a complete record may consist of zeros only. The last byte of a record is padding, which is not
-//! zero. A payload that contains an all-zero block is stored with a mask that leaves no such block.
+//! contains zeros where nothing was written, and a disk writes blocks of 512 bytes atomically. So no block of
+//! a complete record may consist of zeros only. The last byte of a record is padding, which is not zero. A
+//! payload that contains an all-zero block is stored with a mask that leaves no such block.
 
 use bytes::Bytes;
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes};
@@ -34,7 +34,7 @@ pub(super) const HEAD_BYTES: usize = 32;
 /// The header begins with its own checksum.
 const CRC_BYTES: usize = 4;
 pub(super) const ALIGN_BYTES: usize = 8;
-/// The number of bytes that a disk writes whole or not at all.
+/// The number of bytes that a disk writes atomically.
 pub(super) const BLOCK_BYTES: usize = 512;
 const PADDING: u8 = 0xA5;
 const VERSION: u8 = 1;
@@ -77,7 +77,7 @@ pub enum LogRecord {
     Seal,
     State {
         state: Checkpoint,
-        /// Whether all entries of the group that are still needed follow once more in this segment.
+        /// Whether all entries of the group that are still needed are rewritten in this segment.
         is_repeated: bool,
     },
     Forget,
@@ -197,7 +197,7 @@ pub(super) fn extent_of(length: usize) -> usize {
 /// without a mask. `at` is the offset of the payload in the file.
 ///
 /// If the payload has uniform blocks of all 256 byte values, there is no such mask, and the result is 0.
-/// Recovery may then take changed bytes in this record for a torn write.
+/// Recovery may then mistake changed bytes in this record for a torn write.
 fn mask_for(payload: &[u8], at: usize) -> u8 {
     let skip = at.next_multiple_of(BLOCK_BYTES) - at;
     let blocks = || payload.get(skip..).unwrap_or_default().chunks_exact(BLOCK_BYTES);

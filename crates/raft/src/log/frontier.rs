@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use crate::threads::{Condvar, Mutex};
 
-/// How far the writer has come in a segment, and which part the helper thread is filling with zeros. The two
-/// must never write the same bytes: the zeros could overwrite records that are acknowledged.
+/// The writer's position in a segment, and which part the helper thread is filling with zeros. The two must
+/// never write the same bytes: the zeros could overwrite records that are acknowledged.
 pub(super) struct Frontier {
     state: Mutex<FrontierState>,
     released: Condvar,
@@ -83,7 +83,7 @@ mod tests {
         });
         assert!(
             receiver.recv_timeout(Duration::from_millis(50)).is_err(),
-            "the writer wrote over a claimed piece"
+            "the writer wrote over a claimed range"
         );
         frontier.release();
         assert!(receiver.recv_timeout(Duration::from_secs(10)).is_ok());

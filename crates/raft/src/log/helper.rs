@@ -1,9 +1,9 @@
-//! The second thread of the log. It makes the spare file, writes zeros after the write position, and removes old
+//! The log's helper thread. It creates the spare file, writes zeros after the write position, and removes old
 //! segments, so that the writer does not wait for these.
 //!
 //! Each file has one owner at a time (`docs/architecture/storage.md`). The writer hands a file over with a
-//! [`HelperJob`], and does not touch it until the answer has come, if ever. Only the current segment is shared, and its
-//! [`Frontier`] gives each byte one owner.
+//! [`HelperJob`], and does not touch it until the response has come, if ever. Only the current segment is
+//! shared, and its [`Frontier`] gives each byte one owner.
 
 use std::io;
 use std::sync::Arc;
@@ -25,13 +25,13 @@ pub(super) type SpareResult = Result<Arc<dyn DiskFile>, WriteError>;
 pub(super) enum HelperJob {
     /// Fill a part of a segment, after the write position, with zeros.
     Zeros { file: Arc<dyn DiskFile>, from: u64, until: u64, frontier: Arc<Frontier> },
-    /// Make a spare file of this size, and send it back.
+    /// Create a spare file of this size, and send it back.
     Spare { bytes: u64, answer: Sender<SpareResult> },
     /// Remove these segments, which are no longer needed. If one is still there after a restart, it is removed later.
     Remove(Vec<String>),
 }
 
-/// Does jobs in the order in which they are submitted: on its thread, or at once if it has none, as in a simulation.
+/// Runs jobs in submission order: on its thread, or inline if it has none, as in a simulation.
 pub(super) struct Helper {
     disk: Arc<dyn Disk>,
     gauges: Arc<Gauges>,
@@ -47,8 +47,8 @@ impl Helper {
     pub(super) fn start(&mut self) {
         let (sender, jobs) = channel();
         let helper = Helper::new(Arc::clone(&self.disk), Arc::clone(&self.gauges));
-        // A panic of the thread is not contained: the writer would wait for ever for a part of the file that the
-        // helper has claimed.
+        // A panic of the thread is not contained: the writer would wait forever for a part of the file that
+        // the helper has claimed.
         let thread = spawn_thread("samyama-log-ahead", move || helper.run_all(&jobs));
         self.thread = thread.ok().map(|thread| (sender, thread));
     }
@@ -57,7 +57,7 @@ impl Helper {
     pub(super) fn stop(&mut self) {
         if let Some((sender, thread)) = self.thread.take() {
             drop(sender);
-            // If the thread has panicked, it has ended too, and the node ends with it.
+            // If the thread panicked, the node is already stopping.
             let _ = thread.join();
         }
     }
@@ -68,7 +68,7 @@ impl Helper {
 
     pub(super) fn submit(&self, job: HelperJob) {
         match &self.thread {
-            // This fails only after a panic of the thread, which ends the node.
+            // This fails only after a panic of the thread, which stops the node.
             Some((sender, _)) => drop(sender.send(job)),
             None => self.run(job),
         }

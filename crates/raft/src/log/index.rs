@@ -1,5 +1,6 @@
-//! The log of one group, as the rest of the crate uses it. The newest entries are answered from memory, and older
-//! ones are read from disk. Writes go through a queue to the writer, which all groups of the node share.
+//! The log of one group, as the rest of the crate uses it. The newest entries are served from memory, and
+//! older ones are read from disk. Writes go through a queue to the writer, which all groups of the node
+//! share.
 //!
 //! Memory and queue change under one lock, so both have the same order.
 
@@ -28,10 +29,10 @@ use crate::{FreesSpace, GroupId, LogIndex};
 
 /// The number of entries whose memory is released with each append.
 const RELEASED_AT_ONCE: usize = 256;
-/// How often entries are looked for on disk while others replace them.
+/// Maximum attempts to read entries from disk while they are being replaced concurrently.
 const READS_MAX: usize = 5;
 
-/// A handle of the log of one group. It is cheap to clone, and all clones belong to the same log.
+/// A handle to the log of one group. It is cheap to clone, and all clones belong to the same log.
 #[derive(Clone)]
 pub struct Log {
     shared: Arc<SharedLog>,
@@ -41,20 +42,20 @@ struct SharedLog {
     node: Arc<NodeShared>,
     group: GroupId,
     state: Mutex<GroupState>,
-    /// This has a lock of its own, because a callback may be called while `state` is locked.
+    /// This has its own lock, because a callback may be called while `state` is locked.
     flushed: Mutex<Flushed>,
 }
 
 /// Which entries are durable on this node. Only those may leave memory.
 #[derive(Clone, Copy)]
 struct Flushed {
-    /// The entries below this index are.
+    /// Entries below this index are durable.
     until: LogIndex,
     /// The number of truncations. A flush that was requested before one says nothing about the entries after it.
     truncations: u64,
 }
 
-/// What is known of a group's log without asking the disk.
+/// The in-memory state of a group's log.
 #[derive(Clone, Default)]
 pub(super) struct GroupState {
     ledger: Ledger,
@@ -62,8 +63,8 @@ pub(super) struct GroupState {
     tail: VecDeque<LogEntry>,
     /// Bytes of the payloads in `tail`.
     tail_bytes: usize,
-    /// Entries that were in `tail`. Their memory is released a few at a time, because releasing a million at
-    /// once would delay consensus.
+    /// Entries that were in `tail`. Their memory is released a few at a time, because releasing a million in
+    /// one step would delay consensus.
     garbage: VecDeque<LogEntry>,
     vote: Option<Vote>,
     committed: Option<LogId>,
@@ -98,7 +99,7 @@ impl GroupState {
     }
 }
 
-/// Figures about the log for status and metrics.
+/// Log statistics for status and metrics.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LogStatus {
     pub last: Option<LogId>,
@@ -149,7 +150,7 @@ impl Log {
     /// Opens the log of the system group in a directory. See [`NodeLog::open`].
     ///
     /// # Errors
-    /// [`DamageError`] if something that was acknowledged is missing or damaged.
+    /// [`DamageError`] if something that was acknowledged is missing or corrupt.
     pub fn open(
         disk: Arc<dyn Disk>,
         owner: [u8; 24],
@@ -174,7 +175,7 @@ impl Log {
     }
 
     /// Writes everything that was accepted before this call, and nothing after it. When the future resolves,
-    /// the group can be opened again, even if clones of this log still exist.
+    /// the group can be reopened, even if clones of this log still exist.
     pub fn close(&self) -> impl Future<Output = ()> + Send + 'static + use<> {
         let (callback, done) = awaited();
         let is_first = {
@@ -201,7 +202,7 @@ impl Log {
     /// Saves a vote. The vote is not durable before `callback` reports success.
     ///
     /// # Errors
-    /// When the writer has ended.
+    /// When the writer has stopped.
     pub fn save_vote(&self, vote: Vote, callback: FlushCallback) -> io::Result<()> {
         let mut state = self.shared.state.lock();
         state.vote = Some(vote);
@@ -211,7 +212,7 @@ impl Log {
     /// Appends entries. They can be read when this returns, and are durable when `callback` reports success.
     ///
     /// # Errors
-    /// When the writer has ended.
+    /// When the writer has stopped.
     ///
     /// # Panics
     /// If the entries do not follow the last one, which would leave a gap in the log.
@@ -245,7 +246,7 @@ impl Log {
         self.enqueue(&state, entries.into_iter().map(LogRecord::Entry).collect(), Some(noting))
     }
 
-    /// Removes old entries from memory if there are too many. They can then be read from disk.
+    /// Evicts old entries from memory if there are too many. They can then be read from disk.
     fn shorten_tail(&self, state: &mut GroupState) {
         let node = &self.shared.node;
         if node.is_in_memory() {
@@ -266,7 +267,7 @@ impl Log {
         self.note_gone(state, gone);
     }
 
-    /// Notes that entries with so many bytes are no longer in `tail`.
+    /// Accounts for entries evicted from `tail`.
     fn note_gone(&self, state: &mut GroupState, bytes: usize) {
         state.tail_bytes -= bytes;
         self.shared.node.tail_bytes.fetch_sub(bytes, Ordering::Relaxed);
@@ -275,7 +276,7 @@ impl Log {
     /// Removes all entries after `last`, or all entries if `last` is None.
     ///
     /// # Errors
-    /// When the writer has ended.
+    /// When the writer has stopped.
     ///
     /// # Panics
     /// If `last` is not in the log, which is a bug of the caller.
@@ -306,7 +307,7 @@ impl Log {
     /// entry.
     ///
     /// # Errors
-    /// When the writer has ended.
+    /// When the writer has stopped.
     pub fn purge(&self, id: LogId) -> io::Result<()> {
         let mut state = self.shared.state.lock();
         if state.ledger.purged().is_some_and(|purged| purged.index >= id.index) {
@@ -331,7 +332,7 @@ impl Log {
         self.enqueue(&state, vec![LogRecord::PurgeUpTo(id)], None)
     }
 
-    /// Notes that the entries up to and including `id` are committed. The mark is written with the next
+    /// Records that the entries up to and including `id` are committed. The mark is written with the next
     /// batch, or shortly afterwards if there is none. It causes no flush.
     pub fn save_committed(&self, id: LogId) {
         let mut state = self.shared.state.lock();
@@ -386,19 +387,19 @@ impl Log {
         self.shared.state.lock().ledger.bytes_up_to(index)
     }
 
-    /// Returns whether this group writes little or nothing, and its old entries keep the log of the node long.
+    /// Returns whether this group is mostly idle and its old entries prevent compaction.
     pub fn is_holding(&self) -> bool {
         self.shared.node.gauges.is_holding(self.shared.group)
     }
 
-    /// Returns the reason why no new writes should be accepted, which is a full disk, or None if they may be
-    /// accepted. What was accepted before usually still fits.
+    /// Returns the reason to reject new writes (a full disk), if any. Writes that were already accepted
+    /// usually still fit.
     pub fn shortage(&self) -> Option<Arc<str>> {
         self.shared.node.gauges.shortage()
     }
 
-    /// Returns the reason why a proposal should be refused, or None if it may be appended. While the disk is full, only
-    /// one that frees space may, and only if it leaves most of the reserved space to votes.
+    /// Returns the reason why a proposal should be rejected, or None if it may be appended. While the disk is
+    /// full, only one that frees space may, and only if it leaves most of the reserved space to votes.
     pub fn shortage_for(&self, payload: &Bytes, frees_space: FreesSpace) -> Option<Arc<str>> {
         let fits = || payload.len() as u64 * 4 <= self.shared.node.gauges.room_bytes();
         self.shortage().filter(|_| !(fits() && frees_space(payload)))
@@ -425,7 +426,7 @@ impl Log {
 /// the thread that reads from disk.
 pub struct EntryRead {
     log: Log,
-    /// What is still to be read.
+    /// The remaining range.
     range: Range<LogIndex>,
     bytes_left: usize,
     entries: Vec<LogEntry>,
@@ -454,7 +455,7 @@ impl EntryRead {
         None
     }
 
-    /// Adds the entries of a part. Those that the log has replaced meanwhile are left out and read again.
+    /// Adds the entries of a part. Those that the log has replaced meanwhile are skipped and read again.
     ///
     /// # Errors
     /// When entries that the log has are repeatedly not found.
@@ -479,7 +480,6 @@ impl EntryRead {
         Ok(())
     }
 
-    /// Returns the entries that were found.
     pub fn finish(self) -> Vec<LogEntry> {
         self.entries
     }

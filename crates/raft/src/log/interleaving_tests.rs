@@ -1,7 +1,9 @@
-//! Explores the interleavings of all threads that use the log: its writer, the writer's helper, and one client for each
-//! group. The seed draws the size of the segments, the requests, and whether the disk is full for a while.
+//! Explores the interleavings of all threads that use the log: its writer, the writer's helper, and one
+//! client for each group. The seed determines the size of the segments, the requests, and whether the disk is
+//! full for a while.
 //!
-//! Whatever the order, no request fails, entries read back as they were written, and a power cut at the end loses nothing.
+//! Whatever the order, no request fails, entries read back as they were written, and a power failure at the
+//! end loses nothing.
 #![allow(clippy::unwrap_used)]
 
 use std::time::Duration;
@@ -45,7 +47,7 @@ fn use_group(node: &NodeLog, group: GroupId, segment_bytes: u64) -> Vec<LogEntry
             4 if group != GroupId::SYSTEM => {
                 wait_for(log.close());
                 if draw(2) == 0 {
-                    // The group is opened again without waiting until the removal is durable.
+                    // The group is reopened without waiting until the removal is durable.
                     drop(node.forget(group).unwrap());
                     entries.clear();
                 }

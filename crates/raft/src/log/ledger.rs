@@ -7,10 +7,10 @@ use std::ops::Range;
 use super::types::LogId;
 use crate::{Leadership, LogIndex};
 
-/// What the log counts for an entry besides its payload.
+/// The per-entry overhead added to the payload size.
 const ENTRY_BYTES: usize = 32;
 
-/// Knows each entry of a group's log by its index.
+/// Entry metadata of a group's log, by index.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ledger {
     /// A snapshot covers all entries up to and including this one.
@@ -75,7 +75,7 @@ impl Ledger {
         Some(LogId { leader, index })
     }
 
-    /// Adds an entry behind the last one.
+    /// Appends an entry.
     ///
     /// # Panics
     /// If it does not follow the last one, which would leave a gap in the log.
@@ -139,8 +139,8 @@ impl Ledger {
     }
 
     /// Returns the index up to which the log should be purged. Of the entries up to and including `index`, at
-    /// most `entries_max` entries and `bytes_max` bytes of payload then stay. Returns None if nothing has to
-    /// go.
+    /// most `entries_max` entries and `bytes_max` bytes of payload then stay. Returns None if there is
+    /// nothing to purge.
     pub fn to_purge(&self, index: LogIndex, entries_max: u64, bytes_max: u64) -> Option<LogIndex> {
         let known = index.checked_sub(self.first_index())?;
         let (mut entries, mut bytes) = (0, 0);

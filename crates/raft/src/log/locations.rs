@@ -15,7 +15,8 @@ use crate::{GroupId, LogIndex};
 /// The number of bytes that are read from a segment with one call, unless an entry is larger.
 const READ_BYTES: u64 = 1 << 20;
 
-/// The place of an entry: the number of its segment, its offset there in units of [`ALIGN_BYTES`], and its size.
+/// The location of an entry: the number of its segment, its offset there in units of [`ALIGN_BYTES`], and its
+/// size.
 #[derive(Clone, Copy, Debug)]
 struct Location {
     segment: u32,
@@ -29,14 +30,14 @@ impl Location {
     }
 }
 
-/// The places of all entries that are not purged. The writer updates them, and readers use them meanwhile.
+/// The locations of all unpurged entries. The writer updates them while readers use them.
 #[derive(Default)]
 pub(super) struct Locations(Mutex<Located>);
 
 #[derive(Default)]
 pub(super) struct Located {
     groups: BTreeMap<GroupId, GroupLocations>,
-    /// The segments in use, by numbers that are given in their order.
+    /// The segments in use, numbered consecutively.
     segments: BTreeMap<u32, OpenSegment>,
     next_segment: u32,
 }
@@ -56,7 +57,7 @@ impl GroupLocations {
     }
 }
 
-/// Where the entries of a group are that are not purged.
+/// The extent of a group's unpurged entries.
 pub(super) struct Extent {
     pub(super) range: Range<LogIndex>,
     /// Their size on disk.
@@ -77,20 +78,20 @@ struct OpenSegment {
 }
 
 impl Locations {
-    /// Locks the places, to change them.
+    /// Locks the locations for an update.
     pub(super) fn lock(&self) -> MutexGuard<'_, Located> {
         self.0.lock()
     }
 }
 
 impl Located {
-    /// Notes that the following entries are in a new segment.
+    /// Records that the following entries are in a new segment.
     pub(super) fn begin_segment(&mut self, first_sequence: u64, file: Arc<dyn DiskFile>, seed: u32) {
         self.segments.insert(self.next_segment, OpenSegment { first_sequence, file, seed });
         self.next_segment += 1;
     }
 
-    /// Returns the newest segment and the older one whose turn it is, each with its first sequence number.
+    /// Returns the newest segment and an older one chosen round-robin, each with its first sequence number.
     pub(super) fn sample(&self, turn: usize) -> [Option<(u64, Arc<dyn DiskFile>)>; 2] {
         let mut segments = self.segments.values();
         let newest = segments.next_back();
@@ -98,12 +99,12 @@ impl Located {
         [newest, older].map(|one| one.map(|one| (one.first_sequence, Arc::clone(&one.file))))
     }
 
-    /// Forgets a segment that is no longer used.
+    /// Removes a segment that is no longer used.
     pub(super) fn end_segment(&mut self, first_sequence: u64) {
         self.segments.retain(|_, segment| segment.first_sequence != first_sequence);
     }
 
-    /// Notes the place of the next entry of a group, in the newest segment.
+    /// Records the location of the next entry of a group, in the newest segment.
     pub(super) fn add(&mut self, group: GroupId, index: LogIndex, offset: u64, bytes: u64) {
         let locations = self.groups.entry(group).or_default();
         if locations.entries.is_empty() {
@@ -117,7 +118,7 @@ impl Located {
         locations.bytes += bytes;
     }
 
-    /// Forgets the entries of a group with this index or a higher one.
+    /// Removes the entries of a group with this index or a higher one.
     pub(super) fn truncate(&mut self, group: GroupId, from: LogIndex) {
         if let Some(locations) = self.groups.get_mut(&group) {
             let count = locations.entries.len();
@@ -125,7 +126,7 @@ impl Located {
         }
     }
 
-    /// Forgets the entries of a group up to and including this index.
+    /// Removes the entries of a group up to and including this index.
     pub(super) fn purge(&mut self, group: GroupId, up_to: LogIndex) {
         if let Some(locations) = self.groups.get_mut(&group) {
             let gone = (up_to + 1).saturating_sub(locations.first).min(locations.entries.len() as u64);
@@ -134,7 +135,7 @@ impl Located {
         }
     }
 
-    /// Forgets all entries of a group.
+    /// Removes all entries of a group.
     pub(super) fn forget(&mut self, group: GroupId) {
         self.groups.remove(&group);
     }
@@ -152,7 +153,7 @@ impl Located {
         })
     }
 
-    /// Returns the places of these entries, up to the first one that is not known.
+    /// Returns the locations of these entries, up to the first one that is not known.
     fn find(&self, group: GroupId, range: Range<LogIndex>) -> Vec<(Location, OpenSegment)> {
         let Some(locations) = self.groups.get(&group) else { return Vec::new() };
         let Some(start) = range.start.checked_sub(locations.first) else { return Vec::new() };
@@ -202,7 +203,7 @@ impl Window {
         }
     }
 
-    /// Returns `len` bytes from a location on. Reads them if they are not in the window.
+    /// Returns `len` bytes starting at a location. Reads them if they are not in the window.
     fn part(&mut self, location: Location, segment: &OpenSegment, len: usize) -> io::Result<&[u8]> {
         let offset = location.offset();
         let end = self.offset + self.bytes.len() as u64;

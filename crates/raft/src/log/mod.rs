@@ -8,8 +8,8 @@
 //! called, in order. A failed write or sync is final: every later callback gets the error, and the node must
 //! stop. A full disk is not final, see [`Log::shortage`].
 //!
-//! The usual backend is a set of segment files (`segments`). `recovery` reads them back. It distinguishes a torn
-//! tail, which is a write that a crash cut short, from damage. The format is described in
+//! The default backend is a set of segment files (`segments`). `recovery` reads them back. It distinguishes a
+//! torn tail, which is a write interrupted by a crash, from corruption. The format is described in
 //! `docs/format/wal.md`.
 //!
 //! Not implemented: compression, encryption.
@@ -68,7 +68,7 @@ pub use types::{EntryKind, LogEntry, LogId, Vote};
 /// Opens a log in segment files, and returns what it contains and its backend.
 ///
 /// # Errors
-/// [`DamageError`] if something that was acknowledged is missing or damaged.
+/// [`DamageError`] if something that was acknowledged is missing or corrupt.
 pub(crate) fn open_segments(
     disk: std::sync::Arc<dyn crate::disk::Disk>,
     owner: [u8; 24],

@@ -19,24 +19,24 @@ use crate::GroupId;
 use crate::disk::Disk;
 use crate::threads::{Mutex, Sender, channel};
 
-/// A handle of the log of a node. It is cheap to clone, and all clones belong to the same log.
+/// A handle to the log of a node. It is cheap to clone, and all clones belong to the same log.
 #[derive(Clone)]
 pub struct NodeLog {
     pub(super) shared: Arc<NodeShared>,
 }
 
-/// What the logs of all groups share.
+/// State shared by the logs of all groups.
 #[derive(Default)]
 pub(super) struct NodeShared {
     /// None for a log that is kept in memory only.
     queue: Option<Queue>,
     pub(super) marks: CommitMarks,
-    /// The number of messages that were sent to the queue. It is raised before a message is sent.
+    /// The number of messages that were sent to the queue. It is incremented before a message is sent.
     pub(super) sent: AtomicU64,
     pub(super) gauges: Arc<Gauges>,
     /// None for a log that is kept in memory only.
     pub(super) reader: Option<Arc<dyn EntryReader>>,
-    /// The groups that are not open. None stands for a group that is.
+    /// The state of each closed group. None marks an open group.
     groups: Mutex<BTreeMap<GroupId, Option<GroupState>>>,
     /// See [`LogOptions::memory_bytes_max`].
     pub(super) memory_bytes_max: usize,
@@ -59,10 +59,10 @@ impl NodeShared {
         self.queue.is_none()
     }
 
-    /// Hands records to the writer.
+    /// Submits records to the writer.
     ///
     /// # Errors
-    /// When the writer has ended. Then the callback is dropped, which reports an error too.
+    /// When the writer has stopped. Then the callback is dropped, which reports an error too.
     pub(super) fn send(&self, queued: Queued) -> io::Result<()> {
         let Some(queue) = &self.queue else {
             if let Some(callback) = queued.callback {
@@ -76,7 +76,7 @@ impl NodeShared {
         sent.map_err(|_| io::Error::other("the log writer has stopped: the node must stop"))
     }
 
-    /// Keeps the state of a group whose log was closed, so that it can be opened again.
+    /// Keeps the state of a group whose log was closed, so that it can be reopened.
     pub(super) fn give_back(&self, group: GroupId, state: GroupState) {
         self.groups.lock().insert(group, Some(state));
     }
@@ -99,11 +99,11 @@ impl NodeLog {
     }
 
     /// Opens the log in a directory and recovers its content. The caller must run the returned
-    /// [`WriterLoop`]: on a thread, or as a task. The [`Repair`] describes the
-    /// torn tail that was cut off, if there was one.
+    /// [`WriterLoop`]: on a thread, or as a task. The [`Repair`] describes the torn tail that was truncated,
+    /// if there was one.
     ///
     /// # Errors
-    /// [`DamageError`] if something that was acknowledged is missing or damaged.
+    /// [`DamageError`] if something that was acknowledged is missing or corrupt.
     pub fn open(
         disk: Arc<dyn Disk>,
         owner: [u8; 24],
@@ -115,8 +115,8 @@ impl NodeLog {
         Ok((log, writer, repair))
     }
 
-    /// Creates a log on any backend, with what that backend found when it was opened.
-    /// [`LogOptions::memory_bytes_max`] explains the last parameter.
+    /// Creates a log in any backend, from its recovered state. [`LogOptions::memory_bytes_max`] explains the
+    /// last parameter.
     pub fn over(
         recovered: Recovered,
         backend: Box<dyn RaftLogBackend>,
@@ -145,7 +145,7 @@ impl NodeLog {
     /// Opens the log of a group. It is empty if the group is new.
     ///
     /// # Errors
-    /// When the log of the group is open already.
+    /// When the log of the group is already open.
     pub fn group(&self, group: GroupId) -> io::Result<Log> {
         match self.shared.groups.lock().insert(group, None) {
             None => Ok(Log::new(Arc::clone(&self.shared), group, GroupState::default())),
@@ -154,16 +154,16 @@ impl NodeLog {
         }
     }
 
-    /// Returns the groups of which the log has anything.
+    /// Returns the groups that have data in the log.
     pub fn groups(&self) -> Vec<GroupId> {
         self.shared.groups.lock().keys().copied().collect()
     }
 
-    /// Deletes all that the log has of a group. Resolves when that is durable. The group can be opened again at once,
+    /// Deletes all log data of a group. Resolves when that is durable. The group can be reopened immediately,
     /// and is empty then.
     ///
     /// # Errors
-    /// When the log of the group is open, or the writer has ended.
+    /// When the log of the group is open, or the writer has stopped.
     pub fn forget(&self, group: GroupId) -> io::Result<impl Future<Output = ()> + Send + 'static + use<>> {
         let mut groups = self.shared.groups.lock();
         let (callback, done) = awaited();
@@ -184,8 +184,7 @@ impl NodeLog {
         Ok(done.map(drop))
     }
 
-    /// Returns the reason why no new writes should be accepted, which is a full disk, or None if they may be
-    /// accepted.
+    /// Returns the reason to reject new writes (a full disk), if any.
     pub fn shortage(&self) -> Option<Arc<str>> {
         self.shared.gauges.shortage()
     }

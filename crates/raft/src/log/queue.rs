@@ -1,9 +1,10 @@
-//! The writer loop between the logs of all groups and their backend. It takes everything that has queued, passes
-//! it to the backend with one call, and then calls the callbacks in order. So many groups share one flush.
+//! The writer loop between the logs of all groups and their backend. It takes everything that has queued,
+//! passes it to the backend with one call, and then calls the callbacks in order. This lets groups share a
+//! flush.
 //!
 //! There is no timer: a batch forms while the previous one is being flushed. Commit marks are written with
-//! the next batch and cause no flush of their own. In a cluster [`WriterLoop::run`] has a thread. A node that is
-//! alone, and a simulation, use [`WriterLoop::run_as_task`].
+//! the next batch and cause no flush of their own. In a cluster [`WriterLoop::run`] has a thread. A
+//! standalone node, and a simulation, use [`WriterLoop::run_as_task`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,21 +27,21 @@ use crate::threads::{self, Mutex, Receiver};
 const BATCH_BYTES_MAX: usize = 8 << 20;
 /// A commit mark is written at most this long after the last batch.
 const COMMIT_MARK_DELAY: Duration = Duration::from_millis(100);
-/// How soon a batch is tried again after the disk was full, and how often the writer checks whether the
-/// shortage has ended.
+/// How soon a batch is retried after the disk was full, and how often the writer checks whether the shortage
+/// has ended.
 const ROOM_RETRY: Duration = Duration::from_millis(250);
 /// How often an idle writer checks whether a shortage has begun.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The log has failed for good. The text gives the reason.
+/// A permanent log failure, with its cause.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct LogError(pub Arc<str>);
 
 type FlushNotification = Box<dyn FnOnce(Result<(), LogError>) + Send>;
 
-/// A callback that is called once and learns whether its records are durable. If it is dropped without a
-/// call, it reports an error, because a lost callback would silently block every later commit.
+/// A callback that is called once to report whether its records are durable. If it is dropped without a call,
+/// it reports an error, because a lost callback would silently block every later commit.
 pub struct FlushCallback(Option<FlushNotification>);
 
 impl FlushCallback {
@@ -88,9 +89,9 @@ pub(super) struct Queued {
     pub(super) is_last: bool,
 }
 
-/// The newest commit mark of a group that is not on disk. It is written only after all messages that were sent
-/// before it. Otherwise the mark could stand before the entry that it names. Recovery would then report damage, or
-/// would regard another entry with the same index as committed.
+/// The newest commit mark of a group that is not on disk. It is written only after all messages that were
+/// sent before it. Otherwise the mark could precede the entry that it names. Recovery would then report
+/// corruption, or would regard another entry with the same index as committed.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CommitMark {
     pub(super) id: LogId,
@@ -113,7 +114,7 @@ struct QueuedBatch {
 pub enum WriteProgress {
     /// A batch was written.
     Wrote,
-    /// There was nothing to write, or no room for it.
+    /// There was nothing to write, or no space for it.
     Idle,
     /// The log was closed or dropped, and there is nothing left to do.
     Ended,
@@ -128,11 +129,11 @@ pub struct WriterLoop {
     marks: CommitMarks,
     /// The number of messages that were taken from the queue.
     taken: u64,
-    /// A batch for which there was no room. It is written before anything else.
+    /// A batch for which there was no space. It is written before anything else.
     held: Option<QueuedBatch>,
     /// Whether the last message was taken.
     is_over: bool,
-    /// Set when the log is being closed. A batch without room then fails instead of waiting.
+    /// Set when the log is being closed. A batch without space then fails instead of waiting.
     is_closing: Arc<AtomicBool>,
     /// The error that ended the log. Every later callback gets it.
     failed: Option<LogError>,
@@ -152,8 +153,8 @@ impl WriterLoop {
         WriterLoop { backend, queue, bell, marks, taken, held, is_over, is_closing, failed, flushed: None }
     }
 
-    /// Leaves the callbacks to the receiver. Each callback wakes a task, which costs a system call from the writer's thread and
-    /// none from the thread of the tasks.
+    /// Delegates callbacks to the receiver. Each callback wakes a task, which costs a system call from the
+    /// writer's thread and none from the thread of the tasks.
     pub(crate) fn hand_over_callbacks(&mut self) -> UnboundedReceiver<Flushed> {
         let (sender, receiver) = unbounded_channel();
         self.flushed = Some(sender);
@@ -165,7 +166,7 @@ impl WriterLoop {
         self.backend.begin();
     }
 
-    /// Runs until the log is closed or dropped. This blocks and needs a thread of its own.
+    /// Runs until the log is closed or dropped. This blocks and needs its own thread.
     pub(crate) fn run(mut self) {
         let mut timeout = COMMIT_MARK_DELAY;
         while !self.is_over || self.held.is_some() {
@@ -191,15 +192,16 @@ impl WriterLoop {
         }
     }
 
-    /// Starts the helpers, and runs on a thread of its own.
+    /// Starts the helpers, and runs on its own thread.
     #[cfg(test)]
     pub(crate) fn spawn(mut self) -> threads::JoinHandle<()> {
         self.start_helpers();
         threads::spawn_thread("samyama-log", move || self.run()).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Runs as a task, whose thread is blocked during each flush. Awaits `goes_on` before each batch; what queues in
-    /// that time joins the batch. Returns the writer if `goes_on` says no, and None when the log is closed or dropped.
+    /// Runs as a task, whose thread is blocked during each flush. Awaits `goes_on` before each batch;
+    /// messages queued meanwhile join the batch. Returns the writer if `goes_on` returns false, and None when
+    /// the log is closed or dropped.
     pub async fn run_as_task<Rt: AsyncRuntime, F: Future<Output = bool>>(
         mut self,
         goes_on: impl Fn() -> F,
@@ -227,7 +229,7 @@ impl WriterLoop {
         }
     }
 
-    /// Writes what has queued, as one batch, without waiting.
+    /// Writes the queued messages as one batch, without waiting.
     pub fn step(&mut self) -> WriteProgress {
         if let Some(held) = self.held.take() {
             self.write(held);
@@ -258,7 +260,7 @@ impl WriterLoop {
         }
     }
 
-    /// Returns how long a writer that has found nothing to do waits before it looks again.
+    /// Returns how long an idle writer sleeps between polls.
     fn idle_timeout(&self) -> Duration {
         if self.backend.gauges().shortage().is_some() { ROOM_RETRY } else { POLL_INTERVAL }
     }
@@ -273,7 +275,7 @@ impl WriterLoop {
         }
     }
 
-    /// Writes `first` and what has queued behind it as one batch, with the commit marks that are due.
+    /// Writes `first` and the messages queued after it as one batch, with the commit marks that are due.
     fn write_batch(&mut self, first: Option<Queued>) {
         let (mut batch, mut bytes) = (QueuedBatch::default(), 0);
         let mut next = first;

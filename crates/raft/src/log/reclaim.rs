@@ -1,8 +1,8 @@
-//! Keeps groups that write little or nothing from keeping many segments (`docs/architecture/storage.md`).
+//! Prevents mostly idle groups from pinning many segments (`docs/architecture/storage.md`).
 //!
-//! A segment is removed as soon as no group needs its entries, whether older segments stay or not. So a group that is
-//! closed keeps at most the segments that it has written to. If its entries are few, they are written once more at the
-//! beginning of a new segment. If they are many, the group is asked to make a snapshot.
+//! A segment is removed as soon as no group needs its entries, whether older segments stay or not. So a group
+//! that is closed pins at most the segments that it has written to. If it has few entries, they are rewritten
+//! at the beginning of a new segment. Otherwise, the group is asked to make a snapshot.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,17 +14,17 @@ use super::format::LogRecord;
 use super::locations::Extent;
 use crate::GroupId;
 
-/// The repeated entries of all groups take at most one part in this many of a segment.
+/// Rewritten entries of all groups use at most 1/N of a segment.
 const REPEATED_SHARE: u64 = 8;
-/// Entries that are at most this large together are repeated when their segment is the last but one.
+/// Entries up to this total size are rewritten once their segment is the second newest.
 const FEW_BYTES_MAX: u64 = 64 << 10;
 /// A group that has written nothing into this many of the newest segments is idle.
 const IDLE_AGE: u32 = 4;
-/// Larger entries are repeated at this age. A group that is open has had time for a snapshot until then.
+/// Larger entries are rewritten at this age. A group that is open has had time for a snapshot by then.
 const REPEATED_AGE: u32 = 2 * IDLE_AGE;
-/// A group writes little if its entries are spread over more segments than this,
+/// A group is sparse if its entries are spread over more segments than this,
 const SPARSE_AGE: u32 = 16;
-/// and take less than one part in this many of them.
+/// and fill less than 1/N of them.
 const SPARSE_SHARE: u64 = 64;
 
 impl Contents {
@@ -39,7 +39,7 @@ impl Contents {
     /// When these entries cannot be read.
     pub(super) fn first_records(&self, segment_bytes: u64) -> io::Result<Vec<(GroupId, LogRecord)>> {
         let (mut extents, mut room) = (self.extents(), segment_bytes / REPEATED_SHARE);
-        // If there is not room for all groups, they take turns.
+        // If there is not space for all groups, they take turns.
         extents.sort_by_key(|(_, extent)| Reverse(extent.oldest_age));
         let mut repeated = BTreeMap::new();
         for (group, Extent { range, bytes, oldest_age, .. }) in extents {
@@ -58,7 +58,7 @@ impl Contents {
         Ok(records)
     }
 
-    /// Returns the groups that keep old segments although they write little or nothing.
+    /// Returns the mostly idle groups that pin old segments.
     pub(super) fn holding(&self, segment_bytes: u64) -> BTreeSet<GroupId> {
         let is_holding = |Extent { bytes, oldest_age, newest_age, .. }: &Extent| {
             let is_sparse =

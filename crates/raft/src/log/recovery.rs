@@ -1,21 +1,22 @@
-//! Reads the log directory at start, and distinguishes a torn tail from damage.
+//! Reads the log directory at startup, and distinguishes a torn tail from corruption.
 //!
 //! A segment that has a successor is complete. In the newest segment the writer begins a batch only after the
 //! previous batch was flushed, so only the last batch can be torn. `tail` applies these rules to the newest
 //! segment:
 //!
-//! - If bytes cannot be read and a record of a later batch follows, acknowledged records are damaged, and the
+//! - If bytes cannot be read and a record of a later batch follows, acknowledged records are corrupt, and the
 //!   node does not start.
 //! - The last batch was written over zeros, and a disk writes whole blocks, in any order. If a record lacks a
-//!   block or its end, it is torn, and the log is cut there.
+//!   block or its end, it is torn, and the log is truncated there.
 //! - If a record is complete and does not match its checksum, its bytes have changed, and the node does not
 //!   start.
 //!
 //! The part that is kept must contain every entry that a commit mark names. This is checked for each group, in
 //! `replay`.
 //!
-//! A segment may be absent anywhere but at the end, because segments are removed when nobody needs their entries. The next
-//! one begins with the state of every group. The log is damaged if a group needs an entry that was not read.
+//! A segment may be absent anywhere but at the end, because segments are removed when no group needs their
+//! entries. The next one begins with the state of every group. The log is corrupt if a group needs an entry
+//! that was not read.
 //!
 //! Everything that recovery reports is durable. The process may have been killed between a write and its
 //! sync, or a sync may have failed, and then the records that were read may exist in memory only. So recovery
@@ -89,7 +90,7 @@ fn begin_log(
     Ok((file, contents))
 }
 
-/// What was read from the directory, before anything there is changed.
+/// The result of scanning the directory, before any repair.
 struct Reading {
     replay: Replay,
     /// It has at least one segment.
@@ -126,7 +127,7 @@ fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option
         sequence: oldest,
         newest: Newest::default(),
     };
-    // For each segment that does not follow another one: the error, should something be needed that was before it.
+    // For each segment after a gap: the error to report if data in the gap turns out to be needed.
     let mut gaps = BTreeMap::new();
     for &first in &firsts {
         let name = segment::name(first);
@@ -249,7 +250,8 @@ impl Reading {
         Ok(())
     }
 
-    /// Makes durable what was read, clears a torn tail, and returns the position where writing continues.
+    /// Makes the recovered records durable, clears a torn tail, and returns the position where writing
+    /// continues.
     fn finish(
         mut self,
         disk: &dyn Disk,
@@ -272,7 +274,7 @@ impl Reading {
         Ok((Recovered { groups, repair }, position))
     }
 
-    /// Does the disk work of [`Reading::finish`]. Returns the file and the place where writing continues.
+    /// Does the disk work of [`Reading::finish`]. Returns the file and the position where writing continues.
     fn open_tail(
         &mut self,
         disk: &dyn Disk,

@@ -8,7 +8,7 @@ use super::format::LogRecord;
 use super::types::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex};
 
-/// The groups that the records so far are about.
+/// The replay state of all groups seen so far.
 pub(super) struct Replay {
     groups: BTreeMap<GroupId, GroupReplay>,
     /// See [`LogOptions::memory_bytes_max`](super::LogOptions).
@@ -17,7 +17,7 @@ pub(super) struct Replay {
 
 #[derive(Default)]
 struct GroupReplay {
-    /// The entries below this index are in segments that are not there. They must be purged by the end of the log.
+    /// The entries below this index are in missing segments. They must be purged by the end of the log.
     missing_until: LogIndex,
     /// The entries. The vote and the commit mark are only added at the end.
     found: RecoveredGroup,
@@ -28,8 +28,7 @@ impl Replay {
         Replay { groups: BTreeMap::new(), memory_bytes_max }
     }
 
-    /// Returns the records that lead a group from what was read so far to `state`, which it has after segments that are not
-    /// there.
+    /// Returns the records that advance a group from its replayed state to `state`, across missing segments.
     ///
     /// If the last entry of `state` was read, all before it are right too, because equal log ids mean equal logs. Otherwise it
     /// was in a removed segment, and nothing that was read is needed any more.
@@ -46,7 +45,7 @@ impl Replay {
     }
 
     /// Checks that a record can follow the ones before it. `state` is the state of its group so far, and
-    /// `is_after_gap` tells whether the segment before that of the record is not there.
+    /// `is_after_gap` indicates whether the preceding segment is missing.
     pub(super) fn check_next(
         &self,
         group: GroupId,
@@ -85,7 +84,7 @@ impl Replay {
         replay.apply(record, self.memory_bytes_max);
     }
 
-    /// Returns a group that needs entries of a segment that is not there.
+    /// Returns a group that needs entries from a missing segment.
     pub(super) fn incomplete(&self, states: &BTreeMap<GroupId, Checkpoint>) -> Option<GroupId> {
         let purged_until =
             |group| states.get(group).and_then(|state| state.purged).map_or(0, |id| id.index + 1);

@@ -1,14 +1,15 @@
-//! The log in RocksDB, for those who want one kind of store on all their machines. The segment files are faster
+//! The RocksDB log backend, for operators who standardize on one storage engine. The segment files are faster
 //! (`docs/performance.md`).
 //!
-//! Each Raft group has a column family, named after its number. All of them share RocksDB's own write-ahead log, so
-//! one synchronous batch makes the records of all groups durable. A key that begins with `e` is an entry, followed by
-//! its index as 8 bytes, the most significant first. The keys `vote`, `purged` and `committed` hold the rest. The
-//! default column family has the key `format`, with a magic, a version and the owner of the log. It also has
-//! `batches`, the number of batches so far, and `group/N` for each group that has voted, so that their loss is noticed.
+//! Each Raft group has a column family, named after its number. All of them share RocksDB's own write-ahead
+//! log, so one synchronous batch makes the records of all groups durable. A key that begins with `e` is an
+//! entry, followed by its index as a big-endian u64. The keys `vote`, `purged` and `committed` hold the rest.
+//! The default column family has the key `format`, with a magic, a version and the owner of the log. It also
+//! has `batches`, the number of batches so far, and `group/N` for each group that has voted, so that their
+//! loss is noticed.
 //!
-//! RocksDB checks its checksums. An interrupted write at the end of its write-ahead log is cut off; any other
-//! damage is an error, and so is a log that ends before what was synced (`rocks_witness.rs`).
+//! RocksDB checks its checksums. An interrupted write at the end of its write-ahead log is truncated; any
+//! other corruption is an error, and so is a log that ends before what was synced (`rocks_witness.rs`).
 
 use std::io;
 use std::ops::Range;
@@ -45,7 +46,8 @@ pub(crate) struct RocksLog {
     sync: bool,
     witness: Witness,
     room: FreeSpace,
-    /// The number of batches so far. RocksDB's own sequence number can go back after a column family was dropped.
+    /// The number of batches so far. RocksDB's own sequence number can decrease after a column family was
+    /// dropped.
     batches: u64,
 }
 
@@ -54,7 +56,7 @@ fn options() -> Options {
     options.create_if_missing(true);
     options.create_missing_column_families(true);
     options.set_wal_recovery_mode(DBRecoveryMode::TolerateCorruptedTailRecords);
-    // Hundreds of groups that write little must not keep old files of the write-ahead log.
+    // Hundreds of mostly idle groups must not pin old write-ahead log files.
     options.set_max_total_wal_size(256 << 20);
     options.set_write_buffer_size(16 << 20);
     options.set_keep_log_file_num(2);
@@ -86,7 +88,8 @@ fn decode_entry(key: &[u8], mut value: &[u8]) -> Result<LogEntry, FormatError> {
     Ok(LogEntry { id, kind, payload: Bytes::copy_from_slice(value) })
 }
 
-/// Returns whether a group that has voted has no column family. RocksDB forgets families if its manifest is damaged.
+/// Returns whether a group that has voted has no column family. RocksDB loses families if its manifest is
+/// corrupt.
 fn lacks_a_group(db: &Db) -> io::Result<bool> {
     for item in db.iterator(IteratorMode::Start) {
         let (key, _) = item.map_err(other)?;
@@ -203,7 +206,7 @@ impl RocksLog {
                 batch.delete_range_cf(&family, entry_key(0), entry_key(id.index + 1));
             }
             LogRecord::Committed(id) => put_id(batch, "committed", id),
-            // These are about segment files. A group is forgotten after the batch.
+            // These apply only to segment files. A group is deleted after the batch.
             LogRecord::Seal | LogRecord::State { .. } | LogRecord::Forget => {}
         }
         Ok(())
@@ -244,7 +247,7 @@ impl RocksLog {
     }
 }
 
-/// Yields the entries of a group from an index on.
+/// Yields the entries of a group starting at an index.
 fn entries<'a>(
     db: &'a Db,
     family: &Arc<BoundColumnFamily<'a>>,
@@ -268,7 +271,7 @@ impl RaftLogBackend for RocksLog {
             _ => 0,
         };
         self.room.check(records.iter().map(payload_bytes).sum(), &self.gauges)?;
-        // Records after a `Forget` may be those of the same group, which was opened again.
+        // Records after a `Forget` may be those of the same group, which was reopened.
         let mut batches = records.split_inclusive(|(_, record)| *record == LogRecord::Forget);
         batches.try_for_each(|batch| self.write_batch(batch)).map_err(|error| {
             WriteError::Failed(format!(
@@ -352,7 +355,7 @@ mod tests {
         drop(log);
         assert!(RocksLog::open(&path, &[8; 24], true, 40).is_err(), "it belongs to another node");
         let (mut recovered, log) = RocksLog::open(&path, &OWNER, true, 40).unwrap();
-        assert_eq!(recovered.groups.len(), 1, "a forgotten group is there");
+        assert_eq!(recovered.groups.len(), 1, "a deleted group still exists");
         let group = recovered.groups.remove(&GroupId(0)).unwrap();
         assert_eq!((group.vote, group.committed), (Some(vote), Some(entry(1, 0).id)));
         assert_eq!(group.ledger.purged(), Some(entry(0, 0).id));

@@ -1,4 +1,5 @@
-//! Crashes and damage of the log in RocksDB. RocksDB does not use this crate's disk, so the tests change copies of its files.
+//! Crashes and corruption of the log in RocksDB. RocksDB does not use this crate's disk, so the tests change
+//! copies of its files.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -18,7 +19,7 @@ const OWNER: [u8; 24] = [7; 24];
 const GROUPS: [GroupId; 2] = [GroupId(0), GroupId(9)];
 
 type Files = BTreeMap<String, Vec<u8>>;
-/// What each of the groups has: its vote and its entries.
+/// The vote and entries of each group.
 type Content = (Option<Vote>, Vec<LogEntry>);
 
 fn entry(term: u64, index: u64) -> LogEntry {
@@ -29,7 +30,7 @@ fn entry(term: u64, index: u64) -> LogEntry {
 fn files_in(directory: &Path) -> Files {
     let read = |file: fs::DirEntry| (file.file_name().into_string().unwrap(), fs::read(file.path()).unwrap());
     let mut files: Files = fs::read_dir(directory).unwrap().flatten().map(read).collect();
-    // These are for people, and RocksDB does not read them.
+    // These are diagnostic logs, which RocksDB does not read.
     files.retain(|name, _| !name.starts_with("LOG") && !name.starts_with("OPTIONS"));
     files
 }
@@ -81,7 +82,8 @@ fn a_batch_that_is_torn_at_any_offset_is_cut_off_unless_it_was_acknowledged() {
     }
 }
 
-/// Flips a bit in every `step`th byte of each file. Returns the places at which the log then opens with another content.
+/// Flips a bit in every `step`th byte of each file. Returns the offsets at which the log then opens with
+/// different content.
 fn unnoticed_flips(files: &Files, content: &Content, step: usize) -> Vec<(String, usize)> {
     let places =
         files.iter().flat_map(|(name, bytes)| (0..bytes.len()).step_by(step).map(|at| (name.clone(), at)));

@@ -1,7 +1,7 @@
-//! Keeps RocksDB away from a full disk.
+//! Prevents RocksDB from running out of disk space.
 //!
-//! After a write that has failed, RocksDB takes no further one, and some of its builds end the process. It also cannot
-//! reserve space as the segment files do. So the free space is looked at before each write.
+//! After a failed write, RocksDB accepts no more writes, and some builds abort the process. It also cannot
+//! preallocate space as the segment files do, so free space is checked before each write.
 
 use std::sync::Arc;
 
@@ -9,10 +9,10 @@ use samyama_base::directory::Directory;
 
 use super::backend::{Gauges, WriteError};
 
-/// With less free space, new writes are refused. The rest is for votes, for what was accepted before, and for the
-/// tables that RocksDB writes in the background.
+/// With less free space, new writes are rejected. The rest is for votes, for already accepted writes, and for
+/// the tables that RocksDB writes in the background.
 const FREE_BYTES_MIN: u64 = 64 << 20;
-/// A batch is written only if this much is free behind it.
+/// A batch is written only if this much space remains afterwards.
 const MARGIN_BYTES: u64 = 4 << 20;
 
 /// The free space of the directory of the log.
@@ -24,7 +24,7 @@ impl FreeSpace {
     /// # Errors
     /// [`WriteError::NoRoom`] if a batch of this size must wait.
     pub(super) fn check(&self, batch_bytes: u64, gauges: &Gauges) -> Result<(), WriteError> {
-        // If the space cannot be measured, the write itself finds out what is wrong.
+        // If the space cannot be measured, the write itself will report the error.
         let Ok(disk) = rustix::fs::fstatvfs(&self.0) else { return Ok(()) };
         let left_bytes = disk.f_bavail.saturating_mul(disk.f_frsize).saturating_sub(batch_bytes);
         let why = || {

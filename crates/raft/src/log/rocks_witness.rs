@@ -1,9 +1,9 @@
-//! A file beside RocksDB's own that says how far the log was synced.
+//! A sidecar file that records how far the RocksDB log was synced.
 //!
-//! RocksDB takes some damage of its write-ahead log, such as a wrong length in the last block, for an interrupted write, and
-//! silently drops everything behind it. A voter that forgets entries can lose acknowledged writes. This file lets the node
-//! notice that. It is written after each sync and is not synced itself: after a loss of power it may say too little, but it
-//! never says too much.
+//! RocksDB mistakes some corruption of its write-ahead log, such as a wrong length in the last block, for an
+//! interrupted write, and silently drops everything after it. A voter that drops entries can lose
+//! acknowledged writes. This file lets the node notice that. It is written after each sync and is not synced
+//! itself: after a power failure it may lag behind the log, but is never ahead of it.
 //!
 //! `magic "SAMYSYNC" | version u8 | sequence number of the batch u64 | crc32c u32`, little endian.
 
@@ -19,7 +19,6 @@ use crate::disk::real::check_not_deleted;
 pub(super) const NAME: &str = "SYNCED";
 const FORMAT: &[u8] = b"SAMYSYNC\x01";
 
-/// The open file.
 pub(super) struct Witness(File);
 
 impl Witness {
@@ -37,7 +36,7 @@ impl Witness {
         check_not_deleted(&self.0)
     }
 
-    /// Notes that everything up to this sequence number is synced.
+    /// Records that everything up to this sequence number is synced.
     pub(super) fn note(&self, sequence: u64) -> io::Result<()> {
         self.0.write_all_at(&encode(sequence), 0)
     }

@@ -40,12 +40,12 @@ fn a_log_that_fails_while_its_disk_is_full_no_longer_reports_a_shortage() {
         append(&log, 500, &Arc::default());
         while writer.step() == WriteProgress::Wrote {}
     }
-    // The writer tries to make the spare file. No write waits for that, so none is told of the failure.
+    // The writer tries to make the spare file. No write waits for that, so none sees the failure.
     world.set_capacity(None);
     world.set_fault(Some(Fault::Sync(0)));
     writer.write_mark();
     writer.write_mark();
-    assert_eq!(log.shortage(), None, "all writes would be refused before they reach the log");
+    assert_eq!(log.shortage(), None, "all writes would be rejected before they reach the log");
     let (sender, outcomes) = channel();
     let callback = FlushCallback::new(move |outcome| sender.send(outcome.is_err()).unwrap());
     log.save_vote(Vote { leader: LEADER, committed: false }, callback).unwrap();
@@ -68,7 +68,7 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
         while writer.step() == WriteProgress::Wrote {}
     }
     assert!(log.shortage().unwrap().contains("no space for the log"), "{:?}", log.shortage());
-    assert_eq!(acknowledged.load(Ordering::Relaxed), appended, "what was accepted has its place");
+    assert_eq!(acknowledged.load(Ordering::Relaxed), appended, "accepted writes still fit");
     // Votes are still written.
     let told = Arc::new(AtomicUsize::new(0));
     for term in 1..20 {
@@ -87,7 +87,7 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
     let (log, mut writer, repair) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
     assert!(repair.is_none(), "{repair:?}");
     assert_eq!(log.read(0..u64::MAX, usize::MAX).unwrap().len(), appended);
-    // The log notices without a new append that there is room again.
+    // The log notices without a new append that there is space again.
     append(&log, 10, &acknowledged);
     while writer.step() == WriteProgress::Wrote {}
     assert!(log.shortage().is_some(), "there is still no space");
@@ -131,7 +131,7 @@ fn what_is_forced_upon_a_full_log_waits_in_order_and_is_written_later() {
     assert!(after.vote().is_some());
 }
 
-/// A real disk that writes large pieces of zeros slowly, and sends a message when it begins one.
+/// A real disk that writes large chunks of zeros slowly, and sends a message when it begins one.
 struct SlowZeros(RealDisk, Sender<()>);
 struct SlowZerosFile(Arc<dyn DiskFile>, Sender<()>);
 
@@ -190,13 +190,13 @@ fn zeros_ahead_never_reach_what_a_faster_pen_has_written() {
     let acknowledged = Arc::new(AtomicUsize::new(0));
     append(&log, 10, &acknowledged);
     begun.recv().unwrap();
-    // The first of sixteen pieces of zeros is being written. This entry goes where the others would be
+    // The first of sixteen chunks of zeros is being written. This entry goes where the others would be
     // written.
     append(&log, 3 << 20, &acknowledged);
     let written = log.read(0..u64::MAX, usize::MAX).unwrap();
     drop(log);
     thread.join().unwrap();
-    // The helper thread ends after its last piece.
+    // The helper thread ends after its last chunk.
     while begun.recv_timeout(Duration::from_millis(200)).is_ok() {}
     assert_eq!(acknowledged.load(Ordering::Relaxed), 2);
     let (log, ..) = Log::open(disk(), OWNER, options).unwrap();

@@ -41,12 +41,12 @@ pub(super) fn sequence_of(name: &str) -> Option<u64> {
 /// reserved.
 ///
 /// # Errors
-/// Any error of the disk. A file that was created by this call is then removed, so that it does not use up
-/// disk space.
+/// Any I/O error. A file that was created by this call is then removed, so that it does not use up disk
+/// space.
 pub(super) fn make_spare(disk: &dyn Disk, segment_bytes: u64) -> io::Result<Arc<dyn DiskFile>> {
     let is_there = disk.list()?.iter().any(|name| name == SPARE);
     let file = disk.open(SPARE)?;
-    // The process may have ended while it turned this file into a segment. Then there are records in it.
+    // The process may have exited while turning this file into a segment. Then there are records in it.
     let zeros = segment_bytes.clamp(HEADER_BYTES, ZEROS_FIRST_BYTES).max(file.len()?);
     let prepare = || {
         file.reserve(segment_bytes)?;
@@ -81,7 +81,7 @@ fn fill_with_zeros(file: &dyn DiskFile, until: u64) -> io::Result<()> {
 /// Turns the spare file into a segment. `records` are the encoded records with which it begins.
 ///
 /// # Errors
-/// Any error of the disk. If it says that there is no room, the file is again a spare file.
+/// Any I/O error. If the disk is full, the file is again a spare file.
 pub(super) fn begin(
     disk: &dyn Disk,
     spare: &dyn DiskFile,
@@ -102,7 +102,7 @@ pub(super) fn begin(
         fill_with_zeros(spare, bytes.len() as u64).map_err(io::Error::other)?;
         return Err(error);
     }
-    // The file is a segment now. A second attempt would overwrite it, so no error counts as a lack of room.
+    // The file is a segment now. A second attempt would overwrite it, so no error counts as a lack of space.
     disk.sync_directory().map_err(io::Error::other)
 }
 

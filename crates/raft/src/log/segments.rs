@@ -1,14 +1,13 @@
-//! The log as segment files. This is the backend that a node uses.
+//! The default log backend, based on segment files.
 //!
-//! Each batch takes one write and one `fdatasync`, whatever the number of groups that have records in it. A helper thread
-//! (`helper.rs`) prepares two things, so that the writer
-//! does not wait for them: zeros after the write position, and the spare file for the next segment, once half
-//! of the current segment is used. If there is no room for a spare file, new writes should be refused
-//! ([`Gauges::shortage`]). What was accepted until then goes into the other half of the current segment
-//! (`docs/architecture/storage.md`).
+//! Each batch takes one write and one `fdatasync`, whatever the number of groups that have records in it. A
+//! helper thread (`helper.rs`) prepares two things, so that the writer does not wait for them: zeros after
+//! the write position, and the spare file for the next segment, once half of the current segment is used. If
+//! there is no space for a spare file, new writes should be rejected ([`Gauges::shortage`]). Writes that were
+//! already accepted go into the other half of the current segment (`docs/architecture/storage.md`).
 //!
-//! The records of all groups are mixed in the segments. `reclaim.rs` keeps a group that writes little from keeping many of
-//! them.
+//! The records of all groups are interleaved in the segments. `reclaim.rs` prevents a mostly idle group from
+//! pinning many of them.
 
 use std::io;
 use std::sync::Arc;
@@ -27,10 +26,10 @@ use crate::threads::{Receiver, channel};
 /// The number of zero bytes that the helper thread is asked to write at a time. It is asked again when less
 /// than half of this number is left after the write position.
 const ZEROS_AHEAD_BYTES: u64 = 4 << 20;
-/// The room that each segment keeps for its seal.
+/// The space that each segment keeps for its seal.
 const SEAL_BYTES: u64 = 64;
 
-/// Settings of the log on disk.
+/// Settings of the log in disk.
 #[derive(Clone, Copy, Debug)]
 pub struct LogOptions {
     /// The size of a segment file.
@@ -85,13 +84,13 @@ pub(super) struct Segments {
     helper: Helper,
 }
 
-/// Who owns the file for the next segment.
+/// The state of the file for the next segment.
 enum Spare {
-    /// Nobody: there is none, or the writer has taken it to begin a segment.
+    /// There is none, or the writer has used it to start a segment.
     Absent,
-    /// The helper, until it has answered.
+    /// The helper owns it until it responds.
     Requested(Receiver<SpareResult>),
-    /// The writer.
+    /// The writer owns it.
     Ready(Arc<dyn DiskFile>),
 }
 
@@ -105,8 +104,8 @@ impl Segments {
         let len = position.file.len()?;
         let first_sequence = position.contents.segments.last().map_or(0, |segment| segment.first_sequence);
         let gauges = Arc::<Gauges>::default();
-        // Space for a segment is usually reserved when it is made, and then this call needs none. If the call
-        // fails, only the present length of the file is certain to have space.
+        // Space for a segment is usually reserved when it is created, and then this call needs none. If the
+        // call fails, only the current length of the file is certain to have space.
         let is_reserved = position.file.reserve(options.segment_bytes).is_ok();
         let mut segments = Segments {
             seed: seed(&owner, first_sequence),
@@ -158,8 +157,7 @@ impl Segments {
     /// Starts the next segment if necessary.
     fn make_room(&mut self, bytes: u64) -> Result<(), WriteError> {
         let is_full = self.position.offset + bytes + SEAL_BYTES > self.options.segment_bytes;
-        // A batch that is larger than a segment gets a segment of its own, which then grows beyond the usual
-        // size.
+        // A batch that is larger than a segment gets its own segment, which then grows beyond the usual size.
         if self.is_sealed || (is_full && self.position.offset > self.began_until) {
             self.rotate()?;
         }
@@ -258,19 +256,19 @@ impl Segments {
         }
     }
 
-    /// Asks the helper for the spare file, and returns the channel for its answer.
+    /// Asks the helper for the spare file, and returns the channel for its response.
     fn request_spare(&self) -> Receiver<SpareResult> {
         let (answer, answers) = channel();
         self.helper.submit(HelperJob::Spare { bytes: self.options.segment_bytes, answer });
         answers
     }
 
-    /// Returns the spare file. Waits for the helper if the file is not made yet.
+    /// Returns the spare file. Waits for the helper if the file is not ready yet.
     fn take_spare(&mut self) -> SpareResult {
         let answers = match std::mem::replace(&mut self.spare, Spare::Absent) {
             Spare::Ready(file) => return Ok(file),
             Spare::Requested(answers) => match answers.recv() {
-                // The answer may be old, and space may have been freed since.
+                // The response may be old, and space may have been freed since.
                 Ok(Err(WriteError::NoRoom(_))) | Err(_) => self.request_spare(),
                 Ok(made) => return made,
             },

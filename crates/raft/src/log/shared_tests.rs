@@ -1,5 +1,5 @@
-//! Tests that a group that writes little does not keep the segments of the others, and that old entries are read
-//! from disk.
+//! Tests that a mostly idle group does not pin other groups' segments, and that old entries are read from
+//! disk.
 #![allow(clippy::unwrap_used)]
 
 use bytes::Bytes;
@@ -39,7 +39,7 @@ impl Logs {
         }
     }
 
-    /// Writes into the system group as much as fits into this many segments, and purges it.
+    /// Fills this many segments with entries of the system group, then purges them.
     fn fill(&mut self, segments: u64) {
         self.append(GroupId::SYSTEM, segments * 30, 500);
         self.first.purge(self.first.ends().1.unwrap()).unwrap();
@@ -98,8 +98,8 @@ fn a_group_that_writes_a_little_into_every_segment_is_asked_for_a_snapshot() {
     assert!(logs.other.is_holding() && !logs.first.is_holding());
 }
 
-/// Appends, truncates, purges and deletes in several groups at random. Whichever segments that removes, a restart must find
-/// the same logs, and must refuse a log that lacks one more segment.
+/// Appends, truncates, purges and deletes in several groups at random. Whichever segments that removes, a
+/// restart must find the same logs, and must reject a log that lacks one more segment.
 #[test]
 fn a_log_with_gaps_is_recovered_exactly() {
     use futures_util::FutureExt;
@@ -171,7 +171,7 @@ fn entries_that_are_no_longer_in_memory_are_read_from_disk() {
         assert_eq!(log.read(10..20, usize::MAX).unwrap(), all[10..20]);
         assert_eq!(log.read(90..200, 1_000).unwrap(), all[90..92], "about as many bytes as were asked for");
     }
-    // A read begins, and its entries are replaced before the disk has answered.
+    // A read begins, and its entries are replaced before the disk read completes.
     let mut read = logs.first.begin_read(0..5, usize::MAX);
     let part = read.next_part().unwrap();
     logs.first.truncate_after(logs.first.id_at(2)).unwrap();

@@ -1,4 +1,4 @@
-//! Reads the records of one segment in order, and decides what the bytes after the last valid record mean.
+//! Reads the records of one segment in order, and classifies the bytes after the last valid record.
 
 use super::format::{ALIGN_BYTES, BLOCK_BYTES, HEAD_BYTES, LogRecord, RecordHeader};
 use super::segment::HEADER_BYTES;
@@ -43,7 +43,7 @@ impl<'a> Scan<'a> {
     }
 
     /// Decides what follows the last valid record. Returns 0 if there is nothing. Returns the number of bytes
-    /// to clear if there is a torn tail. Returns a description as an error if the log is damaged.
+    /// to clear if there is a torn tail. Returns a description as an error if the log is corrupt.
     pub(super) fn judge_tail(&self) -> Result<usize, String> {
         let rest = self.bytes.get(self.offset..).unwrap_or_default();
         let Some(last) = rest.iter().rposition(|byte| *byte != 0) else { return Ok(0) };

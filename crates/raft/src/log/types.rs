@@ -1,6 +1,5 @@
-//! The types of what the log holds. They are independent of openraft, so nothing of openraft's formats
-//! reaches the disk. Records, segment headers, snapshots and messages between nodes contain them in the Borsh
-//! encoding.
+//! The types stored in the log. They are independent of openraft, so none of openraft's formats reach the
+//! disk. Records, segment headers, snapshots and messages between nodes contain them in the Borsh encoding.
 
 use std::io::{self, Read};
 
@@ -18,7 +17,7 @@ pub struct LogId {
     pub index: LogIndex,
 }
 
-/// Refuses an index that no log can reach, because everything that computes with indexes relies on that.
+/// Rejects impossibly large indexes, so that index arithmetic cannot overflow.
 fn read_index(input: &mut impl Read) -> io::Result<LogIndex> {
     LogIndex::try_from(i64::deserialize_reader(input)?)
         .map_err(|_| FormatError("a log index of 2^63 or more".into()).into())

@@ -4,9 +4,10 @@
 //! address in the configuration with the recorded one. If they differ, the node asks the other members until
 //! the leader has recorded the new address. The node keeps its id and its data.
 //!
-//! The other members cannot reach the node at the old address, so the node itself has to begin. If all
-//! members have moved, none of the recorded addresses is right. The transport then also tries the addresses in
-//! `cluster.members` of the configuration, so that the members find each other and can elect a leader.
+//! The other members cannot reach the node at the old address, so the node itself must initiate the change.
+//! If all members have moved, none of the recorded addresses is right. The transport then also tries the
+//! addresses in `cluster.members` of the configuration, so that the members find each other and can elect a
+//! leader.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -25,13 +26,14 @@ use crate::{MemberId, NodeAddress};
 const RECORD_TIMEOUT: Duration = Duration::from_secs(12);
 /// The pause before the members are asked again.
 const RETRY_AFTER: Duration = Duration::from_millis(250);
-/// After this many rounds without success, a warning is logged. Before that, an election may still be going on.
+/// After this many rounds without success, a warning is logged. Before that, an election may still be in
+/// progress.
 const ROUNDS_BEFORE_WARNING: u32 = 40;
 
 /// The task that records the address of this node, if it has changed. It ends when the address is recorded.
 pub(crate) async fn record_address<T: Runtime>(inner: Arc<MemberState<T>>) {
     let Some(own) = inner.config.members.get(&inner.id).cloned() else { return };
-    // A database inside another program listens nowhere, so there is nothing to record.
+    // An embedded database has no address to record.
     if own.bolt.is_empty() {
         return;
     }
@@ -63,8 +65,8 @@ fn recorded_address<T: Runtime>(inner: &MemberState<T>) -> Option<NodeAddress> {
     membership.nodes().find(|(id, _)| **id == inner.id).map(|(_, record)| record.address.clone())
 }
 
-/// Asks the leader to record the address, or every member if the leader is unknown. Returns the last reason
-/// why nobody did, or None if it is done.
+/// Asks the leader to record the address, or every member if the leader is unknown. Returns the last error,
+/// or None on success.
 async fn ask_members<T: Runtime>(inner: &Arc<MemberState<T>>, own: &NodeAddress) -> Option<String> {
     let leader = *inner.watched.leader.borrow();
     let now = metrics(inner);
@@ -93,13 +95,13 @@ async fn ask_members<T: Runtime>(inner: &Arc<MemberState<T>>, own: &NodeAddress)
     why
 }
 
-/// Says which members the configuration names that are not members, and which it leaves out. The log decides
-/// who is a member, so such lines in `cluster.members` have no effect.
+/// Logs any difference between `cluster.members` and the actual membership. The log is authoritative, so the
+/// setting has no effect.
 fn tell_ignored<T: Runtime>(inner: &MemberState<T>) {
     let now = metrics(inner);
     let membership: BTreeSet<_> = now.membership_config.membership().nodes().map(|(id, _)| *id).collect();
     let configured: BTreeSet<_> = inner.config.members.keys().copied().collect();
-    // A node that is alone, or that has joined, lists only itself.
+    // A standalone node, or that has joined, lists only itself.
     if membership.is_empty() || configured.len() < 2 || membership == configured {
         return;
     }

@@ -1,17 +1,17 @@
-//! Decides which requests of other nodes this node accepts.
+//! Admission control for peer requests.
 //!
-//! The hello of a connection has proven that the sender knows a secret of the cluster. But it may be a node that
-//! is no member yet, was removed, or is not itself because of an error. So a request is only accepted if:
+//! The handshake proves that the sender knows a cluster secret, but the sender may not be a member yet, may
+//! have been removed, or may be faulty. A request is therefore accepted only if:
 //!
 //! - the vote in it is the sender's own vote, with a term that an honest node can have reached,
-//! - no log id in it belongs to a later leader than that vote, and its entries follow each other,
+//! - no log id in it belongs to a later leader than that vote, and its entries are consecutive,
 //! - the sender is a member, or can be one as far as this node knows.
 //!
-//! The last rule has to be careful. A node that was switched off for a while does not know the members that were
-//! added in the meantime. One of them may lead now, and this node has to accept its entries to learn about it.
-//! It may also have to vote for one of them, if nobody else is left for a majority. So a node with a higher id
-//! than all known members is heard, if its log goes further than the log here. The log of a node that was never
-//! added does not. A node that is the only voter knows all members, because nobody is added without it.
+//! The last rule needs care. A node that was offline does not know the members added in the meantime. One of
+//! them may now be the leader, and this node must accept its entries to learn about it. It may also have to
+//! vote for one of them to form a majority. So a node with a higher id than all known members is accepted if
+//! its log is ahead of the local log, which is never true of a node that was not added. A sole voter knows
+//! all members, because none can be added without it.
 //!
 //! A node that waits to be added knows no members. It accepts entries and snapshots, but it does not vote. The same
 //! holds for a replica that replaces a deleted one, until it has caught up ([`crate::replicas::tombstone`]).
@@ -30,10 +30,10 @@ impl<T: Runtime> MemberState<T> {
     /// Returns the request if this node accepts it from the node `from`.
     ///
     /// # Errors
-    /// The reason why not.
+    /// The reason for the rejection.
     pub(crate) fn admit(&self, from: MemberId, request: Request) -> Result<Request, String> {
         let sender = match self.cluster_membership.sender(from) {
-            // This node is one of the first members and has not written its first entry yet.
+            // This node is one of the initial members and has not written its first entry yet.
             SenderStatus::Unknown if self.initial_members.contains_key(&from) => SenderStatus::Member,
             // The memberships in the log are older than the removal of this node's last replica, so they prove nothing.
             _ if self.is_behind_tombstone() => SenderStatus::Unknown,
@@ -74,7 +74,7 @@ fn check_sender(
     if is_allowed { Ok(()) } else { Err(format!("node {from} is not a known member")) }
 }
 
-/// Checks the vote and the log ids in a request. `term` returns the present term of this node.
+/// Checks the vote and the log ids in a request. `term` returns the current term of this node.
 fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Result<(), String> {
     let (vote, ids) = match request {
         Request::Append { vote, previous, entries, .. } => {
@@ -110,7 +110,7 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
     if leader.node != from {
         return Err(format!("node {from} sent a vote of node {}", leader.node));
     }
-    // The present term is only needed if the vote is so high that it could be too high.
+    // The current term is only needed if the vote is so high that it could be too high.
     if leader.term > TERMS_AHEAD_MAX && leader.term > term().saturating_add(TERMS_AHEAD_MAX) {
         return Err(format!("term {} is too far ahead of this node's term", leader.term));
     }

@@ -1,4 +1,4 @@
-//! The steps of a membership change. `membership.rs` carries them out.
+//! The steps of a membership change. `reconfiguration.rs` executes them.
 
 use std::fmt;
 
@@ -20,14 +20,14 @@ pub enum Change {
         id: MemberId,
         instead_of: Option<MemberId>,
     },
-    /// Takes the vote of a member, which stays as a learner.
+    /// Demotes a voter to a learner.
     Demote {
         id: MemberId,
     },
     Remove {
         id: MemberId,
     },
-    /// Records that a member has another address.
+    /// Records that a member has a new address.
     Move {
         id: MemberId,
         address: NodeAddress,
@@ -49,25 +49,25 @@ impl fmt::Display for Change {
     }
 }
 
-/// Why a step was not carried out.
+/// Why a step failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ChangeError {
     #[error("this node is not the leader")]
     NotLeader { leader: Option<MemberId> },
-    /// Nothing was changed. The text gives the reason and what to do.
+    /// Nothing was changed. The message gives the reason and what to do.
     #[error("{0}")]
     Refused(String),
-    /// Nothing was changed. The same step may succeed a moment later.
+    /// Nothing was changed. The same step may succeed on retry.
     #[error("{0}")]
     NotNow(String),
-    /// The step may take effect or not. The caller should repeat it.
+    /// The outcome is unknown. The caller should retry.
     #[error("{0}")]
     Unknown(String),
     #[error("the node has stopped: {0}")]
     Fatal(String),
 }
 
-/// A step for the task that carries out all steps.
+/// A step queued for the reconfiguration task.
 pub(crate) struct RequestedChange {
     pub(crate) change: Change,
     pub(crate) answer: oneshot::Sender<Result<(), ChangeError>>,

@@ -1,4 +1,4 @@
-//! Lets peers tell a crash from a kill or a power failure (decision 0910).
+//! Lets peers distinguish a crash from a kill or a power failure (decision 0910).
 //!
 //! A request that was in flight when a node crashed may have caused the crash, and must not be sent to the next leader.
 
@@ -15,14 +15,14 @@ use crate::runtime::Runtime;
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl<T: Runtime> MemberState<T> {
-    /// Tells all other members that this process is crashing, and waits for their answers, so that they know before its
-    /// connections close.
+    /// Tells all other members that this process is crashing, and waits for their responses, so that they
+    /// know before its connections close.
     pub(crate) async fn announce_crash(&self) {
         let notify = |node| self.call(node, Channel::Heartbeat, &Request::Crashing, NOTICE_TIMEOUT);
         join_all(self.cluster_membership.others().into_iter().map(notify)).await;
     }
 
-    /// Answers [`Request::Crashing`].
+    /// Handles [`Request::Crashing`].
     pub(crate) fn note_crash(&self, node: MemberId) -> Response {
         tracing::error!("node {node} is crashing; the statements that were forwarded to it are not retried");
         self.heartbeats.silence.crashed_at.lock().insert(node, T::now());

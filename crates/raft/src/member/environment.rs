@@ -1,8 +1,8 @@
-//! What a member runs on: the log of the node, the disk for its snapshots, its identity, and the transport to
-//! its peers.
+//! A member's environment: the log of the node, the disk for its snapshots, its identity, and the transport
+//! to its peers.
 //!
-//! In production the process makes the environment of each group ([`RaftProcess`](crate::RaftProcess)). A
-//! simulation makes its own.
+//! In production the process creates the environment of each group ([`RaftProcess`](crate::RaftProcess)). A
+//! simulation provides its own.
 
 use std::io;
 use std::path::Path;
@@ -28,20 +28,20 @@ use crate::{LogStore, NodeConfig};
 pub struct MemberEnvironment {
     /// The log that all groups of the node share.
     pub(crate) log: NodeLog,
-    /// None for a database in memory.
+    /// None for an in-memory database.
     pub(crate) snapshots: Option<Arc<dyn Disk>>,
     pub(crate) cluster_membership: Arc<ClusterMembership>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) snapshot_chunk_bytes: usize,
-    /// What the node knows about all idle groups.
+    /// Node-wide heartbeat state for idle groups.
     pub(crate) heartbeats: Arc<CoalescedHeartbeats>,
     pub(crate) promises: Arc<PromiseRecord>,
-    /// Notes how far the member has come with its start.
+    /// Tracks the member's startup progress.
     pub(crate) starting: Arc<StartProgress>,
     /// The durable state of the node's replicas.
     pub(crate) records: RecordFile,
     pub(crate) reporter: Reporter,
-    /// The first members of the group, if they are others than those in the configuration.
+    /// The initial members of the group, if they differ from those in the configuration.
     pub(crate) initial_members: Option<InitialMembers>,
     /// The entry by which this node's last replica of the group was removed, if it had one.
     pub(crate) removed_by: Option<LogId>,
@@ -74,7 +74,7 @@ impl MemberEnvironment {
     /// disks are new, `incarnation` is stored on them as part of the node's identity.
     ///
     /// # Errors
-    /// When the disks belong to another node, or are damaged.
+    /// When the disks belong to another node, or are corrupt.
     pub fn own<T: Runtime>(
         disks: Disks,
         transport: Arc<dyn Transport>,
@@ -94,8 +94,8 @@ impl MemberEnvironment {
         })
     }
 
-    /// Creates the environment of another group on the same node. `is_initial_member` tells whether this node is one of its
-    /// first members.
+    /// Creates the environment of another group on the same node. `is_initial_member` indicates whether this
+    /// node is one of its initial members.
     #[must_use]
     pub fn of_group(&self, snapshots: Option<Arc<dyn Disk>>, is_initial_member: bool) -> Self {
         let cluster_membership = Arc::new(self.cluster_membership.of_group(is_initial_member));
@@ -113,12 +113,12 @@ impl MemberEnvironment {
     /// them.
     ///
     /// # Errors
-    /// When the disks belong to another node, or are damaged.
+    /// When the disks belong to another node, or are corrupt.
     pub fn owner_on(disks: &Disks, config: &NodeConfig) -> io::Result<[u8; 24]> {
         Ok(Identity::load_or_create(disks, config, 1)?.owner())
     }
 
-    /// Sets the size of the pieces in which snapshots are sent.
+    /// Sets the size of the chunks in which snapshots are sent.
     #[must_use]
     pub fn with_snapshot_chunks(mut self, bytes: usize) -> Self {
         self.snapshot_chunk_bytes = bytes.max(1);
@@ -129,7 +129,7 @@ impl MemberEnvironment {
 /// Recovers the log of the node and starts its writer.
 ///
 /// # Errors
-/// When the log is damaged, or the directory has a log of another kind than the settings say.
+/// When the log is corrupt, or its backend differs from the configured one.
 pub(crate) fn open_log<T: Runtime>(
     disks: &Disks,
     cluster_membership: &Arc<ClusterMembership>,
@@ -180,7 +180,7 @@ type OpenedBackend = (Recovered, Box<dyn RaftLogBackend>);
 /// Opens a log of either kind.
 ///
 /// # Errors
-/// When it is damaged.
+/// When it is corrupt.
 pub(crate) fn open_backend(
     store: LogStore,
     path: &Path,

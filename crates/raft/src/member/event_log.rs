@@ -1,5 +1,4 @@
-//! Messages about the cluster in the node's text log: who the members are, who leads, and that nobody leads.
-//! Each change is reported once.
+//! Logs each membership change, leader change and loss of the leader once.
 
 use std::collections::BTreeSet;
 use std::fmt::Write;

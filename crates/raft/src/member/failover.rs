@@ -1,19 +1,19 @@
-//! Replaces a leader at once if its process has ended, without waiting for an election timeout.
+//! Replaces a leader immediately if its process has exited, without waiting for an election timeout.
 //!
 //! When a process ends, its kernel closes its connections and refuses new ones. A follower notices both
 //! within a millisecond: the heartbeat connection from the leader ends, and the leader's address refuses
-//! connections. If the process hangs, the network is cut or the machine is dead, neither happens, and the
-//! election timeout applies ([`crate::member::failure_detector`]).
+//! connections. If the process hangs, the network is partitioned or the machine is dead, neither happens, and
+//! the election timeout applies ([`crate::member::failure_detector`]).
 //!
-//! If all remaining voters stood for election, they would split the votes. So each of them first asks the
-//! others how far their logs go. Only the most advanced one takes over; of several that are equal, the one
-//! with the largest id. It acts as if the leader had handed leadership to it, and its request for votes says
-//! so, so the voters do not wait for the leader's lease to end. If the most advanced node has not noticed the
-//! end of the process, no node takes over, and the election timeout applies.
+//! If all remaining voters campaigned, they would split the vote. So each first asks the others for their
+//! last log id, and only the most up-to-date one takes over, with ties going to the largest id. It campaigns
+//! as if leadership had been transferred to it, so voters do not wait for the leader's lease to expire. If
+//! that node has not noticed the exit, none takes over, and the election timeout applies.
 //!
-//! This is safe even if the leader is alive: it is an ordinary election, and the fence refuses what the old
-//! leader still proposes. If this node has promised the leader to vote for nobody, because reads use the leader's
-//! lease ([`crate::lease`]), it waits until the promise is over. A leader that is alive renews it in that time.
+//! This is safe even if the leader is alive: it is an ordinary election, and the fence rejects what the old
+//! leader still proposes. If this node has promised the leader not to vote, because reads use the leader's
+//! lease ([`crate::lease`]), it waits until the promise expires. A leader that is alive renews it in that
+//! time.
 
 use std::time::Duration;
 
@@ -30,12 +30,12 @@ use crate::network::Channel;
 use crate::runtime::Runtime;
 use crate::{Leadership, MemberId, Reason};
 
-/// How long the other voters may take to say how far their logs go.
+/// Timeout for querying the other voters' last log ids.
 const ASK_TIMEOUT: Duration = Duration::from_millis(30);
 
 impl<T: Runtime> Member<T> {
-    /// Handles the end of a peer's process. If the peer was the leader and no other voter is more advanced,
-    /// this node takes over. A mistake does no harm, except that there is an election.
+    /// Handles the exit of a peer's process. If the peer was the leader and no other voter is more up to
+    /// date, this node takes over. A false positive costs only an election.
     pub async fn peer_is_gone(&self, peer: MemberId) {
         let inner = &self.inner;
         if self.leader_now() != Some(peer) || !inner.leases.promises.wait_for_silence::<T>().await {
@@ -52,7 +52,7 @@ impl<T: Runtime> Member<T> {
             .filter(|member| member.voter && member.id != inner.id && member.id != peer)
             .map(|member| member.id)
             .collect();
-        // A pre-vote changes nothing, and its answer tells how far the other node's log goes.
+        // A pre-vote has no side effects, and its response contains the peer's last log id.
         let term = self.status().term + 1;
         let vote = Vote { leader: Leadership { term, node: inner.id }, committed: false };
         let question = Request::PreVote { vote, last: own.0, transfer: true };
@@ -74,8 +74,8 @@ impl<T: Runtime> Member<T> {
 }
 
 impl<T: Runtime> MemberState<T> {
-    /// Stands for election as if the leader had handed leadership to this node. Nothing happens if this node has
-    /// accepted another vote since `flushed`.
+    /// Starts an election as if the leader had transferred leadership to this node. Nothing happens if this
+    /// node has accepted another vote since `flushed`.
     pub(crate) async fn take_over(&self, flushed: FlushPoint<Cfg<T>>, reason: Reason) {
         if self.is_behind_tombstone() {
             return;
@@ -86,17 +86,17 @@ impl<T: Runtime> MemberState<T> {
         match self.raft.handle_transfer_leader(request).await {
             Ok(Ok(())) => {}
             Ok(Err(error)) => tracing::debug!("could not start an election: {error}"),
-            // The watcher finds out what has happened to the node.
+            // The watcher detects and reports the failure.
             Err(error) => tracing::debug!("could not start an election: {error}"),
         }
     }
 }
 
-/// Checks several times, for up to 40 milliseconds, whether the process of a peer has ended. `is_refused` tells
-/// whether the peer's address refuses connections.
+/// Checks several times, for up to 40 milliseconds, whether the process of a peer has ended. `is_refused`
+/// indicates whether the peer's address refuses connections.
 pub(crate) async fn is_gone<T: Runtime, F: Future<Output = bool>>(is_refused: impl Fn() -> F) -> bool {
-    // The kernel closes the sockets of a process one after the other, so the address may still accept connections
-    // at first.
+    // The kernel closes the sockets of a process sequentially, so the address may still accept connections at
+    // first.
     for pause_ms in [0, 2, 5, 10, 20] {
         T::Rt::sleep(Duration::from_millis(pause_ms)).await;
         if is_refused().await {

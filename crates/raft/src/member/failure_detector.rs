@@ -1,16 +1,18 @@
 //! Starts an election when the node of a leader has been silent for an election timeout.
 //!
-//! openraft begins to count its election timeout only after the leader's lease, so at 150 to 300 ms it stands for election
-//! after 450 to 600 ms. This module has the timeout of the Raft paper instead. Each node notes when another one last sent it
-//! entries or a heartbeat, for any group. After a random time between the shortest and the longest election timeout, it asks
-//! the other voters of each group that the silent node leads. If a majority has heard nothing for the shortest timeout
-//! either, and their logs go no further than its own, it takes over as after the end of a process ([`crate::member::failover`]).
+//! openraft begins to count its election timeout only after the leader's lease, so at 150 to 300 ms it starts
+//! an election after 450 to 600 ms. This module has the timeout of the Raft paper instead. Each node records
+//! when another one last sent it entries or a heartbeat, for any group. After a random time between the
+//! shortest and the longest election timeout, it asks the other voters of each group that the silent node
+//! leads. If a majority has heard nothing for the shortest timeout either, and their logs are not ahead of
+//! its own, it takes over as after a process exit ([`crate::member::failover`]).
 //!
 //! Time in which this node did not run does not count ([`crate::election::stalls`]), and repeated elections wait longer
 //! ([`crate::election::timer`]).
 //!
-//! The question changes nothing at the voters, so a node that alone is cut off deposes nobody. openraft's own timer keeps
-//! running, and covers all other cases: for example a node that is alive, but no longer leads one of its groups.
+//! The query has no side effects, so an isolated node cannot depose the leader. openraft's own timer keeps
+//! running, and covers all other cases: for example a node that is alive, but no longer leads one of its
+//! groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -28,7 +30,7 @@ use crate::network::Channel;
 use crate::runtime::Runtime;
 use crate::{MemberId, Reason};
 
-/// When this node has last heard from each node that leads, or has led. All members of a node share it.
+/// When this node last heard from each current or former leader. Shared by all members on the node.
 #[derive(Default)]
 pub(crate) struct FailureDetector {
     nodes: Mutex<BTreeMap<MemberId, Heard>>,
@@ -45,7 +47,7 @@ struct Heard {
 }
 
 impl FailureDetector {
-    /// Notes that a node has sent entries or a heartbeat.
+    /// Records that a node has sent entries or a heartbeat.
     pub(crate) fn hear(&self, node: MemberId, now: Instant) {
         let before = self.nodes.lock().insert(node, Heard { at: now, has_timed_out: false });
         if before.is_none_or(|before| before.has_timed_out) {
@@ -63,7 +65,8 @@ impl FailureDetector {
         self.nodes.lock().values().filter(|heard| !heard.has_timed_out).map(|heard| heard.at).min()
     }
 
-    /// Returns the nodes whose timeout has passed since the last call. `is_due` gets the moment when one was last heard.
+    /// Returns the nodes whose timeout has passed since the last call. `is_due` gets the time of last
+    /// contact.
     fn take_timed_out(&self, is_due: impl Fn(Instant) -> bool) -> Vec<MemberId> {
         let mut nodes = self.nodes.lock();
         let due = nodes.iter_mut().filter(|(_, heard)| !heard.has_timed_out && is_due(heard.at));
@@ -94,7 +97,7 @@ pub(crate) async fn watch_leaders<T: Runtime>(inner: Arc<MemberState<T>>) {
 }
 
 impl<T: Runtime> MemberState<T> {
-    /// Answers [`Request::Silence`].
+    /// Handles [`Request::Silence`].
     pub(crate) fn tell_silence(&self, leader: MemberId) -> Response {
         Response::Silence { is_silent: self.is_silent(leader), last: self.log.ends().1 }
     }

@@ -1,11 +1,10 @@
-//! Hands leadership from this node to another voter.
+//! Leadership transfer.
 //!
-//! As soon as openraft is asked to hand over, the leader accepts no writes and sends no heartbeats, and this
-//! cannot be undone. If the chosen node cannot take over, the cluster has to wait for an election. So
-//! openraft is only asked to hand over to a node that has just answered and is not far behind. Until there is
-//! one, this node continues to lead.
+//! Once openraft starts a transfer, the leader stops accepting writes and sending heartbeats, and this cannot
+//! be undone. If the target cannot take over, the cluster must wait for an election. So a transfer starts
+//! only when the target has responded recently and is nearly caught up. Until then, this node remains leader.
 //!
-//! This node may lose its leadership in the meantime and win the next election. Then it hands over once more,
+//! This node may lose its leadership in the meantime and win the next election. It then transfers again,
 //! because the caller wants another node to lead.
 
 use std::time::Duration;
@@ -43,7 +42,7 @@ impl<T: Runtime> MemberState<T> {
             return Err(ReadError::NoLeader);
         }
         let fatal = |error: &dyn std::fmt::Display| ReadError::Fatal(error.to_string());
-        // The leadership that was already handed over.
+        // The leadership that was already transferred.
         let mut given = None;
         loop {
             let now = metrics(self);
@@ -66,9 +65,10 @@ impl<T: Runtime> MemberState<T> {
         }
     }
 
-    /// Asks openraft to hand over, and returns true. Returns false if the voters are being changed, or `heir` is none.
+    /// Starts a transfer. Returns false if the voters are being changed, or the target is not a voter.
     ///
-    /// A sole voter that has handed over to a learner would refuse writes for ever, because nobody starts an election.
+    /// A sole voter that transferred leadership to a learner would reject writes forever, because no node
+    /// would start an election.
     async fn start_transfer(&self, heir: MemberId) -> Result<bool, Fatal<Cfg<T>>> {
         let Ok(_voters) = self.watched.voters_lock.try_lock() else { return Ok(false) };
         let votes = self.raft.with_raft_state(move |state| {
@@ -81,7 +81,7 @@ impl<T: Runtime> MemberState<T> {
         self.raft.trigger().transfer_leader(heir).await.map(|()| true)
     }
 
-    /// Returns the most advanced of the voters that could lead at once.
+    /// Returns the most up-to-date of the voters that could lead immediately.
     fn heir(&self, now: &Metrics<T>, to: Option<MemberId>) -> Option<MemberId> {
         let last = now.last_log_index.unwrap_or(0);
         let fresh = Duration::from_millis(3 * self.config.heartbeat_interval_ms);
@@ -95,7 +95,7 @@ impl<T: Runtime> MemberState<T> {
         able.max().map(|(_, id)| id)
     }
 
-    /// Hands leadership to a voter that has every entry and whose disk has room, if there is one.
+    /// Transfers leadership to a voter that has every entry and whose disk has space, if there is one.
     pub(crate) async fn hand_over_to_one_with_room(&self) {
         let status = status::collect(self);
         let ttl = Duration::from_millis(self.config.election_timeout_ms_max);

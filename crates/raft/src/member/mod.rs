@@ -3,8 +3,8 @@
 //!
 //! [`Member::open`] recovers the log, loads the newest snapshot and starts openraft on both.
 //! [`Member::form_cluster`] then starts a new cluster or continues in the old one. One task passes proposals
-//! to openraft in the order in which they were made. The watcher ([`crate::member::watcher`]) turns openraft's
-//! metrics into values for which others wait: who leads, whether a writer may open, and whether the node has
+//! to openraft in the order in which they were made. The watcher ([`crate::member::watcher`]) turns
+//! openraft's metrics into watch channels: who leads, whether a writer may open, and whether the node has
 //! failed.
 //!
 //! A member is generic over the runtime. In production [`RaftProcess`](crate::RaftProcess) opens the members
@@ -74,7 +74,7 @@ use crate::{
     RaftStatus, ReadError, Reason, StateMachine,
 };
 
-/// A handle of a running member. It is cheap to clone.
+/// A handle to a running member. It is cheap to clone.
 pub struct Member<T: Runtime> {
     pub(crate) inner: Arc<MemberState<T>>,
 }
@@ -90,7 +90,7 @@ impl<T: Runtime> Member<T> {
     /// onto the current runtime.
     ///
     /// # Errors
-    /// When the newest snapshot is damaged, or the group is open already.
+    /// When the newest snapshot is corrupt, or the group is already open.
     pub async fn open(
         config: NodeConfig,
         group: GroupId,
@@ -100,7 +100,7 @@ impl<T: Runtime> Member<T> {
         let log = environment.log.group(group)?;
         let opened = Self::open_on(log.clone(), config, group, machine, environment).await;
         if opened.is_err() {
-            // The group can then be opened again, or deleted.
+            // The group can then be reopened, or deleted.
             close_log::<T>(&log).await;
         }
         opened
@@ -141,11 +141,11 @@ impl<T: Runtime> Member<T> {
             Arc::clone(&starting),
             Arc::clone(&traces),
         )?;
-        // A node can go on without any other group, but not without the first.
+        // A node can survive the loss of any group except the system group.
         machine.panicked = (group != GroupId::SYSTEM).then(|| Arc::clone(&watched.panicked));
         let committed = log.committed().map_or(0, |id| id.index);
         starting.begin(StartStep::AppliesLog, committed.saturating_sub(*watched.applied.borrow()));
-        // Without an answer for this long, a follower would stand for election.
+        // Without a response for this long, a follower would start an election.
         let bound_for_ms = if config.leases_allowed { config.election_timeout_ms_min } else { 0 };
         let bound_for = Duration::from_millis(bound_for_ms);
         let leases = Leases::new::<T>(config.node_id, bound_for, &log, environment.promises);
@@ -175,11 +175,11 @@ impl<T: Runtime> Member<T> {
             .map_err(io::Error::other)?;
         // openraft has now applied all entries that the log knows to be committed.
         shared_machine.with(|machine| machine.set_recovering(false))?;
-        // Before openraft's core has answered, its metrics are empty. Afterwards they show what is in the
+        // Before openraft's core has responded, its metrics are empty. Afterwards they show what is in the
         // log, including the members.
         raft.with_raft_state(|_| ()).await.map_err(io::Error::other)?;
-        // The newest membership in the log, committed or not, tells which nodes may communicate with this
-        // one.
+        // The newest membership in the log, committed or not, determines which nodes may communicate with
+        // this one.
         environment
             .cluster_membership
             .note_known(raft.metrics().borrow_watched().membership_config.membership());
@@ -248,9 +248,9 @@ impl<T: Runtime> Member<T> {
         }));
     }
 
-    /// Starts a new cluster, waits to be added to one, or continues in the old one. All first members write
+    /// Starts a new cluster, waits to be added to one, or continues in the old one. All initial members write
     /// the same first entry, so it does not matter which of them starts first. A node that joins writes no
-    /// entry: without a membership in its log it neither votes nor stands for election.
+    /// entry: without a membership in its log it neither votes nor starts an election.
     ///
     /// # Errors
     /// When openraft has already stopped.
@@ -271,7 +271,7 @@ impl<T: Runtime> Member<T> {
                 Err(error) => return Err(io::Error::other(error.to_string())),
             }
         } else if self.is_sole_voter() && !inner.is_behind_tombstone() {
-            // The only voter needs no other node, so it stands for election at once.
+            // The only voter needs no other node, so it starts an election immediately.
             inner.raft.trigger().elect(false).await.map_err(io::Error::other)?;
         }
         Ok(())
@@ -282,7 +282,7 @@ impl<T: Runtime> Member<T> {
         now.membership_config.membership().voter_ids().eq([self.inner.id])
     }
 
-    /// Returns the function that answers the requests of peers to this member.
+    /// Returns this member's handler for peer requests.
     pub(crate) fn answerer(&self) -> GroupAnswerer {
         let inner = Arc::clone(&self.inner);
         Arc::new(move |from, request| {
@@ -341,7 +341,7 @@ impl<T: Runtime> Member<T> {
                     }
                 });
                 // It is safe to contain a panic here. openraft's state is changed by its own tasks only. A
-                // snapshot that is being received is removed while a piece is added to it, so after a panic
+                // snapshot that is being received is removed while a chunk is added to it, so after a panic
                 // it is received again from the start.
                 let answer = panics::contained_future(answering).await;
                 answer
@@ -385,8 +385,8 @@ impl<T: Runtime> Member<T> {
         }
     }
 
-    /// Returns a receiver that tells when a writer may open. Its value is Some if this node leads, a quorum has
-    /// acknowledged it in this term, and its whole log is applied. The value contains the index that was
+    /// Returns a receiver that signals when a writer may open. Its value is Some if this node leads, a quorum
+    /// has acknowledged it in this term, and its whole log is applied. The value contains the index that was
     /// applied at that moment, and stays the same while the leadership lasts.
     pub fn writer_ready(&self) -> watch::Receiver<Option<(Leadership, LogIndex)>> {
         self.inner.watched.writer_ready.subscribe()
@@ -398,7 +398,7 @@ impl<T: Runtime> Member<T> {
         self.inner.watched.leader.subscribe()
     }
 
-    /// Returns the present value of [`Member::leader`].
+    /// Returns the current value of [`Member::leader`].
     pub fn leader_now(&self) -> Option<MemberId> {
         *self.inner.watched.leader.borrow()
     }
@@ -419,8 +419,8 @@ impl<T: Runtime> Member<T> {
         self.inner.leases.own.read_index()
     }
 
-    /// Returns the highest index up to which this leader has told other nodes that the log is committed. They may have
-    /// applied it before this node.
+    /// Returns the highest commit index that this leader has sent to peers. They may have applied it before
+    /// this node.
     pub fn committed_elsewhere(&self) -> LogIndex {
         self.inner.leases.own.committed_elsewhere()
     }
@@ -436,8 +436,8 @@ impl<T: Runtime> Member<T> {
     }
 
     /// Returns a read index for linearizable reads. The leader asks a quorum whether it still leads, and a
-    /// follower asks the leader. The future resolves when the read index is applied on this node. It fails at
-    /// once with `NoLeader` if no leader is known, so the caller decides how long to wait for one.
+    /// follower asks the leader. The future resolves when the read index is applied on this node. It fails
+    /// immediately with `NoLeader` if no leader is known, so the caller decides how long to wait for one.
     pub fn read_index(
         &self,
         timeout: Duration,
@@ -456,7 +456,7 @@ impl<T: Runtime> Member<T> {
         }
     }
 
-    /// Returns the newest changes of leadership that this node has noticed, oldest first.
+    /// Returns the newest leader changes that this node has noticed, oldest first.
     pub fn elections(&self) -> Vec<Election> {
         self.inner.watched.elections.newest()
     }
@@ -476,8 +476,8 @@ impl<T: Runtime> Member<T> {
         status::collect(&self.inner)
     }
 
-    /// Returns a future that resolves with the reason when the node has met a fatal error, for example a
-    /// failed fsync or a damaged log. The node must then be stopped.
+    /// Returns a future that resolves with the reason when the node hits a fatal error, for example a failed
+    /// fsync or a corrupt log. The node must then be stopped.
     pub fn fatal(&self) -> impl Future<Output = Fatal> + Send + 'static + use<T> {
         let mut fatal = self.inner.watched.fatal.subscribe();
         async move {
@@ -488,7 +488,7 @@ impl<T: Runtime> Member<T> {
         }
     }
 
-    /// Carries out one step of a membership change. The step continues if the future is dropped.
+    /// Executes one step of a membership change. The step continues if the future is dropped.
     pub fn change_members(
         &self,
         change: Change,
@@ -496,8 +496,8 @@ impl<T: Runtime> Member<T> {
         self.inner.change_members(change)
     }
 
-    /// Hands leadership to `to`, or to the most advanced follower if `to` is None. Resolves with the new
-    /// leader when another node leads.
+    /// Transfers leadership to `to`, or to the most up-to-date follower if `to` is None. Resolves with the
+    /// new leader when another node leads.
     ///
     /// # Errors
     /// `NoLeader` when this node does not lead, when there is no other voter, or when `to` is not another
@@ -523,8 +523,8 @@ impl<T: Runtime> Member<T> {
         self.inner.watched.is_stopping.store(true, Ordering::Release);
         self.inner.leases.own.close();
         self.inner.heartbeats.remove(self.inner.group);
-        // If openraft's `shutdown` is dropped while it waits, all later calls of openraft panic. As a task of its own it
-        // goes on when the caller gives up.
+        // If openraft's `shutdown` is dropped while it waits, all later calls of openraft panic. A separate
+        // task survives cancellation of the caller.
         let raft = self.inner.raft.clone();
         if let Err(error) = T::Rt::spawn(async move { raft.shutdown().await }).await.and_then(|ended| ended) {
             tracing::warn!("consensus did not shut down cleanly: {error}");
@@ -540,8 +540,8 @@ impl<T: Runtime> Member<T> {
     }
 }
 
-/// Closes the log of a group. If the disk takes too long, that goes on in the background, and until then the group cannot be
-/// opened again.
+/// Closes the log of a group. If the disk takes too long, that continues in the background, and until then
+/// the group cannot be reopened.
 async fn close_log<T: Runtime>(log: &Log) {
     drop(T::Rt::timeout(LOG_CLOSE_TIMEOUT, T::Rt::spawn(log.close())).await);
 }
@@ -562,8 +562,8 @@ fn propose_error<T: Runtime>(error: &ClientWriteError<Cfg<T>>) -> ProposeError {
 async fn propose_in_order<T: Runtime>(inner: Arc<MemberState<T>>, mut handed: mpsc::Receiver<Handed<T>>) {
     while let Some(Handed { payload, responder }) = handed.recv().await {
         inner.prepare_to_write().await;
-        // If openraft has stopped, the responder is dropped, which reports that the outcome of the proposal is unknown. The
-        // watcher finds out what has happened to the node.
+        // If openraft has stopped, the responder is dropped, which reports that the outcome of the proposal
+        // is unknown. The watcher detects and reports the failure.
         drop(inner.raft.client_write_ff(Proposal(payload), Some(responder)).await);
     }
 }

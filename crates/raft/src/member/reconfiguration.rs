@@ -2,16 +2,16 @@
 //!
 //! A new node is added as a learner ([`Change::Add`]) and catches up by snapshot and log. Then it is made a
 //! voter ([`Change::Promote`]), which can replace another member in the same step. A node is removed by
-//! [`Change::Remove`]. Each step can be repeated if its answer was lost: a step that is already done
+//! [`Change::Remove`]. Each step can be repeated if its response was lost: a step that is already done
 //! succeeds. Voters change by joint consensus: a majority of the old voters and a majority of the new voters
 //! must both agree.
 //!
-//! One task carries out all steps, so the changes of one leader never overlap. Changes of two leaders do not
+//! One task executes all steps, so the changes of one leader never overlap. Changes of two leaders do not
 //! overlap either: an entry is appended only if the membership is still the one that was checked. A joint
 //! membership takes two entries, and its leader may lose leadership between them. The next leader then
 //! completes the change.
 //!
-//! These steps are refused before anything is appended: one after which the voters that answer would not be a
+//! These steps are rejected before anything is appended: one after which the reachable voters would not be a
 //! majority; the promotion of a learner that is too far behind; the addition of an id that was used before;
 //! and the addition of a node that does not accept this one.
 
@@ -38,7 +38,7 @@ use crate::{MemberId, NodeAddress};
 
 /// How long it may take to commit a step, including both entries of a joint change.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a node that is to be added may take to answer.
+/// How long a node that is to be added may take to respond.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 const PROBE_RETRIES: usize = 2;
 const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -84,7 +84,7 @@ impl<T: Runtime> MemberState<T> {
     }
 }
 
-/// The task that carries out all steps, and completes joint changes that another leader left unfinished.
+/// The task that executes all steps, and completes joint changes that another leader left unfinished.
 pub(crate) async fn serve<T: Runtime>(
     inner: Arc<MemberState<T>>,
     mut asked: mpsc::Receiver<RequestedChange>,
@@ -144,7 +144,7 @@ async fn take<T: Runtime>(inner: &Arc<MemberState<T>>, change: &Change) -> Chang
     }
 }
 
-/// The members when a step begins, and openraft's metrics of that moment.
+/// A snapshot of the membership and openraft's metrics at the start of a step.
 struct Roll<T: Runtime> {
     metrics: Metrics<T>,
     members: Vec<(MemberId, MemberRecord)>,
@@ -165,8 +165,8 @@ impl<T: Runtime> Roll<T> {
     }
 }
 
-/// Checks that these voters would have a majority that answers now. It asks each of them, because a leader
-/// notices only later that a node has died.
+/// Checks that these voters have a reachable majority. It asks each of them, because a leader notices only
+/// later that a node has died.
 async fn check_majority<T: Runtime>(
     inner: &Arc<MemberState<T>>,
     voters: &BTreeSet<MemberId>,
@@ -190,7 +190,7 @@ async fn check_majority<T: Runtime>(
     ))
 }
 
-/// Sends a request to find out whether the node's replica of this group answers.
+/// Probes the node's replica of this group.
 async fn ask<T: Runtime>(inner: &Arc<MemberState<T>>, id: MemberId) -> Result<(), CallError> {
     let call = || inner.call(id, Channel::Read, &Request::Room, PROBE_TIMEOUT);
     let answer = match call().await {
@@ -256,8 +256,8 @@ async fn add<T: Runtime>(
         address: address.clone(),
         incarnation: inner.cluster_membership.incarnation(id).unwrap_or(0),
     };
-    // The first members wrote their first entry before they had met, so their incarnations are missing from
-    // the membership. This change adds those that are known by now.
+    // The initial members wrote their first entry before they had connected, so their incarnations are
+    // missing from the membership. This change adds those that are known by now.
     let met = roll.members.iter().filter(|(_, member)| member.incarnation == 0);
     let met =
         met.map(|(id, member)| (*id, record(*id, &member.address))).filter(|(_, now)| now.incarnation != 0);
@@ -300,7 +300,7 @@ fn check_dialable(id: MemberId, address: &NodeAddress) -> ChangeOutcome {
     Ok(())
 }
 
-/// Checks whether all members can reach each other, as far as the addresses tell.
+/// Checks whether all members can reach each other, judging by their addresses.
 fn check_reachable<T: Runtime>(roll: &Roll<T>, id: MemberId, address: &NodeAddress) -> ChangeOutcome {
     check_dialable(id, address)?;
     let is_local = reach(&address.peer) == Reach::Machine;
@@ -320,7 +320,7 @@ fn check_reachable<T: Runtime>(roll: &Roll<T>, id: MemberId, address: &NodeAddre
     ))
 }
 
-/// From where an address can be reached.
+/// The scope from which an address is reachable.
 #[derive(PartialEq, Eq)]
 enum Reach {
     Anywhere,
@@ -350,7 +350,7 @@ async fn probe<T: Runtime>(
 ) -> ChangeOutcome {
     inner.transport.meet(id, address);
     let mut answer = ask(inner, id).await;
-    // The refusal is final, and a busy machine can miss the short timeout for connecting.
+    // The rejection is final, and a busy machine can miss the short timeout for connecting.
     for _ in 0..PROBE_RETRIES {
         if matches!(answer, Err(CallError::Timeout)) {
             answer = ask(inner, id).await;
@@ -423,7 +423,8 @@ fn check_caught_up<T: Runtime>(roll: &Roll<T>, id: MemberId) -> ChangeOutcome {
         roll.metrics.replication.as_ref().and_then(|all| all.get(&id)?.as_ref().map(|id| id.index()));
     let membership_index = roll.metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index());
     match matched {
-        // Until then it may refuse to vote (`admission.rs`), and a majority that needs it could never elect another leader.
+        // Until then it may decline to vote (`admission.rs`), and a majority that needs it could never elect
+        // another leader.
         Some(matched) if matched < membership_index => Err(ChangeError::NotNow(format!(
             "node {id} has {matched} of {last} entries: it can be promoted when it has the current \
              membership, entry {membership_index}"
@@ -439,7 +440,7 @@ fn check_caught_up<T: Runtime>(roll: &Roll<T>, id: MemberId) -> ChangeOutcome {
     }
 }
 
-/// What becomes of a voter that loses its vote.
+/// What happens to a member that loses its vote.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Keep {
     AsLearner,
@@ -482,8 +483,8 @@ async fn remove<T: Runtime>(
     submit(inner, &roll.metrics, ChangeMembers::ReplaceAllVoters(voters), keep).await
 }
 
-/// Hands leadership over, because this node is to be removed. The caller gets `NotLeader` and repeats the
-/// step on the next leader.
+/// Transfers leadership, because this node is to be removed. The caller gets `NotLeader` and repeats the step
+/// on the next leader.
 async fn hand_over<T: Runtime>(inner: &Arc<MemberState<T>>) -> ChangeOutcome {
     match inner.transfer_leadership(None, HANDOVER_TIMEOUT).await {
         Ok(leader) => Err(ChangeError::NotLeader { leader: Some(leader) }),
@@ -496,8 +497,9 @@ async fn hand_over<T: Runtime>(inner: &Arc<MemberState<T>>) -> ChangeOutcome {
 
 /// Completes a joint change, so that only the new voters vote.
 ///
-/// The others stay as learners. The log does not tell whether they were meant to leave, and a removal cannot be undone: a node
-/// that only loses its vote may still have the only copy of a database. Whoever repeats a step that removes them does so.
+/// The others stay as learners. The log does not record whether they were meant to leave, and a removal
+/// cannot be undone: a node that only loses its vote may still have the only copy of a database. Retrying the
+/// original step removes them.
 async fn finish<T: Runtime>(inner: &Arc<MemberState<T>>) -> ChangeOutcome {
     submit(inner, &metrics(inner), ChangeMembers::AddVoterIds(BTreeSet::new()), Keep::AsLearner).await
 }

@@ -1,4 +1,4 @@
-//! What all handles of a member share, and the values that its tasks keep up to date for others.
+//! State shared by all handles of a member, and the values that its tasks publish.
 
 use std::collections::BTreeMap;
 use std::pin::pin;
@@ -50,7 +50,7 @@ pub(crate) struct Handed<T: Runtime> {
     pub(crate) responder: ProgressResponder<Cfg<T>, WriteOutcome<T>>,
 }
 
-/// What all handles of a member share.
+/// State shared by all handles of a member.
 pub(crate) struct MemberState<T: Runtime> {
     pub(crate) id: MemberId,
     pub(crate) group: GroupId,
@@ -58,7 +58,7 @@ pub(crate) struct MemberState<T: Runtime> {
     pub(crate) log: Log,
     pub(crate) config: NodeConfig,
     pub(crate) cluster_membership: Arc<ClusterMembership>,
-    /// The first members of the group, if this node may write its first entry. Otherwise none.
+    /// The initial members of the group, if this node may write its first entry. Otherwise none.
     pub(crate) initial_members: InitialMembers,
     /// See [`MemberState::is_behind_tombstone`].
     pub(crate) removed_by: Option<LogId>,
@@ -72,7 +72,7 @@ pub(crate) struct MemberState<T: Runtime> {
     pub(crate) leases: Arc<Leases>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) idle: Quiescence,
-    /// What the node knows about all idle groups.
+    /// Node-wide heartbeat state for idle groups.
     pub(crate) heartbeats: Arc<CoalescedHeartbeats>,
     pub(crate) changes: mpsc::Sender<RequestedChange>,
     pub(crate) proposals: mpsc::Sender<Handed<T>>,
@@ -124,7 +124,7 @@ impl<T: Runtime> MemberState<T> {
                 }
             }
             Some(leader) => {
-                // A deposed leader may never answer.
+                // A deposed leader may never respond.
                 let mut leaders = self.watched.leader.subscribe();
                 let deposed = pin!(leaders.wait_for(|current| *current != Some(leader)));
                 let call = self.call(leader, Channel::Read, &Request::ReadIndex, timeout);
@@ -148,7 +148,7 @@ impl<T: Runtime> MemberState<T> {
         self.watched.fatal.send_if_modified(|fatal| {
             let is_first = fatal.is_none();
             if is_first {
-                // openraft also ends when it was told to, which is not a failure.
+                // openraft also exits on shutdown, which is not a failure.
                 if !self.watched.is_stopping.load(Ordering::Acquire) {
                     tracing::error!("this node must stop: {reason}");
                 }
@@ -176,24 +176,25 @@ pub(crate) struct Watched {
     pub(crate) writer_ready: watch::Sender<Option<(Leadership, LogIndex)>>,
     /// The first fatal error of this node.
     pub(crate) fatal: watch::Sender<Option<Fatal>>,
-    /// Set if applying has panicked. That stops this member, and its replica is quarantined. It is no fatal error.
+    /// Set if applying has panicked. That stops this member, and its replica is quarantined. It is not fatal
+    /// for the node.
     pub(crate) panicked: Arc<OnceLock<PanicId>>,
-    /// Whether the node was told to stop.
+    /// Whether shutdown was requested.
     pub(crate) is_stopping: AtomicBool,
-    /// True if this node is the only voter and its writer is ready. This is separate from `writer_ready` because
-    /// every read asks for it, and reading a watched value takes its lock.
+    /// True if this node is the only voter and its writer is ready. This is separate from `writer_ready`
+    /// because every read checks it, and reading a watched value takes its lock.
     pub(crate) decides_alone: AtomicBool,
     pub(crate) elections_started: AtomicU64,
     pub(crate) elections_won: AtomicU64,
     pub(crate) heartbeat_timeouts: AtomicU64,
-    /// For each follower, the latest moment of which it is known to have every entry.
+    /// For each follower, the latest time up to which it is known to have every entry.
     pub(crate) caught_up: Mutex<BTreeMap<MemberId, Instant>>,
     pub(crate) sending: Sending,
-    /// Is set when a peer has found this node's snapshot damaged.
+    /// Set when a peer reports this node's snapshot as corrupt.
     pub(crate) is_snapshot_damaged: Arc<AtomicBool>,
-    /// The membership change in progress, described for people.
+    /// A description of the membership change in progress.
     pub(crate) change: Mutex<Option<String>>,
-    /// Is held while the voters are changed, and while a handover of leadership is started.
+    /// Held while changing voters or starting a leadership transfer.
     pub(crate) voters_lock: tokio::sync::Mutex<()>,
     pub(crate) elections: Elections,
 }

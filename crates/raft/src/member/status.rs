@@ -80,7 +80,7 @@ fn members<T: Runtime>(
         .map(|(id, record)| {
             let answered = metrics.heartbeat.as_ref().and_then(|all| *all.get(id)?);
             let answered_ago = answered.map(|at| at.elapsed());
-            // While the group is idle, the nodes ask each other.
+            // An idle group relies on node-level heartbeats.
             let node_answered_ago =
                 inner.heartbeats.answered(*id).map(|at| T::now().saturating_duration_since(at));
             let answered_ago = match node_answered_ago.filter(|_| inner.idle.is_idle()) {

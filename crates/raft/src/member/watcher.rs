@@ -1,5 +1,5 @@
-//! Watches openraft's metrics. The watcher publishes the values for which others wait, counts elections,
-//! triggers snapshots and purges, and notices when openraft has stopped.
+//! Watches openraft's metrics. The watcher publishes state to watch channels, counts elections, triggers
+//! snapshots and purges, and notices when openraft has stopped.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,15 +22,14 @@ use crate::log::LogId;
 use crate::runtime::Runtime;
 use crate::{Leadership, LogIndex, MemberId, MembershipState, Term};
 
-/// How often things are checked for which there is no event.
+/// The polling interval for conditions that have no wakeup event.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The pause after each round while the group has a working leader. openraft's metrics change several times for each entry. A
 /// change of the vote, the role or the members ends the pause.
 const STEADY_PAUSE: Duration = Duration::from_millis(20);
-/// How often a leader whose disk is full looks for a voter whose disk has room.
+/// How often a leader whose disk is full looks for a voter whose disk has space.
 const ASK_FOR_ROOM_EVERY: Duration = Duration::from_secs(2);
 
-/// The task of the watcher.
 pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
     let mut changes = inner.raft.metrics();
     let mut role_changes = inner.raft.server_metrics();
@@ -50,7 +49,7 @@ pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
         memory.trigger_snapshot(&inner, &current).await;
         memory.purge(&inner, &current).await;
         memory.hand_over_when_full(&inner, &current);
-        // A leader that nobody answers must not keep its followers from electing another one.
+        // A leader that gets no responses must not prevent its followers from electing another one.
         let leads = writer_epoch(&inner, &current).filter(|_| !has_lost_quorum(&inner, &current));
         memory.quiet.look(
             &inner,
@@ -73,8 +72,7 @@ pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
             },
             () = inner.idle.woken.notified() => {}
             () = T::Rt::sleep(poll_interval) => {
-                // After a panic in openraft's core the metrics still look healthy, so ask the core for an
-                // answer.
+                // After a panic in openraft's core the metrics still look healthy, so probe the core.
                 if let Err(error) = inner.raft.with_raft_state(|_| ()).await {
                     inner.fail(reason(&error));
                     return;
@@ -135,8 +133,9 @@ fn has_lost_quorum<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> 
     quorum_silence(inner, current).is_some_and(|silence| silence > timeout)
 }
 
-/// Returns how long this leader has run since a quorum last answered it. An idle group asks for no answers, so its silence
-/// begins when it wakes. The only voter is its own quorum, although openraft's time stands still while no learner answers.
+/// Returns how long this leader has run since a quorum last answered it. An idle group sends no requests, so
+/// its silence begins when it wakes. The only voter is its own quorum, although openraft's timestamp does not
+/// advance while no learner answers.
 fn quorum_silence<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> Option<Duration> {
     if inner.idle.is_idle() || current.state != ServerState::Leader || inner.is_sole_voter(current) {
         return None;
@@ -149,8 +148,8 @@ fn quorum_silence<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) -> O
     Some(inner.heartbeats.stalls.silence(inner.idle.woken_at().map_or(since, |woken| woken.max(since)), now))
 }
 
-/// Lets a leader without a quorum send heartbeats only part of the time. Otherwise a leader that the others hear, but that
-/// does not hear them, could block the election of another one for ever (openraft#2080).
+/// Lets a leader without a quorum send heartbeats only part of the time. Otherwise a leader that the others
+/// hear, but that does not hear them, could block the election of another one forever (openraft#2080).
 fn pause_heartbeats<T: Runtime>(inner: &MemberState<T>, current: &Metrics<T>) {
     let timeout = Duration::from_millis(inner.config.election_timeout_ms_max);
     // The followers have a margin and a backoff too, and the pause must be long enough for them.
@@ -178,7 +177,7 @@ fn writer_epoch<T: Runtime>(
     Some(((leadership, applied), is_own && last.map_or(0, |last| last.index) == applied))
 }
 
-/// What the watcher remembers from one round to the next.
+/// State that the watcher carries between rounds.
 struct Memory {
     /// openraft's state in the last round.
     state: ServerState,
@@ -197,13 +196,13 @@ struct Memory {
     purged_for: LogIndex,
     /// The last index up to which openraft was asked to purge the log. It does so later.
     purge_asked: LogIndex,
-    /// When this leader last looked for a voter whose disk has room.
+    /// When this leader last looked for a voter whose disk has space.
     asked_for_room_at: Option<Instant>,
-    /// The log id of the membership that the transport was last told.
+    /// The log id of the membership last passed to the transport.
     membership: Option<LogId>,
-    /// Whether this node is known to be removed, so that its elections were switched off.
+    /// Whether this node is known to be removed, so that its elections were disabled.
     is_removed: bool,
-    /// Whether the log has passed the tombstone of an earlier replica, so that elections were switched on.
+    /// Whether the log has passed the tombstone of an earlier replica, so that elections were enabled.
     has_passed_tombstone: bool,
     /// For each follower: an index that it has to reach, and when that was the last one of the log.
     targets: BTreeMap<MemberId, (LogIndex, Instant)>,
@@ -234,9 +233,9 @@ impl Default for Memory {
 }
 
 impl Memory {
-    /// Tells the transport the members whenever the membership changes. The newest membership in the log
-    /// counts even if it is not committed, because its members may have to be asked for votes. Also switches
-    /// off elections once this node was removed.
+    /// Updates the transport whenever the membership changes. The newest membership in the log counts even if
+    /// it is not committed, because its members may have to be asked for votes. Also disables elections once
+    /// this node was removed.
     fn note_members<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let of = current.membership_config.log_id().as_ref().map(log_id::<T>);
         if of.is_some() && of != self.membership {
@@ -256,7 +255,8 @@ impl Memory {
         }
     }
 
-    /// Notes for each follower the latest moment of which it has every entry. Under load, no round may find it with the whole log.
+    /// Records the latest time up to which each follower has every entry. Under load, a follower may never be
+    /// seen with the whole log.
     fn note_followers<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let mut caught_up = inner.watched.caught_up.lock();
         let Some(replication) = &current.replication else {
@@ -300,7 +300,7 @@ impl Memory {
         self.had_leader = current.current_leader.is_some_and(|leader| leader != inner.id);
     }
 
-    /// Purges the log after a new snapshot. Some entries stay for a follower that was away for a moment.
+    /// Purges the log after a new snapshot. Some entries stay for a follower that was briefly offline.
     async fn purge<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let snapshot = current.snapshot.as_ref().map_or(0, |id| id.index());
         let is_holding = inner.log.is_holding();
@@ -319,8 +319,8 @@ impl Memory {
         }
     }
 
-    /// If the disk of this leader is full, hands leadership to a voter whose disk has room. If there is none,
-    /// this node continues to lead.
+    /// If the disk of this leader is full, transfers leadership to a voter whose disk has space. If there is
+    /// none, this node continues to lead.
     fn hand_over_when_full<T: Runtime>(&mut self, inner: &Arc<MemberState<T>>, current: &Metrics<T>) {
         let is_due = self.asked_for_room_at.is_none_or(|at| T::now() - at >= ASK_FOR_ROOM_EVERY);
         if current.state != ServerState::Leader || inner.log.shortage().is_none() || !is_due {
@@ -328,14 +328,14 @@ impl Memory {
         }
         self.asked_for_room_at = Some(T::now());
         let inner = Arc::clone(inner);
-        // This is a task of its own, because a peer may take long to answer.
+        // Use a separate task, because a peer may be slow to respond.
         drop(T::Rt::spawn(async move { inner.hand_over_to_one_with_room().await }));
     }
 
     /// Triggers a snapshot when the log since the last one is long enough, in entries or bytes, and is no
     /// longer small compared with that snapshot. So a large graph is not written again after every few
-    /// changes. Also triggers one if the group is idle and its old entries keep the log of the node long, or if
-    /// the newest one is damaged.
+    /// changes. Also triggers one if the group is idle and its old entries prevent log compaction, or if the
+    /// newest one is corrupt.
     async fn trigger_snapshot<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let applied = *inner.watched.applied.borrow();
         let newest = current.snapshot.as_ref().map_or(0, |id| id.index());

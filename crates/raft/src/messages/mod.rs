@@ -1,6 +1,6 @@
 //! The messages between nodes and their encoding (`docs/format/peer_frames.md`): one byte for the kind, then
-//! the fields in order. The two nodes agree on the protocol's version when they connect. Nothing of
-//! openraft's formats is sent.
+//! the fields in order. The two nodes agree on the protocol's version when they connect. None of openraft's
+//! formats are sent.
 
 pub(crate) mod reports;
 
@@ -14,7 +14,7 @@ use self::reports::{ConfirmedMembers, NodeReport};
 use crate::log::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex, MemberId, NodeAddress, Term};
 
-/// One piece of a snapshot.
+/// One chunk of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct SnapshotChunk {
     /// The vote of the leader that sends the snapshot.
@@ -47,11 +47,11 @@ pub enum Request {
         previous: Option<LogId>,
         committed: Option<LogId>,
         entries: Vec<LogEntry>,
-        /// Whether the leader asks the voter to promise that it votes for nobody for a while.
+        /// Whether the leader requests a promise not to vote, for its lease.
         wants_promise: bool,
     } = 1,
-    /// A candidate asks for a vote. `transfer` means that the leader has handed leadership to the candidate,
-    /// so the voters do not wait until the leader's lease ends.
+    /// A candidate asks for a vote. `transfer` means that the leader has transferred leadership to the
+    /// candidate, so the voters do not wait until the leader's lease ends.
     Vote {
         vote: Vote,
         last: Option<LogId>,
@@ -63,7 +63,7 @@ pub enum Request {
         last: Option<LogId>,
         transfer: bool,
     } = 3,
-    /// A leader hands leadership to node `to`.
+    /// A leader transfers leadership to node `to`.
     Transfer {
         from: Vote,
         to: MemberId,
@@ -72,7 +72,7 @@ pub enum Request {
     SnapshotChunk(SnapshotChunk) = 5,
     /// A follower asks for a linearizable read index.
     ReadIndex = 6,
-    /// Asks whether the disk of the node has room. A leader with a full disk looks for a successor this way.
+    /// Asks whether the disk of the node has space. A leader with a full disk looks for a successor this way.
     Room = 7,
     /// A member that has moved asks the leader to record its new address.
     Moved {
@@ -94,26 +94,28 @@ pub enum Request {
     Fingerprint {
         index: LogIndex,
     } = 15,
-    /// Asks for an answer when the receiver has applied an entry.
+    /// Requests a response once the receiver has applied an entry.
     Applied {
         index: LogIndex,
     } = 16,
     /// The sender has received a fatal signal, and is about to terminate.
     Crashing = 17,
-    /// A follower that wants to stand for election asks whether the leader is silent towards this voter too.
+    /// A follower that wants to start an election asks whether this voter has also lost contact with the
+    /// leader.
     Silence {
         leader: MemberId,
     } = 12,
 }
 
-/// The answer to a request.
+/// The response to a request.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 #[borsh(use_discriminant = true)]
 #[repr(u8)]
 pub enum Response {
-    /// The request was refused. The text says why, for example: not the leader, no quorum, damaged snapshot.
+    /// The request was rejected. The message says why, for example: not the leader, no quorum, corrupt
+    /// snapshot.
     Refused(String) = 0,
-    /// The entries are stored. For so many milliseconds the voter votes for nobody; 0 if it promises nothing.
+    /// The entries are stored. The voter promises not to vote for this many milliseconds, which may be 0.
     AppendSuccess {
         promise_ms: u32,
     } = 1,

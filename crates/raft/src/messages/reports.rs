@@ -16,36 +16,38 @@ pub enum ReplicaStatus {
     Online,
     /// The database is stopped.
     Stopped,
-    /// The replica differs from the others, or cannot be opened or applied, as the text explains. Its files are kept.
+    /// The replica differs from the others, or cannot be opened or applied, as the message explains. Its
+    /// files are kept.
     Quarantined(Arc<str>),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ReplicaReport {
     pub state: ReplicaStatus,
-    /// If the node leads the group: its members, each with whether it votes.
+    /// If the node leads the group: its members, with their voting status.
     pub led: Option<Vec<(MemberId, bool)>>,
 }
 
 /// What one node reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct NodeReport {
-    /// How much later than planned its timers have fired in the last seconds, on average.
+    /// The average event loop lag over the last few seconds.
     pub lag_us: u32,
     pub replicas: BTreeMap<GroupId, ReplicaReport>,
-    /// Whether it knows the incarnation of every other member, and so would refuse any of them with a new disk.
+    /// Whether it knows the incarnation of every other member, and so would reject any of them with a new
+    /// disk.
     pub has_met_all: bool,
 }
 
-/// Makes the report of this node, once its replicas are kept. The member of the system group answers with it.
+/// Builds this node's report once the replica manager is running. The system group's member serves it.
 pub(crate) type Reporter = Arc<OnceLock<Box<dyn Fn() -> Option<NodeReport> + Send + Sync>>>;
 
-/// The members of a group as its leader has confirmed them with a majority. No change of them was under way.
+/// The membership of a group, confirmed by its leader with a quorum while no change was in progress.
 #[derive(Clone, Debug, PartialEq, Eq, BorshSerialize, BorshDeserialize)]
 pub struct ConfirmedMembers {
     /// The last committed entry, which is one of that leader's own.
     pub committed: LogId,
-    /// Each with whether it votes.
+    /// The members and their voting status.
     pub members: Vec<(MemberId, bool)>,
 }
 

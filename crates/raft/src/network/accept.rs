@@ -1,4 +1,4 @@
-//! Accepts connections one after the other, and continues after errors.
+//! An accept loop that survives errors.
 
 use std::time::Duration;
 

@@ -1,10 +1,10 @@
-//! Limits the connections on the peer port, so that nobody can use up the process's files there, or keep
+//! Limits the connections on the peer port, so that an attacker cannot exhaust file descriptors or lock
 //! members out.
 //!
-//! A node that has not proven itself yet holds a place among [`UNPROVEN_MAX`]. If no place is free, the
-//! connection that has waited longest is closed: a member needs a few milliseconds to prove itself, and a
-//! stranger that says nothing waits longer. A proven node has one connection for each [`Channel`]. A new one
-//! takes the place of the old one, which is then left over from a broken network or an ended process.
+//! An unauthenticated connection holds one of [`UNPROVEN_MAX`] slots. If none is free, the oldest connection
+//! is closed: a member authenticates within milliseconds, so the oldest is likely an idle attacker. An
+//! authenticated node has one connection per [`Channel`]. A new one replaces the old one, which must be left
+//! over from a network failure or a previous process.
 
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
@@ -18,20 +18,19 @@ use super::Channel;
 use super::refusals::Refusals;
 use crate::MemberId;
 
-/// Maximum number of connections whose nodes have not proven themselves yet. It is half of the files that a
-/// process may open on many systems (1,024).
+/// Maximum number of unauthenticated connections: half of the common open file limit of 1,024.
 const UNPROVEN_MAX: usize = 512;
-/// The same for one address. A follower opens a connection for each client whose writes it forwards, so many of
-/// them can come at once.
+/// The same for one address. A follower opens a connection for each client whose writes it forwards, so many
+/// of them can arrive together.
 const UNPROVEN_PER_ADDRESS_MAX: usize = 256;
-/// Maximum number of connections of nodes that are no members. Such a node is about to be added.
+/// Maximum number of connections from authenticated nodes that are not members yet.
 const GUESTS_MAX: usize = 32;
-/// How long a connection waits for each one from its address that was refused lately.
+/// The delay added for each recent rejection from the same address.
 const WAIT_PER_REFUSAL: Duration = Duration::from_micros(100);
-/// A member may have the address of a stranger. Its connection has to be open long before the next election.
+/// A member may share an address with an attacker, and must still connect well within an election timeout.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
-/// All places.
+/// The table of connection slots.
 pub(crate) struct ConnectionSlots(Mutex<SlotTable>);
 
 impl Default for ConnectionSlots {
@@ -44,7 +43,7 @@ impl Default for ConnectionSlots {
 struct SlotTable {
     /// The number of the next connection.
     next: u64,
-    /// The longest wait is at the front.
+    /// Oldest first.
     unproven: VecDeque<Unproven>,
     proven: HashMap<(MemberId, Channel), Proven>,
     refusals: Refusals,
@@ -66,21 +65,21 @@ struct Proven {
     _closer: Closer,
 }
 
-/// The place of one connection. Dropping it gives the place back.
+/// The slot of one connection, released on drop.
 pub(crate) struct ConnectionSlot {
     places: Arc<ConnectionSlots>,
     number: u64,
     address: IpAddr,
     /// How long the connection has to wait before it is read.
     pub(crate) wait: Duration,
-    /// Whether the node has proven itself.
+    /// Whether the peer has authenticated.
     pub(crate) is_proven: bool,
     holder: Option<(MemberId, Channel)>,
     closed: oneshot::Receiver<()>,
 }
 
 impl ConnectionSlots {
-    /// Gives a place to a new connection, and closes an old one if there are too many.
+    /// Assigns a slot to a new connection, and closes an old one if there are too many.
     pub(crate) fn arrive(self: &Arc<Self>, address: IpAddr) -> ConnectionSlot {
         let (closer, closed) = oneshot::channel();
         let mut state = self.0.lock();
@@ -109,7 +108,7 @@ impl ConnectionSlots {
 }
 
 impl ConnectionSlot {
-    /// Moves the connection to the places of proven nodes. Returns false if there is none for it.
+    /// Moves the connection to an authenticated slot. Returns false if none is available.
     pub(crate) fn promote(&mut self, peer: MemberId, channel: Channel, is_member: bool) -> bool {
         let mut state = self.places.0.lock();
         let found = state.unproven.iter().position(|other| other.number == self.number);
@@ -124,7 +123,7 @@ impl ConnectionSlot {
         true
     }
 
-    /// Resolves when the connection has to be closed, because its place was given to another one.
+    /// Resolves when the connection has to be closed, because its slot was given to another one.
     pub(crate) async fn closed(&mut self) {
         // Nothing is ever sent. The error says that the sender was dropped.
         let _ = (&mut self.closed).await;
@@ -172,11 +171,11 @@ mod tests {
         assert_eq!(open, UNPROVEN_PER_ADDRESS_MAX);
         assert!(!is_closed(&mut strangers[4_999]), "the newest stays");
         assert!(!is_closed(&mut other), "another address is not affected");
-        // Strangers at many addresses.
+        // Unauthenticated connections from many addresses.
         let crowd: Vec<_> = (4..20).flat_map(|last| (0..100).map(move |_| at(last))).collect();
         let crowd: Vec<_> = crowd.into_iter().map(|address| places.arrive(address)).collect();
         assert_eq!(places.0.lock().unproven.len(), UNPROVEN_MAX);
-        assert!(!is_closed(&mut member), "who has proven itself stays");
+        assert!(!is_closed(&mut member), "authenticated connections stay open");
         let mut late = places.arrive(at(1));
         assert!(late.promote(2, Channel::Append, true), "and a member still gets in");
         drop((strangers, crowd, other));
@@ -190,8 +189,8 @@ mod tests {
             let mut place = places.arrive(IpAddr::V4(Ipv4Addr::LOCALHOST));
             place.promote(id, Channel::Append, is_member).then_some(place)
         };
-        let Some(mut old) = arrive(1, true) else { panic!("a member has a place") };
-        let Some(mut new) = arrive(1, true) else { panic!("a member has a place") };
+        let Some(mut old) = arrive(1, true) else { panic!("a member gets a slot") };
+        let Some(mut new) = arrive(1, true) else { panic!("a member gets a slot") };
         assert!(is_closed(&mut old) && !is_closed(&mut new));
         drop(old);
         assert!(!is_closed(&mut new), "the end of the old connection does not close the new one");

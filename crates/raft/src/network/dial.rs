@@ -1,7 +1,7 @@
-//! Connects to another node: inside TLS if this node has it (`tls.peers`).
+//! Connects to a peer, over TLS if `tls.peers` is enabled.
 //!
-//! A node that requires TLS never speaks without it. While TLS is optional, it is tried first. If that fails for any
-//! reason but a refusal by a proven node, the connection is made again without TLS.
+//! If TLS is required, there is no fallback. If it is optional, TLS is tried first, and any failure other
+//! than a rejection by an authenticated peer falls back to plaintext.
 
 use std::io;
 
@@ -14,10 +14,10 @@ use crate::MemberId;
 use crate::config::tls::PeerTls;
 
 impl Credentials {
-    /// Connects to a node, introduces this node there, and checks who answers.
+    /// Connects to a node and performs mutual authentication.
     ///
     /// # Errors
-    /// When the node cannot be reached, refuses, or is not the node that was called.
+    /// When the node cannot be reached, rejects the handshake, or is not the expected node.
     pub(crate) async fn connect(
         &self,
         address: &str,
@@ -57,7 +57,7 @@ impl Credentials {
     }
 }
 
-/// Makes a refusal of an error of TLS, so that it is logged and says what to look at.
+/// Converts a TLS error into a rejection, so that it is logged with troubleshooting advice.
 fn explain(to: MemberId, error: io::Error) -> io::Error {
     if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) {
         return refused(format!(

@@ -2,9 +2,8 @@
 //!
 //! `length u32 | crc32c u32 | group u32 | kind u8 | version u8 | flags u16 | request u64 | body`
 //!
-//! `group` is the Raft group that the request is for. An answer has the group of its request.
-//! The length and the checksum each cover everything after themselves. Lengths are checked before memory is
-//! allocated.
+//! `group` is the Raft group that the request is for. A response has the group of its request. The length and
+//! the checksum each cover everything after themselves. Lengths are checked before memory is allocated.
 
 use std::io;
 
@@ -25,7 +24,7 @@ pub(crate) enum FrameKind {
     Answer = 2,
 }
 
-/// A request or an answer. An answer has the same `request` number as the request that it belongs to.
+/// A request or a response. A response has the same `request` number as the request that it belongs to.
 #[derive(Clone, Debug)]
 pub(crate) struct Frame {
     pub(crate) group: GroupId,
@@ -60,7 +59,7 @@ fn bad(what: impl Into<String>) -> io::Error {
 /// Reads the next frame, of at most `bytes_max`. Returns None if the connection ended between two frames.
 ///
 /// # Errors
-/// When the peer sends something else, or the connection breaks.
+/// When the peer sends an invalid frame, or the connection breaks.
 pub(crate) async fn read_frame(
     input: &mut (impl AsyncRead + Unpin),
     bytes_max: usize,

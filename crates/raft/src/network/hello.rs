@@ -1,14 +1,15 @@
-//! The hello at the start of a peer connection. Both nodes tell who they are, and prove that they know a secret
-//! of the cluster (`docs/format/peer_frames.md`). The node that has opened the connection is the *caller*:
+//! The handshake ("hello") at the start of a peer connection. Both nodes identify themselves, and prove that
+//! they know a secret of the cluster (`docs/format/peer_frames.md`). The node that has opened the connection
+//! is the *caller*:
 //!
 //! 1. The caller sends an opening: `"SAMYPEER" | version u16 | nonce 32 | has a secret u8 | zeros 8 | crc32c u32`
 //! 2. The called node sends a challenge: `3 u8 | wants proof u8 | nonce 32`
 //! 3. The caller introduces itself: `cluster 16 | from u64 | to u64 | incarnation u64 | expected u64 | channel u8 | proof 32`
 //! 4. The called node answers: `verdict u8 | incarnation u64 | length u16 | text | proof 32`
 //!
-//! Until the caller's proof is complete, the called node tells nothing about itself and remembers nothing. The
-//! verdict is 0 (welcome), 1 (refused), 2 (the caller was removed from the cluster) or 4 (no valid proof; then
-//! nothing follows). The text gives the reason.
+//! Until the caller's proof is complete, the called node reveals nothing about itself and stores nothing. The
+//! verdict is 0 (welcome), 1 (rejected), 2 (the caller was removed from the cluster) or 4 (no valid proof;
+//! then nothing follows). The message gives the reason.
 
 use std::io;
 use std::sync::Arc;
@@ -25,7 +26,7 @@ use crate::config::tls::PeerTls;
 use crate::membership::{ClusterMembership, PeerRejection};
 use crate::{ClusterId, MemberId};
 
-/// The version of the protocol between nodes that this program speaks.
+/// The peer protocol version of this build.
 pub const PEER_PROTOCOL_VERSION: u16 = 10;
 pub(super) const MAGIC: &[u8; 8] = b"SAMYPEER";
 pub(super) const WELCOME: u8 = 0;
@@ -35,10 +36,11 @@ const CHALLENGE: u8 = 3;
 const NOT_PROVEN: u8 = 4;
 const TLS_MISSING: u8 = 5;
 const INTRODUCTION_BYTES: usize = 16 + 8 + 8 + 8 + 8 + 1;
-/// The opening has this length in every version of the protocol, so that a node can read it and name the version that it refuses.
+/// The opening has this length in every version of the protocol, so that a node can read it and name the
+/// version that it rejects.
 pub(super) const HELLO_BYTES: usize = ENVELOPE_BYTES + NONCE_BYTES + 1 + OPENING_PADDING.len();
 const OPENING_PADDING: [u8; 8] = [0; 8];
-/// The size of an answer without its text and its proof.
+/// The size of a response without its text and its proof.
 const ANSWER_BYTES: usize = 1 + 8 + 2;
 
 /// What this node needs to introduce itself and to check its peers.
@@ -46,11 +48,11 @@ const ANSWER_BYTES: usize = 1 + 8 + 2;
 pub(crate) struct Credentials {
     pub(crate) cluster_membership: Arc<ClusterMembership>,
     pub(crate) secrets: Arc<Secrets>,
-    /// None if this node speaks without TLS.
+    /// None if TLS is disabled.
     pub(crate) tls: Option<PeerTls>,
 }
 
-/// Sends bytes at once, also if the stream has a buffer.
+/// Writes and flushes.
 pub(super) async fn say(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
     stream.write_all(bytes).await?;
     stream.flush().await
@@ -60,7 +62,7 @@ pub(super) fn refused(text: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, text.into())
 }
 
-/// What the caller says about itself and about whom it wants to reach.
+/// Identifies the caller and the node that it wants to reach.
 #[derive(BorshSerialize, BorshDeserialize)]
 pub(super) struct Introduction {
     pub(super) cluster: ClusterId,
@@ -88,13 +90,13 @@ impl Introduction {
 }
 
 impl Credentials {
-    /// Introduces this node on a stream that is there already.
+    /// Performs the handshake on an existing stream.
     #[cfg(test)]
     pub(super) async fn introduce_on(&self, stream: &mut impl HelloStream, to: MemberId) -> io::Result<()> {
         self.introduce(stream, to, Channel::Append).await
     }
 
-    /// Introduces this node to the one that was called, and checks that this is the right one.
+    /// Performs the caller's side of the handshake, and verifies the peer's identity.
     pub(super) async fn introduce(
         &self,
         stream: &mut impl HelloStream,
@@ -140,7 +142,7 @@ impl Credentials {
         self.read_answer(stream, to, &exchange, &introduction).await
     }
 
-    /// Reads the answer to the introduction, and checks that a node of the cluster has written it.
+    /// Reads the response to the introduction, and checks that a node of the cluster has written it.
     async fn read_answer(
         &self,
         stream: &mut (impl AsyncRead + Unpin),
@@ -170,7 +172,7 @@ impl Credentials {
         self.take_verdict(to, verdict, incarnation, &String::from_utf8_lossy(&text))
     }
 
-    /// Handles the verdict of the called node, which is known to come from it.
+    /// Handles the authenticated verdict of the called node.
     pub(super) fn take_verdict(
         &self,
         to: MemberId,
@@ -188,11 +190,11 @@ impl Credentials {
         self.cluster_membership.check(to, incarnation).map_err(|stranger| refused(stranger.why()))
     }
 
-    /// Checks a connection that was accepted, and answers it. A peer that has proven itself and is refused is
-    /// told the reason.
+    /// Performs the handshake on an accepted connection. Only an authenticated peer learns why it was
+    /// rejected.
     ///
     /// # Errors
-    /// When the other side may not speak to this node.
+    /// The peer was rejected.
     pub(crate) async fn receive(&self, stream: &mut impl HelloStream) -> io::Result<(MemberId, Channel)> {
         let mut hello = [0; HELLO_BYTES];
         stream.read_exact(&mut hello).await?;
@@ -239,7 +241,7 @@ impl Credentials {
         let mut accepted = keys.accepted(is_proof_wanted).into_iter();
         let key = accepted.find(|key| exchange.is_proven(key, HandshakeSide::Caller, &[introduction], proof));
         let read: Introduction = borsh::from_slice(introduction)?;
-        // What this node said to another one may have been sent back to it.
+        // Guard against reflection attacks.
         let is_reflected = read.from == self.cluster_membership.identity().node && read.to != read.from;
         let Some(key) = key.filter(|_| !is_reflected) else {
             say(stream, &[NOT_PROVEN]).await?;
@@ -262,7 +264,7 @@ impl Credentials {
         Ok((from, channel))
     }
 
-    /// Checks that the introduction is meant for this node, and that the caller may speak to it.
+    /// Checks that the introduction is meant for this node, and that the caller may connect.
     pub(super) fn judge(&self, introduction: &Introduction) -> Result<(MemberId, Channel), PeerRejection> {
         let Introduction { cluster, from, to, incarnation, channel, .. } = *introduction;
         let me = self.cluster_membership.identity();
@@ -306,7 +308,7 @@ pub(super) fn encode_answer(verdict: u8, incarnation: u64, text: &str) -> Vec<u8
     answer
 }
 
-/// Returns the message about a called node that cannot prove itself.
+/// Returns the error message for a called node that failed to authenticate.
 pub(super) fn no_proof(to: MemberId, why: &str) -> String {
     format!(
         "node {to} {why}: give it a copy of this node's cluster.secret_file. While rolling out a secret, \

@@ -1,4 +1,4 @@
-//! Tests of the hello: who is let in, and what attackers can do with what they have recorded.
+//! Handshake tests: admission, replay attacks and reflection attacks.
 #![allow(clippy::unwrap_used)]
 
 use std::collections::BTreeMap;
@@ -95,7 +95,7 @@ async fn who_has_a_secret_speaks_only_with_those_who_prove_it() {
     }
 }
 
-/// Passes bytes on in both directions until one side ends, and returns what was said in each.
+/// Proxies a connection until one side closes, and returns the bytes sent in each direction.
 async fn overhear(mut one: DuplexStream, mut two: DuplexStream) -> (Vec<u8>, Vec<u8>) {
     let (mut from_one, mut from_two) = (Vec::new(), Vec::new());
     let (mut first, mut second) = ([0; 500], [0; 500]);
@@ -131,8 +131,8 @@ async fn recorded() -> (Vec<u8>, Vec<u8>) {
     tokio::join!(hello, overhear(here, there)).1
 }
 
-/// Sends bytes to node 2 without reading its challenge. Returns what it answers, and whether it let the
-/// connection in.
+/// Sends bytes to node 2 without reading its challenge. Returns its response, and whether it accepted the
+/// connection.
 async fn send(bytes: &[u8]) -> (Vec<u8>, bool) {
     let two = node(2, &["a"], false);
     let (mut here, mut there) = duplex(1_000);
@@ -145,7 +145,7 @@ async fn send(bytes: &[u8]) -> (Vec<u8>, bool) {
     assert_eq!(
         two.cluster_membership.incarnation(1),
         None,
-        "nothing is remembered of a caller that has proven nothing"
+        "nothing is recorded about an unauthenticated caller"
     );
     (answer, heard.is_ok())
 }

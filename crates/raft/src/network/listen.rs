@@ -1,5 +1,5 @@
-//! The listening side of the transport. It checks each new connection, answers the requests for each group in the
-//! order in which they arrive, and passes byte streams on.
+//! The listening side of the transport. It checks each new connection, handles the requests for each group in
+//! the order in which they arrive, and passes byte streams on.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,7 +21,7 @@ use super::stream::{self, PeerStream, PeerWriter};
 use super::{Answerer, Channel};
 use crate::{MemberId, StreamHandler};
 
-/// How long a node may take to prove itself. That takes two round trips, and one more with TLS.
+/// How long a node may take to authenticate. That takes two round trips, and one more with TLS.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How many requests for one group may wait on a connection before the others wait too.
@@ -57,7 +57,7 @@ pub(crate) async fn listen(listener: TcpListener, reception: PeerListener) {
                 Err(id) => tracing::warn!("a peer connection was closed after an internal error; see {id}"),
             }
         });
-        // A node that connects gets on before the next one is accepted.
+        // Let this connection make progress before accepting the next one.
         tokio::task::yield_now().await;
     }
 }
@@ -90,7 +90,7 @@ async fn welcome(stream: TcpStream, mut place: ConnectionSlot, reception: PeerLi
     done
 }
 
-/// Lets a node begin TLS, if it does, and prove itself.
+/// Performs the optional TLS handshake, and authenticates the peer.
 pub(super) async fn greet(
     stream: TcpStream,
     credentials: &Credentials,
@@ -107,10 +107,11 @@ fn too_many() -> io::Error {
     io::Error::new(io::ErrorKind::ConnectionAborted, "superseded by a newer connection")
 }
 
-/// Answers the requests on a connection until it ends.
+/// Handles the requests on a connection until it ends.
 ///
-/// The requests for one group are answered one after the other, in their order. Most of them wait for the disk, so
-/// different groups must not wait for each other. As long as there is only one group, this needs no further task.
+/// The requests for one group are handled sequentially, in their order. Most of them wait for the disk, so
+/// different groups must not wait for each other. As long as there is only one group, this needs no further
+/// task.
 async fn converse(
     stream: PeerStream,
     from: MemberId,
@@ -151,11 +152,11 @@ async fn converse(
     }
 }
 
-/// Answers requests on one connection.
+/// Handles requests on one connection.
 struct RequestHandler {
     from: MemberId,
     answerer: Answerer,
-    /// The answers that the next write takes. There is at most one of each group.
+    /// Responses queued for the next write, at most one per group.
     unsent: parking_lot::Mutex<BytesMut>,
     write: Mutex<PeerWriter>,
 }
@@ -166,14 +167,15 @@ impl RequestHandler {
         put_frame(&mut self.unsent.lock(), frame.group, FrameKind::Answer, frame.request, &answer);
     }
 
-    /// Sends the answers of all groups with one write, unless the task of another group has done so.
+    /// Sends the responses of all groups with one write, unless the task of another group has done so.
     async fn send(&self) -> io::Result<()> {
         let mut write = self.write.lock().await;
         let unsent = self.unsent.lock().split();
         if unsent.is_empty() { Ok(()) } else { say(&mut *write, &unsent).await }
     }
 
-    /// Starts a task that answers the requests for one group. It ends with the connection, after what it has begun.
+    /// Starts a task that handles the requests for one group. It ends with the connection, after finishing
+    /// the current request.
     fn open(self: &Arc<Self>) -> mpsc::Sender<Frame> {
         let (sender, mut requests) = mpsc::channel(GROUP_REQUESTS_MAX);
         let handler = Arc::clone(self);
@@ -181,7 +183,7 @@ impl RequestHandler {
         tokio::spawn(async move {
             while let Some(frame) = requests.recv().await {
                 handler.answer(frame).await;
-                // One flush of the log lets many groups answer.
+                // One flush of the log lets many groups respond.
                 tokio::task::yield_now().await;
                 if handler.send().await.is_err() {
                     return;

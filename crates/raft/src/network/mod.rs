@@ -1,5 +1,5 @@
-//! The transport between nodes: requests and answers. Each kind of request has a connection of its own, so
-//! that no kind waits behind another.
+//! The transport between nodes: requests and responses. Each kind of request has its own connection, to avoid
+//! head-of-line blocking.
 //!
 //! A connection begins with a [`hello`], in which both nodes prove that they belong to the cluster.
 //!
@@ -48,11 +48,11 @@ pub enum Channel {
     Heartbeat = 0,
     /// Log entries.
     Append = 1,
-    /// Pieces of snapshots.
+    /// Chunks of snapshots.
     Snapshot = 2,
     /// Requests of followers for a read index.
     Read = 3,
-    /// A plain byte stream after the greeting. The peer passes it to its `StreamHandler`.
+    /// A plain byte stream after the handshake. The peer passes it to its `StreamHandler`.
     Stream = 4,
 }
 
@@ -73,7 +73,7 @@ impl Channel {
     }
 }
 
-/// Why a request got no answer.
+/// Why a request got no response.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum CallError {
     /// The peer's address refused the connection, or no address is known.
@@ -85,13 +85,13 @@ pub enum CallError {
     Broken(String),
 }
 
-/// Resolves to the bytes of an answer.
+/// Resolves to the bytes of a response.
 pub type AnswerFuture = Pin<Box<dyn Future<Output = Bytes> + Send>>;
 
-/// Answers requests: takes the node that sends a request, the group that it is for, and its bytes.
+/// Handles requests: takes the node that sends a request, the group that it is for, and its bytes.
 pub type Answerer = Arc<dyn Fn(MemberId, GroupId, Bytes) -> AnswerFuture + Send + Sync>;
 
-/// Answers the requests for one group. Takes the node that sends a request, and its bytes.
+/// Handles the requests for one group. Takes the node that sends a request, and its bytes.
 pub(crate) type GroupAnswerer = Arc<dyn Fn(MemberId, Bytes) -> AnswerFuture + Send + Sync>;
 
 pub type CallFuture = Pin<Box<dyn Future<Output = Result<Bytes, CallError>> + Send>>;

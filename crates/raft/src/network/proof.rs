@@ -1,12 +1,11 @@
-//! The proof that a node knows a secret of its cluster, without showing the secret.
+//! The proof that a node knows a secret of its cluster, without revealing the secret.
 //!
-//! Each of the two nodes draws a random number for every connection, the *nonce*. A proof is the HMAC-SHA256 of
-//! everything that both have said, under the secret. It is worth nothing on another connection, because the
-//! nonces differ there. It is worth nothing in the other direction either, because it contains the side that
-//! made it.
+//! Each node generates a random *nonce* per connection. A proof is the HMAC-SHA256 of the handshake
+//! transcript, keyed with the secret. It cannot be replayed on another connection, because the nonces differ,
+//! or reflected, because it includes the side that made it.
 //!
-//! Inside TLS, a proof also contains a number that belongs to the TLS connection. So nobody can sit between two nodes
-//! and pass their proofs on, even with a certificate that both accept.
+//! Over TLS, a proof also includes a channel binding, so a man in the middle cannot relay proofs, even with a
+//! certificate that both nodes accept.
 //!
 //! If neither node has a secret, the key is empty. Everybody can compute the HMAC then, and it is no more than
 //! a checksum.
@@ -18,7 +17,7 @@ use super::stream::Binding;
 
 pub(crate) const NONCE_BYTES: usize = 32;
 pub(crate) const PROOF_BYTES: usize = 32;
-/// Begins the text of every proof, so that no proof can be taken for an HMAC that was made for another purpose.
+/// A domain separation prefix, so that a proof cannot be confused with another HMAC.
 const PURPOSE: &[u8] = b"samyama peer proof";
 
 pub(crate) type Nonce = [u8; NONCE_BYTES];
@@ -33,7 +32,7 @@ pub(crate) enum HandshakeSide {
     Called = 2,
 }
 
-/// What both nodes have said before the first proof.
+/// The handshake transcript before the first proof.
 #[derive(Clone, Debug)]
 pub(crate) struct Exchange {
     pub(crate) version: u16,
@@ -46,15 +45,14 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    /// Returns the proof of one side for `said`, which is everything that this side says beside its nonce.
+    /// Returns the proof of one side for `said`, which is everything that this side sends besides its nonce.
     pub(crate) fn prove(&self, key: &hmac::Key, side: HandshakeSide, said: &[&[u8]]) -> Proof {
         let mut proof = [0; PROOF_BYTES];
         proof.copy_from_slice(hmac::sign(key, &self.text(side, said)).as_ref());
         proof
     }
 
-    /// Returns whether this is the proof of that side for `said`. The time that this takes does not depend on
-    /// how much of the proof is right.
+    /// Verifies that side's proof for `said` in constant time.
     pub(crate) fn is_proven(
         &self,
         key: &hmac::Key,

@@ -1,19 +1,19 @@
-//! Decides how long a connection has to wait that comes from an address whose connections were refused lately.
+//! Throttles connections from addresses that were recently rejected.
 //!
-//! Each connection that sends nonsense costs a tenth of a millisecond. Without the wait, one stranger could take a
-//! third of the rate of all writes.
+//! Each invalid connection costs 0.1 ms. Without throttling, one attacker could cut write throughput by a
+//! third.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 const WINDOW: Duration = Duration::from_secs(1);
-/// If refusals come from more addresses, they are forgotten earlier, so that they take little memory.
+/// Bounds memory: with more addresses than this, records expire early.
 const ADDRESSES_MAX: usize = 10_000;
 
-/// The connections that were refused lately.
+/// Recently rejected connections.
 pub struct Refusals {
-    /// The wait for each refusal from the same address in the present window and the one before it.
+    /// The wait for each rejection from the same address in the current window and the one before it.
     wait_each: Duration,
     wait_max: Duration,
     began: Instant,
@@ -22,13 +22,13 @@ pub struct Refusals {
 }
 
 impl Refusals {
-    /// Makes a connection wait for `wait_each` times the number of refusals, and at most for `wait_max`.
+    /// Makes a connection wait for `wait_each` times the number of rejections, and at most for `wait_max`.
     pub fn new(wait_each: Duration, wait_max: Duration) -> Self {
         let (present, before) = Default::default();
         Self { wait_each, wait_max, began: Instant::now(), present, before }
     }
 
-    /// Notes that a connection from this address was refused.
+    /// Records that a connection from this address was rejected.
     pub fn note(&mut self, address: IpAddr, now: Instant) {
         self.turn(now);
         *self.present.entry(address).or_default() += 1;
@@ -42,7 +42,7 @@ impl Refusals {
         self.wait_each.saturating_mul(refused).min(self.wait_max)
     }
 
-    /// Begins a new window if the present one is over.
+    /// Begins a new window if the current one is over.
     fn turn(&mut self, now: Instant) {
         let age = now.saturating_duration_since(self.began);
         if age < WINDOW && self.present.len() < ADDRESSES_MAX {

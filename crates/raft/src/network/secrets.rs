@@ -1,9 +1,9 @@
-//! The secrets of the cluster, by which its nodes recognise each other (`cluster.secret_file`).
+//! The shared secrets that authenticate cluster nodes (`cluster.secret_file`).
 //!
-//! The file contains one secret on each line. A node proves itself with the first one, and accepts a proof that
-//! was made with any of them. So a secret can be replaced while the cluster runs: the new secret is added as
-//! the last line on all nodes, then moved to the first line on all nodes, and then the old one is removed. The
-//! file is read again every two seconds.
+//! The file contains one secret on each line. A node authenticates with the first one, and accepts a proof
+//! that was made with any of them. So a secret can be rotated while the cluster runs: the new secret is added
+//! as the last line on all nodes, then moved to the first line on all nodes, and then the old one is removed.
+//! The file is reloaded every two seconds.
 //!
 //! Open connections are not closed when a secret is removed.
 
@@ -21,14 +21,14 @@ use samyama_base::log_throttle::LogThrottle;
 use super::proof::open_key;
 use crate::{MemberId, NodeConfig};
 
-/// How often the file is read again.
+/// How often the file is reloaded.
 const READ_EVERY: Duration = Duration::from_secs(2);
 /// A secret consists of at least 32 random bytes. As text in base64 these are at least 43 characters.
 const SECRET_BYTES_MIN: usize = 32;
 const SECRET_CHARACTERS_MIN: usize = 43;
 const FILE_BYTES_MAX: u64 = 64 << 10;
 
-/// The secrets at one moment. Empty if the node has no secret file.
+/// The currently loaded secrets. Empty if the node has no secret file.
 #[derive(Default)]
 pub(crate) struct SecretKeys {
     keys: Vec<hmac::Key>,
@@ -37,26 +37,26 @@ pub(crate) struct SecretKeys {
 }
 
 impl SecretKeys {
-    /// Returns the key with which this node proves itself. None if it has no secret.
+    /// Returns the key with which this node authenticates. None if it has no secret.
     pub(crate) fn own(&self) -> Option<&hmac::Key> {
         self.keys.first()
     }
 
-    /// Returns the keys that are accepted for a connection: the secrets, or the key that everybody knows.
+    /// Returns the keys that are accepted for a connection: the secrets, or the empty key.
     pub(crate) fn accepted(&self, is_proof_wanted: bool) -> Vec<hmac::Key> {
         if is_proof_wanted { self.keys.clone() } else { vec![open_key()] }
     }
 }
 
-/// The secrets of this node, and whether it speaks with nodes that cannot prove themselves.
+/// The secrets of this node, and whether it accepts unauthenticated peers.
 pub(crate) struct Secrets {
     file: Option<PathBuf>,
     /// See [`NodeConfig::unproven_peers_allowed`].
     unproven_allowed: bool,
     keys: Mutex<Arc<SecretKeys>>,
-    /// Limits how often it is logged that an unproven node was accepted.
+    /// Throttles warnings about unauthenticated peers.
     unproven: LogThrottle,
-    /// Limits how often it is logged that the file cannot be read.
+    /// Throttles warnings about an unreadable file.
     failures: LogThrottle,
 }
 
@@ -64,7 +64,7 @@ impl Secrets {
     /// Reads the secret file, if there is one.
     ///
     /// # Errors
-    /// When the file cannot be read, other users may read it, or it contains no good secret.
+    /// When the file cannot be read, other users may read it, or it contains no valid secret.
     pub(crate) fn load(config: &NodeConfig) -> io::Result<Secrets> {
         let keys = match &config.secret_file {
             Some(file) => read(file)?,
@@ -96,12 +96,12 @@ impl Secrets {
         Arc::clone(&self.keys.lock())
     }
 
-    /// Returns whether this node speaks with nodes that cannot prove themselves.
+    /// Returns whether this node accepts unauthenticated peers.
     pub(crate) fn is_unproven_accepted(&self) -> bool {
         self.file.is_none() || self.unproven_allowed
     }
 
-    /// Logs now and then that a node was accepted without a proof, although this node has a secret.
+    /// Logs periodically that a node was accepted without a proof, although this node has a secret.
     pub(crate) fn note_unproven(&self, peer: MemberId) {
         if self.file.is_some()
             && let Some(suppressed) = self.unproven.due()
@@ -115,7 +115,7 @@ impl Secrets {
         }
     }
 
-    /// Reads the file again and again. If it cannot be read, the secrets stay as they are.
+    /// Reloads the file periodically. On failure, keeps the current secrets.
     pub(crate) async fn watch(self: Arc<Self>) {
         let Some(file) = self.file.clone() else { return };
         loop {
@@ -162,14 +162,14 @@ fn read(path: &Path) -> io::Result<SecretKeys> {
     Ok(SecretKeys { keys: keys.iter().map(|key| hmac::Key::new(hmac::HMAC_SHA256, key)).collect(), content })
 }
 
-/// Returns whether others than the owner may read or change the file. A file that belongs to root may be
+/// Returns whether users other than the owner may read or change the file. A file that belongs to root may be
 /// readable by its group, because Kubernetes gives secrets to processes of other users in this way.
 fn is_open_to_others(mode: u32, owner: u32, me: u32) -> bool {
     let forbidden = if owner == 0 && me != 0 { 0o037 } else { 0o077 };
     mode & forbidden != 0
 }
 
-/// Returns the secrets in the file. A file that is no text is one secret as a whole.
+/// Returns the secrets in the file. A binary file is a single secret.
 fn parse(content: &[u8]) -> Result<Vec<Vec<u8>>, String> {
     const ADVICE: &str = "generate one with `head -c 32 /dev/urandom | base64`";
     let is_text = content.iter().all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace());

@@ -19,15 +19,15 @@ use super::socket::TlsSocket;
 use crate::config::tls::PeerTls;
 use crate::types::MemberId;
 
-/// The first byte of a node that begins TLS. Without TLS, the first byte is that of the hello.
+/// The first byte of a TLS handshake. Without TLS, the first byte is that of the hello.
 const TLS: u8 = 0x16;
-/// The name under which both nodes compute a [`Binding`] (RFC 9266).
+/// The exporter label for a [`Binding`] (RFC 9266).
 const BINDING: &[u8] = b"EXPORTER-Channel-Binding";
 
 /// One system call reads all frames that have arrived, up to this size.
 const READ_BUFFER_BYTES: usize = 32 << 10;
 
-/// A stream or one of its halves, without TLS or inside it.
+/// A stream or one of its halves, with or without TLS.
 #[derive(Debug)]
 pub enum MaybeTls<P, T> {
     Plain(P),
@@ -39,13 +39,13 @@ pub type PeerStream = MaybeTls<TcpStream, Box<TlsStream<TlsSocket>>>;
 pub(crate) type PeerReader = BufReader<MaybeTls<OwnedReadHalf, ReadHalf<Box<TlsStream<TlsSocket>>>>>;
 pub(crate) type PeerWriter = MaybeTls<OwnedWriteHalf, WriteHalf<Box<TlsStream<TlsSocket>>>>;
 
-/// A number that only the two ends of one TLS connection can compute. Somebody in the middle, who has a connection
-/// with each of two nodes, has two different numbers.
+/// A TLS channel binding, which only the two ends of a connection can compute. A man in the middle has a
+/// different one with each node.
 pub(crate) type Binding = [u8; 32];
 
-/// A stream on which nodes can introduce themselves.
+/// A stream that supports the peer handshake.
 pub(crate) trait HelloStream: AsyncRead + AsyncWrite + Unpin {
-    /// Returns None if the stream is not inside TLS.
+    /// Returns None for a plaintext stream.
     fn binding(&self) -> io::Result<Option<Binding>> {
         Ok(None)
     }
@@ -91,7 +91,7 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
     stream.set_nodelay(true)
 }
 
-/// Does a handshake on the runtime that is meant for that.
+/// Runs a handshake on the dedicated runtime.
 async fn encrypt<H, F>(stream: TcpStream, tls: &PeerTls, shake_hands: H) -> io::Result<PeerStream>
 where
     H: FnOnce(TlsSocket) -> F + Send + 'static,
@@ -119,8 +119,8 @@ impl PeerStream {
         }
     }
 
-    /// Registers the stream with the runtime of the caller. Until then, the runtime on which it was opened wakes
-    /// those who wait for it.
+    /// Registers the stream with the runtime of the caller. Until then, the runtime on which it was opened
+    /// wakes its waiters.
     pub fn move_here(self) -> io::Result<Self> {
         match self {
             MaybeTls::Plain(stream) => Ok(MaybeTls::Plain(TcpStream::from_std(stream.into_std()?)?)),

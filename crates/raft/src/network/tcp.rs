@@ -1,8 +1,8 @@
 //! The transport in production. It keeps one TCP connection open for each peer and [`Channel`], which all
-//! groups share. Several requests can be under way on one connection, because each has a number.
+//! groups share. Several requests can be in flight on one connection, because each has a number.
 //!
 //! Each connection is a task with a queue. It connects when there is something to send. While it cannot
-//! connect, requests fail at once, so that openraft decides when to try again.
+//! connect, requests fail immediately, so that openraft decides when to try again.
 //!
 //! A connection is closed when a request on it stays unanswered and the peer is silent on all other
 //! connections too. After the network was interrupted, the next request then opens a new connection instead
@@ -33,13 +33,13 @@ use crate::{GroupId, MemberId, NodeAddress};
 const REDIAL_AFTER: Duration = Duration::from_millis(20);
 /// A connection with an unanswered request is closed after this time even if the peer answers on other
 /// connections, because only this one may have been interrupted. It is longer than any request waits for its
-/// answer.
+/// response.
 const CHANNEL_SILENCE_MAX: Duration = Duration::from_secs(70);
 /// How often a connection checks whether the peer is silent.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// An attempt to connect that follows one that took too long may take this many times as long. Otherwise an overloaded
-/// peer would only ever get new connections, and finish none.
+/// After a connect timeout, the next attempt gets this multiple of the timeout. Otherwise an overloaded peer
+/// would keep receiving new connections and never complete one.
 const CONNECT_TIMEOUT_FACTOR: u32 = 4;
 
 /// A request in the queue of a connection.
@@ -59,9 +59,9 @@ pub(crate) struct TcpTransport {
     /// See [`TcpTransport::new`].
     timeout: Duration,
     peers: Mutex<BTreeMap<MemberId, Link>>,
-    /// The members of each group, as `keep` was last told.
+    /// The members of each group, from the last call to `keep`.
     members: Mutex<BTreeMap<GroupId, BTreeSet<MemberId>>>,
-    /// Whether this node listens for others.
+    /// Whether this node listens for peers.
     is_listening: AtomicBool,
 }
 
@@ -111,7 +111,7 @@ impl std::fmt::Display for Addresses {
     }
 }
 
-/// When a peer last answered, on any of its connections.
+/// When a peer last responded, on any of its connections.
 struct Heard {
     began: Instant,
     last_ms: AtomicU64,
@@ -134,9 +134,9 @@ impl Heard {
 impl TcpTransport {
     /// Creates a transport without connections.
     ///
-    /// `timeout` is how long connecting may take, including the hello (three round trips, and one more with TLS). It is also how
-    /// long a peer that owes an answer may be silent on all connections. Both need more time over longer
-    /// distances, like an election, so the caller passes the longest election timeout.
+    /// `timeout` is how long connecting may take, including the hello (three round trips, and one more with
+    /// TLS). It is also how long a peer that owes a response may be silent on all connections. Both need more
+    /// time over longer distances, like an election, so the caller passes the longest election timeout.
     pub(crate) fn new(
         credentials: Credentials,
         dial: BTreeMap<MemberId, String>,
@@ -149,7 +149,7 @@ impl TcpTransport {
         TcpTransport { credentials, dial, configured, timeout, peers, members, is_listening }
     }
 
-    /// Notes that this node listens for others.
+    /// Records that this node listens for peers.
     pub(crate) fn note_listening(&self) {
         self.is_listening.store(true, Ordering::Relaxed);
     }
@@ -186,8 +186,8 @@ impl TcpTransport {
         Some(sender)
     }
 
-    /// Returns true if the peer's address refuses connections, which means that nobody listens there any
-    /// more. Returns false if that is not certain.
+    /// Returns true if the peer's address refuses connections, which means that nothing is listening there.
+    /// Returns false if that is not certain.
     pub(crate) async fn is_refused(&self, peer: MemberId) -> bool {
         let addresses = self.peers.lock().get(&peer).map(|link| link.addresses.clone());
         let Some(Addresses(addresses)) = addresses else { return false };
@@ -203,7 +203,7 @@ impl TcpTransport {
     /// Opens a plain byte stream to a peer's `StreamHandler`.
     ///
     /// # Errors
-    /// When the peer cannot be reached, or refuses.
+    /// When the peer cannot be reached, or rejects the handshake.
     pub(crate) async fn open_stream(&self, to: MemberId) -> io::Result<PeerStream> {
         let addresses = self.peers.lock().get(&to).map(|link| link.addresses.clone());
         let addresses = addresses.ok_or_else(|| {
@@ -269,25 +269,25 @@ struct ConnectionTask {
     addresses: Addresses,
     heard: Arc<Heard>,
     timeout: Duration,
-    /// The last refusal that was logged. A peer that repeats the same refusal is reported once.
+    /// The last rejection that was logged. A peer that repeats the same rejection is reported once.
     refused: Mutex<String>,
     /// Whether the last attempt to connect took too long.
     has_timed_out: AtomicBool,
 }
 
-/// Requests that wait for their answers.
+/// Requests that wait for their responses.
 #[derive(Default)]
 struct Pending {
     calls: Mutex<Calls>,
-    /// Notified when no more answers can be read.
+    /// Notified when no more responses can be read.
     broken: Notify,
 }
 
 #[derive(Default)]
 struct Calls {
     open: HashMap<u64, oneshot::Sender<Result<Bytes, CallError>>>,
-    /// The time since which the peer has owed an answer on this connection. It stays set when a caller gives
-    /// up, because the peer still owes the answer.
+    /// The time since which the peer has owed a response on this connection. It stays set when a caller gives
+    /// up, because the peer still owes the response.
     owed_since: Option<Instant>,
 }
 
@@ -326,8 +326,8 @@ impl Pending {
 impl ConnectionTask {
     async fn run(self, mut queue: mpsc::Receiver<QueuedCall>) {
         while let Some(first) = queue.recv().await {
-            // After a panic the connection is dropped with all its requests, so it is safe to go on. The next
-            // request connects again.
+            // After a panic the connection is dropped with all its requests, so it is safe to continue. The
+            // next request connects again.
             if let Err(id) = panics::contained_future(pin!(self.converse(first, &mut queue))).await {
                 tracing::warn!(peer = self.to, "reconnecting after an internal error; see {id}");
                 tokio::time::sleep(REDIAL_AFTER).await;
@@ -459,14 +459,14 @@ impl ConnectionTask {
 }
 
 async fn read_answers(read: PeerReader, pending: Arc<Pending>, heard: Arc<Heard>) {
-    // All callers get an error and the connection is closed, also after a panic.
+    // All callers get an error and the connection is closed, even after a panic.
     let why = panics::contained_future(pin!(take_answers(read, &pending, &heard))).await;
     let why = why.unwrap_or_else(|id| format!("internal error; see {id}"));
     pending.fail_all(&why);
     pending.broken.notify_one();
 }
 
-/// Reads answers until the connection ends. Returns the reason why it ended.
+/// Reads responses until the connection ends. Returns the reason why it ended.
 async fn take_answers(mut read: PeerReader, pending: &Pending, heard: &Heard) -> String {
     loop {
         match read_frame(&mut read, SMALL_FRAME_BYTES_MAX).await {

@@ -1,4 +1,4 @@
-//! Tests of TLS between nodes: who speaks with whom, and what somebody in the middle can do.
+//! Tests of TLS between nodes: negotiation and man-in-the-middle attacks.
 #![allow(clippy::unwrap_used)]
 
 use std::fs::{self, Permissions};
@@ -20,7 +20,7 @@ use super::stream::{self, PeerStream};
 use crate::MemberId;
 use crate::config::tls::PeerTls;
 
-/// Returns what a node needs that has a certificate of this authority, and accepts only such certificates.
+/// Returns a TLS configuration with a certificate from this CA, which trusts only that CA.
 fn tls(authority: &Issued, is_optional: bool) -> PeerTls {
     let directory = TempDir::new().unwrap();
     let write = |name: &str, text: &str| {
@@ -43,7 +43,7 @@ fn member(id: MemberId, tls: Option<PeerTls>) -> Credentials {
     Credentials { tls, ..node(id, &["a secret"], false) }
 }
 
-/// Accepts connections until one is welcome, and returns that one.
+/// Accepts connections until one completes the handshake, and returns that one.
 async fn serve(listener: TcpListener, called: Credentials) -> PeerStream {
     loop {
         let (stream, _) = listener.accept().await.unwrap();
@@ -103,7 +103,7 @@ async fn a_node_with_a_certificate_of_another_authority_is_refused_from_both_sid
         assert_eq!(told.kind(), io::ErrorKind::PermissionDenied);
         assert!(told.to_string().contains("TLS negotiation"), "{told}");
     }
-    // While TLS is optional, a wrong certificate stops nobody.
+    // While TLS is optional, a wrong certificate does not prevent the connection.
     let (near, _far) = call(Some(tls(&ours, true)), Some(tls(&other, true))).await.unwrap();
     assert!(matches!(near, PeerStream::Plain(_)));
 }
@@ -125,7 +125,7 @@ async fn large_messages_arrive_in_both_directions_at_once() {
     drop(tokio::join!(exchange(near), exchange(far)));
 }
 
-/// Somebody who has a certificate of the cluster, but not its secret, sits between two nodes and passes on what they say.
+/// An attacker with a valid certificate, but without the secret, relays traffic between two nodes.
 #[tokio::test]
 async fn a_certificate_is_not_enough_to_sit_between_two_nodes() {
     let authority = make_authority("the cluster", 1).unwrap();

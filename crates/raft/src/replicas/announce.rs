@@ -1,4 +1,4 @@
-//! Makes a change of users, privileges, databases or aliases known to all nodes before it is acknowledged.
+//! Propagates a change to users, privileges, databases or aliases to all nodes before it is acknowledged.
 //!
 //! Each node checks privileges and resolves names with the system group as far as it has applied it. Without this wait, a
 //! privilege that was revoked through one node could still be used through another.
@@ -16,7 +16,7 @@ use crate::runtime::Runtime;
 use crate::{LogIndex, MemberId};
 
 impl<T: Runtime> MemberState<T> {
-    /// Answers [`Request::Applied`].
+    /// Handles [`Request::Applied`].
     pub(crate) async fn answer_when_applied(&self, index: LogIndex) -> Response {
         let mut applied = self.watched.applied.subscribe();
         let waiting = async move { applied.wait_for(move |at| *at >= index).await.is_ok() };
@@ -28,8 +28,9 @@ impl<T: Runtime> MemberState<T> {
 }
 
 impl<T: Runtime> Replicas<T> {
-    /// Waits until every other member of the cluster has applied the system group up to `index`. A node that is down, cut off or
-    /// far behind is waited for at most a second. Returns the members that have not confirmed it.
+    /// Waits until every other member of the cluster has applied the system group up to `index`. Waits at
+    /// most a second for nodes that are down, partitioned or lagging. Returns the members that have not
+    /// confirmed it.
     pub fn announce(&self, index: LogIndex) -> BoxFuture<'static, Vec<MemberId>> {
         let system = Arc::clone(&self.0.system.inner);
         Box::pin(async move {

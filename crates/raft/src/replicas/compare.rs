@@ -1,7 +1,8 @@
-//! The task that compares the fingerprints of this node's replicas with those of the other members, all the time.
+//! Continuously compares the fingerprints of this node's replicas with those of the other members.
 //!
-//! A replica is quarantined if a majority of the voters agrees on another fingerprint at the same log index. Without such a
-//! majority nobody can tell which replica is right, and `samyama cluster status` reports the difference.
+//! A replica is quarantined if a majority of the voters agrees on another fingerprint at the same log index.
+//! Without such a majority it is unknown which replica is right, and `samyama cluster status` reports the
+//! difference.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -102,7 +103,7 @@ impl<T: Runtime> ReplicaManager<T> {
         }
     }
 
-    /// Keeps a replica of the system group that differs from leading, because the leader computes the writes of all.
+    /// Prevents a divergent replica of the system group from leading, because the leader computes all writes.
     async fn step_down_if_different(&self) {
         if self.system_differs.get().is_some() && self.system.leader_now() == Some(self.id()) {
             // If this fails, the next round tries again.

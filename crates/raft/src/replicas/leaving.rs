@@ -1,5 +1,5 @@
-//! Lets a node leave the cluster. It gives its replicas to others first, because their groups may have no majority without
-//! it.
+//! Decommissions a node. Its replicas move to other nodes first, because their groups may have no majority
+//! without it.
 
 use futures_util::future::{BoxFuture, join_all};
 
@@ -9,8 +9,9 @@ use crate::runtime::Runtime;
 use crate::{MemberId, Role};
 
 impl<T: Runtime> Replicas<T> {
-    /// Carries out one step of a change of the cluster's members, on the leader of the system group. A step that removes a node
-    /// fails with [`ChangeError::NotNow`] until no group counts on that node's vote, and has to be repeated.
+    /// Executes one step of a change of the cluster's members, on the leader of the system group. A step that
+    /// removes a node fails with [`ChangeError::NotNow`] until no group counts on that node's vote, and has
+    /// to be repeated.
     pub fn change_cluster(&self, change: Change) -> BoxFuture<'static, Result<(), ChangeError>> {
         let replicas = self.clone();
         Box::pin(async move { replicas.0.change_cluster(change).await })
@@ -40,13 +41,15 @@ impl<T: Runtime> ReplicaManager<T> {
                 return Ok(());
             }
         }
-        // Groups have their voters among those of the cluster, so the placement policy now takes them off this node.
+        // A group's voters are a subset of the cluster's, so the placement policy now moves groups off this
+        // node.
         system.change_members(Change::Demote { id: leaving }).await?;
         self.check_left(leaving).await?;
         system.change_members(Change::Remove { id: leaving }).await
     }
 
-    /// Returns the present list if this node leads the system group. A new leader may not have applied all of it yet.
+    /// Returns the current list if this node leads the system group. A new leader may not have applied all of
+    /// it yet.
     async fn wanted_by_leader(&self) -> Result<Wanted, ChangeError> {
         let status = self.system.status();
         if status.role != Role::Leader {

@@ -6,7 +6,7 @@
 //! ```text
 //! absent --a new group names this node as an initial member--> initial member --its first entry is durable--> member
 //! absent or tombstone --wanted here--> member, empty, until the group's leader adds it as a learner
-//! member --the group's leader confirms that this node is no member--> tombstone, files deleted
+//! member --the group's leader confirms that this node is not a member--> tombstone, files deleted
 //! member --its fingerprint differs, or it fails to open or apply--> quarantined, files kept
 //! any --the database is dropped--> absent, files deleted
 //! ```
@@ -60,7 +60,7 @@ pub use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus};
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two rounds while a replica moves.
 const BUSY_INTERVAL: Duration = Duration::from_millis(50);
-/// How long another node may take to answer one of these tasks.
+/// How long another node may take to respond to one of these tasks.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The list of databases, as far as this node has applied it.
@@ -82,7 +82,7 @@ pub struct WantedGroup {
     pub is_stopped: bool,
     /// The nodes that should vote.
     pub primaries: Vec<MemberId>,
-    /// The nodes that should have a replica without a vote.
+    /// The nodes that should have a non-voting replica.
     pub secondaries: Vec<MemberId>,
     /// The primary that should lead. With None, the leadership stays where an election or an operator has put it.
     pub leader: Option<MemberId>,
@@ -95,7 +95,7 @@ impl WantedGroup {
     }
 }
 
-/// What runs on top of the replicas: the server, or a simulation. No function may block.
+/// The layer on top of the replicas: the server, or a simulation. No function may block.
 pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Returns the list of databases. `cluster` is the status of the system group, whose members are those of the cluster.
     fn wanted(&self, cluster: &RaftStatus) -> Wanted;
@@ -109,14 +109,14 @@ pub trait ReplicaHost<T: Runtime>: Send + Sync + 'static {
     /// Lets clients use an open replica, because it has become a member of its group.
     fn serve(&self, group: GroupId, member: Member<T>);
 
-    /// Takes a replica away from clients, because it is about to be closed.
+    /// Stops serving a replica that is about to be closed.
     fn withdraw(&self, group: GroupId);
 
-    /// Frees what [`ReplicaHost::create`] has made. The replica is closed, or could not be opened.
+    /// Frees the state created by [`ReplicaHost::create`]. The replica is closed, or could not be opened.
     fn free(&self, group: GroupId);
 }
 
-/// Makes and removes the directory with the snapshots of each group. Both functions may block.
+/// Creates and removes the directory with the snapshots of each group. Both functions may block.
 pub trait GroupDisks: Send + Sync + 'static {
     /// Opens the directory of a group. If it is new, its name is durable when this returns.
     fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>>;
@@ -125,7 +125,7 @@ pub trait GroupDisks: Send + Sync + 'static {
     fn remove(&self, group: GroupId) -> io::Result<()>;
 }
 
-/// A handle of the replicas of one node. It is cheap to clone.
+/// A handle to the replicas of one node. It is cheap to clone.
 pub struct Replicas<T: Runtime>(Arc<ReplicaManager<T>>);
 
 impl<T: Runtime> Clone for Replicas<T> {
@@ -134,12 +134,12 @@ impl<T: Runtime> Clone for Replicas<T> {
     }
 }
 
-/// What the tasks share.
+/// State shared by the replica management tasks.
 struct ReplicaManager<T: Runtime> {
     /// This node's member of the system group.
     system: Member<T>,
     environment: MemberEnvironment,
-    /// Routes the requests of peers to the open replicas.
+    /// Routes the peer requests to the open replicas.
     router: Groups,
     disks: Arc<dyn GroupDisks>,
     host: Arc<dyn ReplicaHost<T>>,
@@ -147,17 +147,17 @@ struct ReplicaManager<T: Runtime> {
     open: Mutex<BTreeMap<GroupId, Member<T>>>,
     /// The state of each replica that this node has. Only the reconciler changes this.
     states: Mutex<BTreeMap<GroupId, ReplicaStatus>>,
-    /// What other tasks want the reconciler to do.
+    /// Pending requests for the reconciler.
     requests: Mutex<Requests>,
     /// Changes when there is a new request.
     requested: watch::Sender<()>,
-    /// The newest answers of the nodes about their replicas.
+    /// The latest replica report from each node.
     reports: Mutex<Arc<Reports>>,
     /// Why this node's replica of the system group must not be used, if it differs from the others.
     system_differs: OnceLock<Arc<str>>,
     /// Held while a thread writes the records or deletes files, so that a stop can wait for it.
     disk_work: Arc<tokio::sync::Mutex<()>>,
-    /// Whether the replicas that the disk had at the start are open, or have failed to open.
+    /// Whether the replicas found on disk at startup are open, or have failed to open.
     is_loaded: watch::Sender<bool>,
     is_stopping: AtomicBool,
 }
@@ -166,14 +166,14 @@ struct ReplicaManager<T: Runtime> {
 struct Requests {
     /// Replicas that differ from the others, each with the explanation.
     quarantine: BTreeMap<GroupId, String>,
-    /// Quarantined replicas that the operator gives up.
+    /// Quarantined replicas that the operator has asked to rebuild.
     rebuild: BTreeSet<GroupId>,
     copies: Vec<stopped::CopyRequest>,
 }
 
 impl<T: Runtime> Replicas<T> {
-    /// Starts the tasks that keep the replicas, on the current runtime. `system` must be open on `environment`, and `router`
-    /// must answer the requests of peers.
+    /// Starts the tasks that manage the replicas, on the current runtime. `system` must be open on
+    /// `environment`, and `router` must answer the peer requests.
     pub fn start(
         system: Member<T>,
         environment: MemberEnvironment,
@@ -205,7 +205,7 @@ impl<T: Runtime> Replicas<T> {
         Replicas(node)
     }
 
-    /// Waits until the replicas that the disk had at the start are open, or have failed to open.
+    /// Waits until the replicas found on disk at startup are open, or have failed to open.
     pub async fn loaded(&self) {
         // The sender is a field of `self`, so the wait cannot fail.
         let _ = self.0.is_loaded.subscribe().wait_for(|is_loaded| *is_loaded).await;
@@ -229,13 +229,13 @@ impl<T: Runtime> Replicas<T> {
         }
     }
 
-    /// Returns what the nodes have last reported. That is about a second old.
+    /// Returns the nodes' latest reports, which are about a second old.
     pub fn reports(&self) -> Arc<Reports> {
         Arc::clone(&self.0.reports.lock())
     }
 
-    /// Gives up a quarantined replica. It leaves its group, and is deleted once the group's leader has confirmed that. If it
-    /// is wanted here, it then comes back as an empty learner.
+    /// Discards a quarantined replica. It leaves its group, and is deleted once the group's leader has
+    /// confirmed that. If it is wanted here, it then comes back as an empty learner.
     ///
     /// # Errors
     /// When this node has no quarantined replica of the group.
@@ -294,8 +294,9 @@ impl<T: Runtime> ReplicaManager<T> {
         self.host.wanted(&self.system.status())
     }
 
-    /// Returns the list with every change that was acknowledged before this call, or None if the system group has no leader.
-    /// A node that is cut off, or has just started, must not move replicas to where they were wanted long ago.
+    /// Returns the list with every change that was acknowledged before this call, or None if the system group
+    /// has no leader. A node that is isolated, or has just started, must not move replicas according to a
+    /// stale placement.
     async fn wanted_now(&self) -> Option<Wanted> {
         self.system.read_index(ANSWER_TIMEOUT).await.ok()?;
         Some(self.wanted())

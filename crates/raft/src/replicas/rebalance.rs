@@ -1,4 +1,4 @@
-//! The task with which a node moves the groups that it leads to the wanted nodes, one step at a time.
+//! Moves the groups that this node leads towards their desired placement, one step at a time.
 //!
 //! A group gets its new replicas before it loses an old one. In the end the preferred primary leads, unless that node is
 //! slow.
@@ -16,13 +16,14 @@ use crate::member::change::{Change, ChangeError};
 use crate::runtime::Runtime;
 use crate::{GroupId, MemberId, MemberStatus, NodeAddress};
 
-/// A member to which the leadership is handed must have answered this recently, in milliseconds.
+/// A leadership transfer target must have responded within this many milliseconds.
 const ANSWERED_MS_MAX: u64 = 200;
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
-/// A node whose timers fire this late gives its groups to nodes that are `FASTER` times as punctual.
+/// A node with this much event loop lag transfers its groups to nodes with `FASTER` times less.
 const SLOW: Duration = Duration::from_millis(50);
 const FASTER: u32 = 8;
-/// For this long after a change of the list, the task looks often, because other nodes are about to offer empty replicas.
+/// For this long after a change of the list, the task polls frequently, because other nodes are about to
+/// offer empty replicas.
 const OFFERS_EXPECTED: Duration = Duration::from_millis(500);
 
 /// A step towards the wanted placement of a group.
@@ -112,7 +113,7 @@ async fn take<T: Runtime>(member: &Member<T>, step: RebalanceStep) {
         RebalanceStep::HandOver(to) => member.transfer_leadership(Some(to), TRANSFER_TIMEOUT).await.is_err(),
     };
     if is_refused {
-        // The same step would be refused again at once.
+        // The same step would be rejected again immediately.
         T::Rt::sleep(IDLE_INTERVAL).await;
     }
 }
@@ -138,7 +139,8 @@ fn next_step(
     if let Some(id) = primaries.iter().copied().find(|id| member(*id).is_some_and(|member| !member.voter)) {
         return Some(RebalanceStep::Change(Change::Promote { id, instead_of: None }));
     }
-    // A voter loses its vote only when all primaries have theirs. The leader is the last, so that it hands over to one of them.
+    // A voter loses its vote only when all primaries have theirs. The leader is the last, so that it
+    // transfers leadership to one of them.
     let superfluous = members.iter().filter(|member| member.voter && !primaries.contains(&member.id));
     if let Some(voter) = superfluous.min_by_key(|voter| voter.id == leader) {
         return missing(primaries)

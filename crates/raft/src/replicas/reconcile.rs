@@ -1,7 +1,8 @@
 //! The task that opens, closes and deletes the replicas of a node.
 //!
-//! A replica that the disk holds is opened whenever its database runs, wherever the list wants it. The list only decides
-//! which nodes offer an empty replica to the leader, and which ones ask whether they are still needed.
+//! A replica that the disk holds is opened whenever its database runs, regardless of the desired placement.
+//! The list only decides which nodes offer an empty replica to the leader, and which ones ask whether they
+//! are still needed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -24,18 +25,18 @@ use crate::replica_records::{Phase, ReplicaRecord, ReplicaRecords, Tombstone};
 use crate::runtime::Runtime;
 use crate::{GroupId, Leadership};
 
-/// A replica that could not be opened is tried again after a pause that doubles up to this one.
+/// Maximum backoff between attempts to open a replica.
 const RETRY_INTERVAL_MAX: Duration = Duration::from_secs(300);
-/// For this long after a replica was opened, the task looks often whether its leader has added it.
+/// For this long after a replica was opened, the task frequently checks whether its leader has added it.
 const JOINS_SOON: Duration = Duration::from_secs(10);
 
 struct Reconciler<T: Runtime> {
     node: Arc<ReplicaManager<T>>,
-    /// What the file contains.
+    /// The content of the `REPLICAS` file.
     records: ReplicaRecords,
     open: BTreeMap<GroupId, OpenReplica<T>>,
     failures: BTreeMap<GroupId, Failure>,
-    /// The removed replicas of which no file is left.
+    /// Removed replicas whose files are fully deleted.
     erased: BTreeSet<GroupId>,
 }
 
@@ -47,7 +48,8 @@ struct OpenReplica<T: Runtime> {
 }
 
 impl<T: Runtime> OpenReplica<T> {
-    /// Returns why the member has stopped. The host ends the node after a fatal error of a member that it serves.
+    /// Returns why the member has stopped. The host stops the node after a fatal error of a member that it
+    /// serves.
     fn failure(&self) -> Option<String> {
         let watched = &self.member.inner.watched;
         let fatal = watched
@@ -60,7 +62,8 @@ impl<T: Runtime> OpenReplica<T> {
     }
 }
 
-/// Why a replica last failed, and when it is opened again. This is kept while it is open, so that the pause goes on growing.
+/// Why a replica last failed, and when it is reopened. This is kept while it is open, so that the backoff
+/// keeps growing.
 struct Failure {
     why: Arc<str>,
     pause: Duration,
@@ -93,7 +96,8 @@ fn span(wanted: &WantedGroup) -> tracing::Span {
 }
 
 impl<T: Runtime> Reconciler<T> {
-    /// Does what is due. A step that fails is repeated in the next round, and does not hold up other groups.
+    /// Runs one reconciliation round. A step that fails is repeated in the next round, and does not hold up
+    /// other groups.
     async fn round(&mut self) {
         let wanted = self.node.wanted();
         for group in self.dropped(&wanted) {
@@ -117,7 +121,7 @@ impl<T: Runtime> Reconciler<T> {
         self.copy_stopped().await;
     }
 
-    /// Answers the requests for copies of stopped replicas.
+    /// Handles the requests for copies of stopped replicas.
     async fn copy_stopped(&self) {
         let requests = std::mem::take(&mut self.node.requests.lock().copies);
         for CopyRequest { group, bytes_max, reply } in requests {
@@ -129,7 +133,7 @@ impl<T: Runtime> Reconciler<T> {
                 }
                 Some(_) => Err(io::Error::other("its replica is being opened or closed")),
             };
-            // The client may have left.
+            // The client may have disconnected.
             drop(reply.send(copy));
         }
     }
@@ -142,7 +146,7 @@ impl<T: Runtime> Reconciler<T> {
         self.records.groups.get(&group)?.tombstone
     }
 
-    /// Changes the records, durably or not at all.
+    /// Updates the records atomically and durably.
     async fn record(&mut self, change: impl FnOnce(&mut ReplicaRecords)) -> io::Result<()> {
         let mut records = self.records.clone();
         change(&mut records);
@@ -183,7 +187,7 @@ impl<T: Runtime> Reconciler<T> {
         .await
     }
 
-    /// Opens the replica that this node has of a running database, and closes it otherwise.
+    /// Opens the local replica if its database is running, and closes it otherwise.
     async fn open_or_close(&mut self, group: GroupId, wanted: &WantedGroup) -> io::Result<()> {
         let differs = self.node.requests.lock().quarantine.get(&group).cloned();
         if let Some(why) = differs {
@@ -203,7 +207,7 @@ impl<T: Runtime> Reconciler<T> {
         Ok(())
     }
 
-    /// Opens a replica, unless that has failed a moment ago. Closes it if its member has stopped.
+    /// Opens a replica, unless that failed recently. Closes it if its member has stopped.
     async fn open_unless_waiting(&mut self, group: GroupId, wanted: &WantedGroup) {
         let is_waiting = self.failures.get(&group).is_some_and(|failure| failure.retry_at > T::now());
         let why = match self.open.get(&group) {
@@ -232,7 +236,8 @@ impl<T: Runtime> Reconciler<T> {
         let is_listed = wanted.initial_members.contains_key(&config.node_id);
         let is_initial_member =
             self.phase(group) == Some(&Phase::InitialMember) && (is_listed || machine.is_seeded());
-        // `members` also has this node's present address, which may differ from the one among the initial members.
+        // `members` also has this node's current address, which may differ from the one among the initial
+        // members.
         let own = config.members.remove_entry(&config.node_id);
         config.members = own.into_iter().collect();
         config.joins = None;
@@ -317,7 +322,8 @@ impl<T: Runtime> Reconciler<T> {
         if let Some(tombstone) = self.tombstone(group) {
             self.erase(group).await?;
             self.erased.remove(&group);
-            // The log is written in order. So when this vote is durable, the old entries are gone for good.
+            // The log is written in order. So when this vote is durable, the old entries are gone
+            // permanently.
             self.save_vote(group, tombstone.vote).await?;
         }
         self.enter(group, Phase::Member).await
@@ -333,7 +339,8 @@ impl<T: Runtime> Reconciler<T> {
         saved.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 
-    /// Deletes the replicas that are not wanted here, or that the operator has given up, if their groups do not need them.
+    /// Deletes the replicas that are not wanted here, or that the operator asked to rebuild, if their groups
+    /// do not need them.
     async fn delete_removed(&mut self, wanted: &Wanted) {
         let node = Arc::clone(&self.node);
         let is_quarantined =
@@ -360,7 +367,8 @@ impl<T: Runtime> Reconciler<T> {
 
     /// Deletes a replica by the rules in [`super::tombstone`]. If it stays, the next round opens it again.
     async fn delete(&mut self, group: GroupId) -> io::Result<()> {
-        // The leader may have added the replica again since its last answer. Only an answer after the close counts.
+        // The leader may have added the replica again since its last response. Only a response after the
+        // close counts.
         self.close(group).await;
         let confirmed = self.node.confirmed_members(group, false).await;
         let Some(confirmed) = confirmed.filter(|members| !members.contains(self.node.id())) else {
@@ -386,7 +394,7 @@ impl<T: Runtime> Reconciler<T> {
             return Ok(());
         }
         let (environment, disks) = (&self.node.environment, Arc::clone(&self.node.disks));
-        // The snapshots go first, because the log may need their space to write that it has forgotten the group.
+        // Snapshots are deleted first, because the log may need their space to record the deletion.
         self.node.on_disk(move || disks.remove(group)).await?;
         environment.log.forget(group)?.await;
         environment.transport.keep(group, &BTreeMap::new());
@@ -394,8 +402,8 @@ impl<T: Runtime> Reconciler<T> {
         Ok(())
     }
 
-    /// Returns the dropped groups of which this node has anything. A group after the last one of the list is not dropped: the
-    /// list here is behind, for example after a restart.
+    /// Returns the dropped groups that still have data on this node. A group after the last one of the list
+    /// is not dropped: the list here is behind, for example after a restart.
     fn dropped(&self, wanted: &Wanted) -> BTreeSet<GroupId> {
         let known = self.records.groups.keys().copied().chain(self.node.environment.log.groups());
         known
@@ -408,8 +416,9 @@ impl<T: Runtime> Reconciler<T> {
         self.failures.remove(&group);
         self.node.states.lock().remove(&group);
         self.node.requests.lock().quarantine.remove(&group);
-        // After a restart the list may name the group again for a moment, and the record keeps a half-deleted replica closed.
-        // A full disk has no room for the record, and dropping a database is how it gets room.
+        // After a restart the list may name the group again briefly, and the record keeps a half-deleted
+        // replica closed. A full disk has no space for the record, and dropping a database is how it gets
+        // space.
         match self.enter(group, Phase::Removed).await {
             Err(error) if !is_no_room(&error) => return Err(error),
             _ => self.erase(group).await?,

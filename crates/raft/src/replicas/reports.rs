@@ -1,5 +1,5 @@
-//! What each node tells the others about its replicas. Reports are for people, for routing, and for choosing the next step
-//! of a move. They may be out of date, so nothing that could lose data rests on them but `has_met_all`, which stays true.
+//! Replica status reports exchanged between nodes. They are used for display, routing and rebalancing. They
+//! may be stale, so data safety never depends on them, except for `has_met_all`, which never reverts.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,17 +14,17 @@ use crate::network::Channel;
 use crate::runtime::Runtime;
 use crate::{GroupId, MemberId};
 
-/// The reports of the nodes that have answered.
+/// The reports of the nodes that have responded.
 #[derive(Clone, Debug, Default)]
 pub struct Reports(pub BTreeMap<MemberId, NodeReport>);
 
 impl Reports {
-    /// Returns the state of a node's replica. Returns None if the node has none, or has not answered.
+    /// Returns the state of a node's replica. Returns None if the node has none, or has not responded.
     pub fn state(&self, node: MemberId, group: GroupId) -> Option<&ReplicaStatus> {
         Some(&self.0.get(&node)?.replicas.get(&group)?.state)
     }
 
-    /// Returns the node that leads a group, and the group's members, each with whether it votes.
+    /// Returns the node that leads a group, and the group's members, with their voting status.
     pub fn leader(&self, group: GroupId) -> Option<(MemberId, &[(MemberId, bool)])> {
         self.0.iter().find_map(|(node, report)| Some((*node, report.replicas.get(&group)?.led.as_deref()?)))
     }
@@ -65,7 +65,8 @@ impl<T: Runtime> ReplicaManager<T> {
 }
 
 impl<T: Runtime> Replicas<T> {
-    /// Asks all members of the cluster about their replicas. A node that does not answer within a second is left out.
+    /// Asks all members of the cluster about their replicas. A node that does not respond within a second is
+    /// omitted.
     pub fn ask_for_reports(&self) -> futures_util::future::BoxFuture<'static, Arc<Reports>> {
         let node = Arc::clone(&self.0);
         Box::pin(async move { node.ask_for_reports().await })

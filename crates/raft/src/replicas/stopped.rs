@@ -32,7 +32,7 @@ pub struct StoppedCopy {
     entries: Vec<LogEntry>,
 }
 
-/// A request for a copy. The reconciler answers it, because nobody else may open the log of a group.
+/// A request for a copy. The reconciler handles it, because no other task may open the log of a group.
 pub(super) struct CopyRequest {
     pub group: GroupId,
     pub bytes_max: u64,
@@ -101,7 +101,7 @@ impl StoppedCopy {
 /// Brings an empty state machine to the state at the end of a [`StoppedCopy`], and leaves it recovering.
 ///
 /// # Errors
-/// When the stream is damaged or cut short.
+/// When the stream is corrupt or cut short.
 pub fn replay(input: &mut dyn Read, machine: &mut dyn StateMachine) -> io::Result<()> {
     let (MAGIC, VERSION, has_snapshot, count) =
         read_block::<([u8; 8], u8, bool, u64)>(input, "its header", 64)?

@@ -1,15 +1,15 @@
-//! What makes it safe to delete a replica, and to have an empty one under the same node id later.
+//! Tombstones make it safe to delete a replica and later create an empty one under the same node id.
 //!
-//! Raft assumes that a node never forgets a vote or an entry that it has acknowledged. Nodes that missed the removal of a
-//! replica still count it as a voter, and so does the new replica itself while it replays old memberships. Three rules protect
-//! the group from both:
+//! Raft assumes that a node never Removes a vote or an entry that it has acknowledged. Nodes that missed the
+//! removal of a replica still count it as a voter, and so does the new replica itself while it replays old
+//! memberships. Three rules protect the group from both:
 //!
-//! 1. A replica is deleted only if the leader confirms its removal *after* the replica has stopped answering. So no leader
-//!    counts on anything that the old replica has acknowledged.
-//! 2. The next replica begins with the old one's vote, or the confirming leader's if that is later. So it accepts no deposed
-//!    leader, and gives no vote twice.
-//! 3. The next replica takes no part in elections until its log contains the removal. From then on it has everything that was
-//!    committed with the help of the old one. The leader does not promote it before that.
+//! 1. A replica is deleted only if the leader confirms its removal *after* the replica has stopped
+//!    responding. So no leader counts on anything that the old replica has acknowledged.
+//! 2. The next replica begins with the old one's vote, or the confirming leader's if that is later. So it
+//!    accepts no deposed leader, and never votes twice.
+//! 3. The next replica takes no part in elections until its log contains the removal. From then on it has
+//!    everything that was committed with the help of the old one. The leader does not promote it before that.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ impl<T: Runtime> MemberState<T> {
         self.removed_by.is_some_and(|removed_by| self.log.ends().1 < Some(removed_by))
     }
 
-    /// Answers [`Request::Members`]. `leaving` is a member that wants to be removed first.
+    /// Handles [`Request::Members`]. `leaving` is a member that wants to be removed first.
     ///
     /// # Errors
     /// When this node does not lead, or the members are being changed.
@@ -54,7 +54,7 @@ impl<T: Runtime> MemberState<T> {
             self.change_members(Change::Remove { id }).await.map_err(|error| error.to_string())?;
         }
         let confirmed = self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await;
-        // A step that has not reached the log yet may rest on an older list of databases.
+        // A step that has not reached the log yet may be based on an older list of databases.
         let is_changing = self.watched.change.lock().is_some();
         let read_index = confirmed.map_err(|error| error.to_string())?.read_log_id().index();
         let members = self.raft.with_raft_state(move |state| {

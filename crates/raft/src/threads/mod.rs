@@ -1,7 +1,7 @@
 //! Locks, channels and threads for code whose interleavings the tests explore.
 //!
-//! In the product these are the usual types. In the tests of this crate they are wrappers that let a seeded scheduler
-//! decide which thread runs next (`scheduler.rs`, `docs/architecture/storage.md`).
+//! In production these are the standard types. In the tests of this crate they are wrappers that let a seeded
+//! scheduler decide which thread runs next (`scheduler.rs`, `docs/architecture/storage.md`).
 
 #[cfg(test)]
 mod scheduled;

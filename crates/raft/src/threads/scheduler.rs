@@ -1,9 +1,9 @@
 //! Runs a test with several threads many times, each time with another interleaving that a seed determines.
 //!
-//! Only one thread runs at a time. It can be interrupted wherever it takes a lock, uses a channel or calls the disk in
-//! memory. The scheduler is PCT (Burckhardt and others, ASPLOS 2010): the runnable thread with the highest priority runs,
-//! and at a few random points the running thread gets the lowest priority. So one thread can fall far behind another, as
-//! it does during a slow `fdatasync`.
+//! Only one thread runs at a time. It can be interrupted wherever it takes a lock, uses a channel or calls
+//! the in-memory disk. The scheduler is PCT (Burckhardt et al., ASPLOS 2010): the runnable thread with the
+//! highest priority runs, and at a few random points the running thread gets the lowest priority. So one
+//! thread can fall far behind another, as it does during a slow `fdatasync`.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -132,7 +132,7 @@ pub(super) fn wake(resource: Resource) {
     }
 }
 
-/// Returns `work` for a new thread, which takes part in the exploration if the present thread does.
+/// Returns `work` for a new thread, which takes part in the exploration if the current thread does.
 pub(super) fn scheduled(work: impl FnOnce() + Send + 'static) -> Box<dyn FnOnce() + Send> {
     let Some((scheduler, _)) = current() else { return Box::new(work) };
     let own = scheduler.state.lock().add_thread();

@@ -26,7 +26,7 @@ pub type Payloads = Vec<(u64, Vec<u8>)>;
 #[derive(Clone, Default)]
 pub struct Journal(pub Arc<Mutex<Payloads>>);
 
-/// The state of one moment, for a snapshot.
+/// A point-in-time copy for a snapshot.
 struct Frozen(Vec<(u64, Vec<u8>)>);
 
 /// A snapshot that contains this payload is not finished while a test holds `SNAPSHOT_GATE`.
@@ -115,7 +115,7 @@ impl Member {
         })
     }
 
-    /// Ends the node like a crash: without informing anybody and without flushing anything.
+    /// Simulates a crash: no peer is notified, and nothing is flushed.
     pub fn crash(mut self) {
         self.runtime.take().unwrap().shutdown_background();
     }
@@ -148,7 +148,7 @@ pub fn config(id: MemberId, members: &BTreeMap<MemberId, NodeAddress>, directory
         joins: None,
         dial: BTreeMap::new(),
         secret_file: None,
-        // A node that is alone listens only if it is told of others in some way.
+        // A standalone node listens only if it expects peers.
         unproven_peers_allowed: true,
         tls: None,
         directory: Some(directory),
@@ -178,8 +178,8 @@ pub fn start(config: &NodeConfig) -> io::Result<Member> {
     Ok(Member { process, node, journal, runtime: Some(runtime) })
 }
 
-/// Starts a node whose previous run may have just crashed. That run releases the directory's lock and the port
-/// only when its last task has ended, a moment later. Any other error is returned at once.
+/// Starts a node whose previous run may have just crashed. That run releases the directory's lock and the
+/// port only when its last task has ended, a moment later. Any other error is returned immediately.
 pub fn restart(config: &NodeConfig) -> io::Result<Member> {
     wait("the previous run to release its directory and its port", || match start(config) {
         Err(error) if matches!(error.kind(), io::ErrorKind::AlreadyExists | io::ErrorKind::AddrInUse) => None,

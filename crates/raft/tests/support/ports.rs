@@ -1,4 +1,4 @@
-//! Reserves ports that stay free until this process ends, also while a node is stopped.
+//! Reserves ports that stay free until this process ends, even while a node is stopped.
 //!
 //! A port that the kernel chooses (bind to port 0) lies in the range for outgoing connections. Between the
 //! choice and the start of the node, the kernel may give it to any other socket of the machine. So the ports here
@@ -12,7 +12,7 @@ use std::sync::Mutex;
 
 const FIRST_PORT: u16 = 10_000;
 const BLOCK_SIZE: u16 = 32;
-/// The start of the range for outgoing connections, if Linux does not tell it.
+/// The start of the range for outgoing connections, if Linux does not report it.
 const DEFAULT_EPHEMERAL_START: u16 = 32_768;
 
 /// Ports that other test processes do not use while `_lock` is open.

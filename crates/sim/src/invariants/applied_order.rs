@@ -1,4 +1,4 @@
-//! Checks that each life of a node applies every entry once, in order and without a gap. If a snapshot was
+//! Checks that each process of a node applies every entry once, in order and without a gap. If a snapshot was
 //! installed, it begins after that.
 
 use std::collections::BTreeMap;
@@ -33,7 +33,7 @@ impl Invariant for AppliedOrder {
             Event::Applied { node, entry, .. } => {
                 let due = self.due.entry(*node).or_default();
                 if entry.index != *due {
-                    return Err(format!("node {node} applies entry {} where {due} is due", entry.index));
+                    return Err(format!("node {node} applies entry {}, expected {due}", entry.index));
                 }
                 *due += 1;
                 Ok(())

@@ -1,5 +1,5 @@
-//! Checks that all nodes apply the same entry at an index, in every life, and that a later entry never comes
-//! from an earlier leader.
+//! Checks that all nodes apply the same entry at an index, across restarts, and that a later entry never
+//! comes from an earlier leader.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ impl Invariant for CommittedStable {
             }
             if result != outcome {
                 return Err(format!(
-                    "entry {} came to {outcome:?} on node {node} and to {result:?} elsewhere",
+                    "entry {} resulted in {outcome:?} on node {node} but in {result:?} elsewhere",
                     entry.index
                 ));
             }

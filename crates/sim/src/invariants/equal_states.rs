@@ -28,7 +28,7 @@ impl Invariant for EqualStates {
                 known.0, known.1, known.2
             ));
         }
-        // Transaction numbers never go back along the log.
+        // Transaction numbers never decrease along the log.
         let before = self.known.range(..*index).next_back();
         if let Some((before, (_, earlier, _))) = before.filter(|(_, (_, earlier, _))| earlier > number) {
             return Err(format!("transaction {number} at index {index} follows {earlier} at {before}"));

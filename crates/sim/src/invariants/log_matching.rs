@@ -32,9 +32,9 @@ impl LogMatching {
         }
         let from = compared.last().map_or(0, |id| id.index + 1);
         let mut before = compared.last().copied().or(purged);
-        // A disk that fails is no finding.
+        // A disk that fails is not a violation.
         for entry in log.read(from..u64::MAX, usize::MAX).unwrap_or_default() {
-            // After a purge or a snapshot, the log may go on with a gap.
+            // After a purge or a snapshot, the log may continue with a gap.
             let previous = before.filter(|id| id.index + 1 == entry.id.index);
             let crc = crc32c::crc32c(&entry.payload);
             match self.known.get(&entry.id) {

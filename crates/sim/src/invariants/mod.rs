@@ -1,5 +1,4 @@
-//! Checks the properties that must hold at every moment. Each file has one. [`crate::history`] checks the
-//! answers to clients.
+//! Invariants, one per file. [`crate::history`] checks the responses to clients.
 
 mod applied_order;
 mod commit_durable;
@@ -31,9 +30,9 @@ pub fn all(nodes: usize) -> Vec<Box<dyn Invariant>> {
     ]
 }
 
-/// Something that has happened in a cluster, or a look at its state.
+/// An event in a cluster, or a sample of its state.
 pub enum Event<'a> {
-    /// A life begins, with the log that was on its disk.
+    /// A process begins, with the log that was on its disk.
     Began {
         node: MemberId,
         log: &'a Log,
@@ -69,7 +68,7 @@ pub enum Event<'a> {
         history: &'a History,
         is_installed: bool,
     },
-    /// A look at a running node.
+    /// A sample of a running node's state.
     Looked {
         node: MemberId,
         log: &'a Log,

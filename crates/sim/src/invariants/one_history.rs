@@ -1,7 +1,8 @@
-//! Checks that all nodes have one history, and that it is that of their graphs.
+//! Checks that all nodes have the same history, and that it matches their graphs.
 //!
-//! An archive and a copy from the change feed take each transaction from the node that has it first, so they move between the
-//! members. Both must have what the nodes have at that transaction, and so must a graph of the past.
+//! An archive and a copy from the change feed take each transaction from the node that has it first, so they
+//! move between the members. Both must have what the nodes have at that transaction, and so must a time
+//! travel read.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -15,7 +16,8 @@ use samyama_replica::history::{History, run};
 
 use super::{Event, Invariant};
 
-/// Whole graphs are compared at one in this many events, and the past is read from that many transactions back.
+/// Whole graphs are compared at one in this many events, and time travel reads go that many transactions
+/// back.
 const COMPARED_EVERY: u64 = 61;
 
 /// Nodes by their ids, and relationships by their ids and ends, each with its state as text.
@@ -25,7 +27,7 @@ type FeedCopy = BTreeMap<(u64, Option<(NodeId, NodeId)>), String>;
 pub struct OneHistory {
     /// The position after each transaction, with a checksum of its record.
     known: BTreeMap<u64, (Position, u32)>,
-    /// The graph that the effects give, and the copy that the changes give at the same transaction.
+    /// The graph built from effects, and the copy built from change events, at the same transaction.
     archive: Draft,
     copy: FeedCopy,
     events: u64,
@@ -65,7 +67,7 @@ impl OneHistory {
         segments.iter().flat_map(HistorySegment::records).try_for_each(|record| self.compare(&record))?;
         match graph_before(view, &segments, |_, _| Ok::<_, Infallible>(())) {
             Ok(past) if self.known.get(&from).is_none_or(|(position, _)| position.is_of(&past)) => Ok(()),
-            Ok(_) => Err(format!("the graph of the past differs at transaction {from}")),
+            Ok(_) => Err(format!("the historical graph differs at transaction {from}")),
             Err(PastError::TooLarge(_)) => Ok(()),
             Err(error) => Err(format!("{error:?}")),
         }
@@ -96,7 +98,7 @@ impl OneHistory {
         let (position, parts) = (record.position, [record.effects, record.undo_log, record.changes]);
         let own = (position, parts.into_iter().flatten().fold(0, crc32c::crc32c_append));
         if *self.known.entry(position.number).or_insert(own) != own {
-            return Err(format!("transaction {} is another one than on other nodes", position.number));
+            return Err(format!("transaction {} differs between nodes", position.number));
         }
         match self.known.range(..position.number).next_back() {
             Some((_, (before, _))) if before.commit_us >= position.commit_us => {

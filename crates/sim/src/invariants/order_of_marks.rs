@@ -1,5 +1,5 @@
 //! Checks on every node that `purged <= applied <= committed`, that nothing is applied beyond the end of the
-//! log, and that the term and the applied index never go back within a life.
+//! log, and that the term and the applied index never decrease within a process.
 
 use std::collections::BTreeMap;
 
@@ -9,13 +9,13 @@ use super::{Event, Invariant};
 
 #[derive(Default)]
 pub struct OrderOfMarks {
-    /// The term and the applied index of each node when it was last looked at.
+    /// The term and the applied index of each node when it was last sampled.
     before: BTreeMap<MemberId, (u64, LogIndex)>,
 }
 
 impl Invariant for OrderOfMarks {
     fn name(&self) -> &'static str {
-        "marks stand in order"
+        "log positions are ordered"
     }
 
     fn see(&mut self, event: &Event) -> Result<(), String> {
@@ -25,8 +25,7 @@ impl Invariant for OrderOfMarks {
                 Ok(())
             }
             Event::Looked { node, log, status, .. } => {
-                // `purged` and `last` are taken from the log, because `status` is put together from parts
-                // that may not fit together for a moment.
+                // `purged` and `last` are taken from the log, because `status` is not an atomic snapshot.
                 let (purged, last) = log.ends();
                 let (purged, last) = (purged.map_or(0, |id| id.index), last.map_or(0, |id| id.index));
                 let applied = status.applied_index;

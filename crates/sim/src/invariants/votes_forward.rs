@@ -1,5 +1,4 @@
-//! Checks that the vote of a node never goes back behind one that it has accepted, in memory or on disk, in
-//! this life or a later one.
+//! Checks that a node's vote never regresses, in memory or on disk, even across restarts.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +16,7 @@ impl VotesForward {
     fn compare(&self, node: MemberId, what: &str, vote: Option<Leadership>) -> Result<(), String> {
         match self.promised.get(&node) {
             Some(promised) if vote.is_none_or(|vote| vote < *promised) => Err(format!(
-                "node {node} said yes to {promised:?}, and its vote {what} is {vote:?}: it could say yes to another"
+                "node {node} accepted {promised:?}, but its vote {what} is {vote:?}: it could vote twice"
             )),
             _ => Ok(()),
         }

@@ -1,5 +1,5 @@
-//! Gives the writer of a simulated node its surroundings: virtual time, tasks that belong to the life of the
-//! node, and random numbers from the seed.
+//! The environment of a simulated node's writer: virtual time, tasks that belong to the node's process, and
+//! random numbers from the seed.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

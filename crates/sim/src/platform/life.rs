@@ -1,9 +1,9 @@
-//! Keeps the tasks of one life of a node. A life lasts from a start of the node until it stops or crashes.
+//! A simulated process, which owns a node's tasks from startup until it stops or crashes.
 //!
-//! Every task that is spawned while a task of a life runs belongs to that life. So a crash is one call: it
-//! drops the futures of all these tasks wherever they are, including those of openraft. Nothing is told and
-//! nothing is flushed. While a life is paused, its tasks are not polled. Its timers expire meanwhile and are
-//! noticed when it goes on, as after SIGSTOP.
+//! Every task that is spawned while a task of a process runs belongs to that process. So a crash is one call:
+//! it drops the futures of all these tasks wherever they are, including those of openraft. No peer is
+//! notified and nothing is flushed. While a process is paused, its tasks are not polled. Its timers expire
+//! meanwhile and are noticed when it resumes, as after SIGSTOP.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -31,21 +31,21 @@ thread_local! {
     static CURRENT: RefCell<Option<Arc<Life>>> = const { RefCell::new(None) };
 }
 
-/// One life of a node.
+/// One run of a node's process.
 pub struct Life {
     pub node: MemberId,
-    /// The number of this life. The first one is 1.
+    /// The number of this process. The first one is 1.
     pub number: u32,
     pub world: Arc<World>,
     pub drive: Arc<Drive>,
     /// The probability that a task which could run lets the others run first.
     give_way: f64,
-    /// How fast the clock runs with which the node measures leases.
+    /// The rate of the node's lease clock.
     pub clock_rate: f64,
     is_dead: AtomicBool,
-    /// Whether the life ends as soon as the poll of the current task returns.
+    /// Whether the process ends as soon as the poll of the current task returns.
     is_doomed: AtomicBool,
-    /// Whether the node was told to stop.
+    /// Whether the node was asked to stop.
     is_leaving: AtomicBool,
     state: Mutex<LifeState>,
 }
@@ -53,7 +53,7 @@ pub struct Life {
 #[derive(Default)]
 struct LifeState {
     is_paused: bool,
-    /// The wakers of the tasks that were due while the life was paused.
+    /// The wakers of the tasks that were due while the process was paused.
     waiting: Vec<Waker>,
     next_task: u64,
     tasks: BTreeMap<u64, Arc<Slot>>,
@@ -66,12 +66,12 @@ struct Slot {
     waker: Mutex<Option<Waker>>,
 }
 
-/// Returns the life whose task is being polled.
+/// Returns the process whose task is being polled.
 pub fn current() -> Option<Arc<Life>> {
     CURRENT.with(|current| current.borrow().clone())
 }
 
-/// Makes a life the current one until it is dropped.
+/// Makes a process the current one until it is dropped.
 struct Scope(Option<Arc<Life>>);
 
 impl Scope {
@@ -114,7 +114,8 @@ impl Life {
         self.is_dead.load(Ordering::Relaxed)
     }
 
-    /// Returns whether the life has ended or is about to. Nothing that it still does has an effect outside.
+    /// Returns whether the process has ended or is about to. Nothing that it still does has an effect
+    /// outside.
     pub fn is_over(&self) -> bool {
         self.is_dead() || self.is_doomed.load(Ordering::Relaxed)
     }
@@ -124,8 +125,8 @@ impl Life {
         self.is_doomed.store(true, Ordering::Relaxed);
     }
 
-    /// Ends the life after a fatal error, as the process of a server would end. That is a finding, unless the node was told to
-    /// stop or its disk has failed.
+    /// Ends the process after a fatal error, as a real server would. That is a finding, unless the node was
+    /// asked to stop or its disk has failed.
     pub fn fail(&self, why: &Fatal) {
         self.world.note(|| format!("node {}: stops: {why}", self.node));
         if !self.is_leaving() {
@@ -138,7 +139,7 @@ impl Life {
         self.doom();
     }
 
-    /// Notes that the node was told to stop.
+    /// Records that the node was asked to stop.
     pub fn leave(&self) {
         self.is_leaving.store(true, Ordering::Relaxed);
     }
@@ -147,7 +148,7 @@ impl Life {
         self.is_leaving.load(Ordering::Relaxed)
     }
 
-    /// Runs a task as a part of this life. Drops it if the life is over.
+    /// Runs a task as a part of this process. Drops it if the process is over.
     pub fn adopt(self: &Arc<Self>, work: Work) {
         if self.is_over() {
             return;
@@ -163,7 +164,7 @@ impl Life {
         drop(SimRuntime::spawn(Guarded { life: Arc::clone(self), slot, id, gave_way: false }));
     }
 
-    /// Ends the life. All its tasks are dropped wherever they are.
+    /// Ends the process. All its tasks are dropped wherever they are.
     pub fn end(self: &Arc<Self>) {
         if self.is_dead.swap(true, Ordering::Relaxed) {
             return;
@@ -257,8 +258,8 @@ impl Future for Guarded {
     }
 }
 
-/// Spawns a task that belongs to the current life, or to no life if there is none. A panic of a node's task
-/// is a finding, whoever waits for the task.
+/// Spawns a task that belongs to the current process, or to no process if there is none. A panic of a node's
+/// task is a finding, even if the task is awaited.
 pub fn spawn<F>(future: F) -> Join<F::Output>
 where
     F: Future + Send + 'static,
@@ -284,7 +285,7 @@ where
     Join(receiver)
 }
 
-/// A future that returns the result of a task. If it is dropped, the task goes on.
+/// A future that returns the result of a task. If it is dropped, the task continues.
 pub struct Join<T>(tokio::sync::oneshot::Receiver<Result<T, SimJoinError>>);
 
 impl<T> Future for Join<T> {

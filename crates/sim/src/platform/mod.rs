@@ -1,4 +1,4 @@
-//! What the process of a simulated node runs on: its tasks, its clock and its disk.
+//! The simulated platform: tasks, clock and disk.
 
 pub mod disk;
 pub mod host;

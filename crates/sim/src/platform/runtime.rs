@@ -1,5 +1,5 @@
 //! The runtime of simulated nodes. It is the simulated runtime of openraft, except that each task belongs to
-//! a life ([`crate::platform::life`]).
+//! a process ([`crate::platform::life`]).
 
 use std::future::Future;
 use std::io;
@@ -13,7 +13,8 @@ use samyama_raft::log::WriterLoop;
 
 use super::life::{self, Join};
 
-/// The `Instant` at which virtual time begins. Only differences between instants are used, so it may be any.
+/// The `Instant` at which virtual time begins. Only differences between instants are used, so the value is
+/// arbitrary.
 static BASE: LazyLock<Instant> = LazyLock::new(Instant::now);
 
 pub fn now() -> Instant {

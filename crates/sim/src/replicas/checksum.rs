@@ -20,7 +20,7 @@ pub struct Checksum {
     value: u32,
     /// The fingerprint after each entry that this replica has applied.
     fingerprints: Arc<Mutex<BTreeMap<LogIndex, u128>>>,
-    /// Whether a test lets the fingerprints of this replica differ.
+    /// Whether a test has made this replica diverge.
     differs: Arc<AtomicBool>,
 }
 

@@ -1,4 +1,4 @@
-//! What the replicas of one life of a node run on: the list as that node sees it, state machines, and directories.
+//! The replica host of a simulated process: the list as that node sees it, state machines, and directories.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -18,14 +18,14 @@ use crate::platform::disk::Drive;
 use crate::platform::life::Life;
 use crate::platform::runtime::{Simulated, sleep};
 
-/// How often the host looks whether the node has applied a new version of the list.
+/// How often the host checks whether the node has applied a new version of the list.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub struct Host {
     life: Arc<Life>,
     moves: Arc<Moves>,
     changes: watch::Sender<u128>,
-    /// For each open replica: whether a test lets its fingerprints differ.
+    /// For each open replica: whether a test has made it diverge.
     differs: Mutex<BTreeMap<GroupId, Arc<AtomicBool>>>,
     /// For each replica that clients can use: whether they still can.
     served: Mutex<BTreeMap<GroupId, Arc<AtomicBool>>>,
@@ -48,7 +48,7 @@ impl Host {
         host
     }
 
-    /// Lets the fingerprints of an open replica differ from its next entry on.
+    /// Makes an open replica diverge, starting with its next entry.
     pub fn corrupt(&self, group: GroupId) {
         self.differs.lock().get(&group).inspect(|differs| differs.store(true, Ordering::Relaxed));
     }
@@ -70,7 +70,7 @@ impl ReplicaHost<Simulated> for Host {
         Box::new(Checksum::new(group, Arc::clone(&self.life), Arc::clone(&self.moves), differs))
     }
 
-    /// Ends the life if the member fails while clients can use it, as a server ends.
+    /// Ends the process if the member fails while clients can use it, as a real server would.
     fn serve(&self, group: GroupId, member: Member<Simulated>) {
         let (life, is_served, fatal) =
             (Arc::clone(&self.life), Arc::new(AtomicBool::new(true)), member.fatal());

@@ -59,7 +59,8 @@ impl List {
 pub struct Lists(Mutex<BTreeMap<LogIndex, Arc<List>>>);
 
 impl Lists {
-    /// Returns the version that a node sees which has applied the system group up to `applied`, with its own index.
+    /// Returns the version seen by a node that has applied the system group up to `applied`, with its own
+    /// index.
     pub fn at(&self, applied: LogIndex) -> (LogIndex, Arc<List>) {
         let versions = self.0.lock();
         versions

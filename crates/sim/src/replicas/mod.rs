@@ -1,4 +1,4 @@
-//! What the replicas of a simulated node run on in runs in which databases move.
+//! Replica hosting for runs in which databases move.
 
 pub mod checksum;
 pub mod host;
@@ -11,7 +11,7 @@ use samyama_raft::{GroupId, LogIndex};
 
 use self::list::Lists;
 
-/// What the operator has asked for, and what has been seen of the databases.
+/// The desired and the observed state of the databases.
 #[derive(Default)]
 pub struct Moves {
     pub lists: Lists,

@@ -1,10 +1,10 @@
-//! Plays one run, which has three phases:
+//! Executes one run, which has three phases:
 //!
 //! 1. Safety: clients work while faults occur, and no invariant may be violated.
-//! 2. Liveness: a majority of the nodes is repaired, and the others stay as they are. Within a time limit,
-//!    the majority must have a leader, accept a write and agree. Then all nodes are repaired, and all must
+//! 2. Liveness: a majority of the nodes is healed, and the others stay as they are. Within a time limit,
+//!    the majority must have a leader, accept a write and agree. Then all nodes are healed, and all must
 //!    become equal.
-//! 3. Judgement: the content of the graph is compared with what every client was told.
+//! 3. Verification: the content of the graph is compared with what every client observed.
 
 pub mod moves;
 
@@ -29,10 +29,10 @@ use crate::report::Report;
 use crate::setup::{Defect, Setup};
 use crate::world::World;
 
-/// The longest time that repaired nodes may take for each step.
+/// The longest time that healed nodes may take for each step.
 ///
-/// A snapshot of several MiB in pieces of 4 KiB takes twenty seconds over slow links (seed 108). If a node
-/// could not be reached before, up to fifteen seconds pass until it is tried again.
+/// A snapshot of several MiB in chunks of 4 KiB takes twenty seconds over slow links (seed 108). If a node
+/// could not be reached before, up to fifteen seconds pass until it is retried.
 const CONVERGENCE: Duration = Duration::from_secs(60);
 /// The interval at which the state of the running nodes is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -70,7 +70,7 @@ pub fn run_setup(seed: u64, setup: Setup) -> Report {
     run_story(seed, false, |world| storm(world, setup))
 }
 
-/// Runs any story under a seed. A story is a future that plays in a [`World`].
+/// Runs a scenario under a seed. A scenario is a future that runs in a [`World`].
 pub fn run_story<F>(seed: u64, is_traced: bool, story: impl FnOnce(Arc<World>) -> F) -> Report
 where
     F: Future<Output = ()> + Send + 'static,
@@ -103,7 +103,7 @@ where
     if let Err(payload) = played {
         world.find(panics::describe(&*payload));
     } else if let Some(what) = panics::untold() {
-        world.find(format!("a node panicked and went on: {what}"));
+        world.find(format!("a node panicked and continued: {what}"));
     }
     keep(&mut trace, &world, &runtime);
     let report = Report { seed, elapsed, counts: world.counts(), findings: world.findings(), trace };
@@ -126,7 +126,7 @@ fn keep(trace: &mut Vec<u8>, world: &World, runtime: &SimRuntime) {
     }
 }
 
-/// The story of a usual run.
+/// The default scenario.
 async fn storm(world: Arc<World>, setup: Setup) {
     let Some(workload) = begin(&world, setup).await else { return };
     let cluster = Arc::clone(&workload.cluster);
@@ -134,7 +134,7 @@ async fn storm(world: Arc<World>, setup: Setup) {
         (0..cluster.setup.clients).map(|client| world.spawn(Arc::clone(&workload).go(client))).collect();
     let breaking = break_things(Arc::clone(&cluster));
     let _ = SimRuntime::timeout(cluster.setup.safety, breaking).await;
-    // The clients go on while the majority is repaired.
+    // The clients continue while the majority is healed.
     if !heal_majority(&cluster, &workload).await {
         return;
     }
@@ -145,8 +145,8 @@ async fn storm(world: Arc<World>, setup: Setup) {
     conclude(&workload).await;
 }
 
-/// Begins a story: starts and watches a cluster, and makes accounts and a constraint. Returns None if the
-/// plans cannot be read.
+/// Begins a scenario: starts and watches a cluster, and creates accounts and a constraint. Returns None if
+/// the plans cannot be read.
 pub async fn begin(world: &Arc<World>, setup: Setup) -> Option<Arc<Workload>> {
     let plans = match Plans::load() {
         Ok(plans) => plans,
@@ -163,8 +163,8 @@ pub async fn begin(world: &Arc<World>, setup: Setup) -> Option<Arc<Workload>> {
     Some(workload)
 }
 
-/// Ends a story: repairs everything. Then the cluster must accept a write, all nodes must agree, and the
-/// graph must contain what the clients were told.
+/// Ends a scenario: heals everything. Then the cluster must accept a write, all nodes must agree, and the
+/// graph must contain everything that clients observed.
 pub async fn conclude(workload: &Arc<Workload>) {
     workload.end();
     if heal_all(&workload.cluster, workload).await {
@@ -172,7 +172,7 @@ pub async fn conclude(workload: &Arc<Workload>) {
     }
 }
 
-/// Checks the running nodes often, and the disks now and then.
+/// Checks the running nodes often, and the disks periodically.
 async fn watch(cluster: Arc<Cluster>) {
     let mut turn = 0;
     loop {
@@ -185,7 +185,7 @@ async fn watch(cluster: Arc<Cluster>) {
     }
 }
 
-/// Repairs the nodes of one majority and the links between them. The others are cut off, in whatever state
+/// Heals the nodes of one majority and the links between them. The others are isolated, in whatever state
 /// they are. Returns whether the majority works.
 async fn heal_majority(cluster: &Arc<Cluster>, workload: &Arc<Workload>) -> bool {
     let mut ids = cluster.ids();
@@ -205,7 +205,7 @@ async fn heal_all(cluster: &Arc<Cluster>, workload: &Arc<Workload>) -> bool {
     converge(cluster, workload, &ids, "the healed cluster").await
 }
 
-/// Repairs the disks of these nodes and the links between them, and starts them if necessary.
+/// Heals the disks of these nodes and the links between them, and starts them if necessary.
 pub(crate) async fn revive(cluster: &Arc<Cluster>, ids: &[MemberId]) {
     cluster.network.settle(ids, &cluster.ids());
     for id in ids {
@@ -235,7 +235,7 @@ async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[Membe
         let _ = select(starting, writing).await;
     };
     if SimRuntime::timeout(CONVERGENCE, serving).await.is_err() {
-        world.find(format!("{who}, {ids:?}, takes no write after {CONVERGENCE:?}"));
+        world.find(format!("{who}, {ids:?}, accepts no write after {CONVERGENCE:?}"));
         return false;
     }
     let (to_agree, all) = (Arc::clone(cluster), ids.to_vec());
@@ -263,7 +263,7 @@ async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[Membe
     true
 }
 
-/// Compares the nodes with each other, and the graph with what the clients were told.
+/// Compares the nodes with each other, and the graph with what the clients observed.
 fn finish(cluster: &Arc<Cluster>, workload: &Arc<Workload>, history: &Arc<History>) {
     let world = &cluster.world;
     cluster.look();

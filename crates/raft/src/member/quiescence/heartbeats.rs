@@ -1,4 +1,4 @@
-//! The heartbeats between nodes that stand for the heartbeats of all their idle groups.
+//! Node-level heartbeats that replace the heartbeats of all idle groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -19,7 +19,7 @@ use crate::network::Channel;
 use crate::runtime::Runtime;
 use crate::{GroupId, Leadership, MemberId};
 
-/// What a node knows about the idle groups of all nodes. All members of a node share it.
+/// Heartbeat state of all idle groups, shared by all members on a node.
 #[derive(Default)]
 pub(crate) struct CoalescedHeartbeats {
     state: Mutex<HeartbeatState>,
@@ -36,20 +36,20 @@ struct HeartbeatState {
     members: BTreeMap<GroupId, Weak<dyn QuiescentMember>>,
     /// The groups that this node leads and whose followers it wants to be idle.
     led: BTreeMap<GroupId, Led>,
-    /// Changes with `led`. It is never 0, which stands for an unknown list. Each process of a node begins with a random
-    /// version, so that another node does not take a new list for an old one.
+    /// Changes with `led`. It is never 0, which stands for an unknown list. Each process of a node begins
+    /// with a random version, so that another node does not mistake a new list for an old one.
     version: u64,
-    /// The nodes to which heartbeats go.
+    /// The nodes that this node sends heartbeats to.
     followers: BTreeMap<MemberId, Follower>,
-    /// The nodes from which heartbeats come.
+    /// The nodes that this node receives heartbeats from.
     leaders: BTreeMap<MemberId, LeadingNode>,
 }
 
 struct Led {
     group: LedGroup,
-    /// The other members of the group, each with whether it votes.
+    /// The other members of the group, with their voting status.
     others: Vec<(MemberId, bool)>,
-    /// The version of the list in which the group appeared like this.
+    /// The list version in which this entry last changed.
     since: u64,
     /// A follower lacks entries or knows another leader.
     is_refused: bool,
@@ -62,7 +62,7 @@ struct Follower {
     /// The version of the list that it has.
     version: u64,
     answered: Option<Instant>,
-    /// Since when heartbeats have been sent to it.
+    /// When the first heartbeat was sent to it.
     met: Option<Instant>,
     is_asked: bool,
 }
@@ -74,7 +74,7 @@ struct LeadingNode {
     timeout: Duration,
 }
 
-/// What the followers say to a leader that wants to stop its timers.
+/// The followers' response to a leader's request to quiesce.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Agreement {
     Waits,
@@ -87,8 +87,8 @@ impl HeartbeatState {
         self.version += 1;
     }
 
-    /// Returns how many of the group's voters have answered recently, and how many there are, both with this
-    /// node.
+    /// Returns how many of the group's voters have responded recently, and how many there are, both including
+    /// this node.
     fn count_answers(&self, led: &Led, is_recent: impl Fn(Instant) -> bool) -> (usize, usize) {
         let voters = led.others.iter().filter(|(_, votes)| *votes);
         let has_answered = |(id, _): &&(MemberId, bool)| {
@@ -112,13 +112,13 @@ impl CoalescedHeartbeats {
         self.state.lock().members.values().filter_map(Weak::upgrade).collect()
     }
 
-    /// Forgets the member of a group. Its followers are told that this node no longer leads it.
+    /// Removes the member of a group. Its followers are told that this node no longer leads it.
     pub(crate) fn remove(&self, group: GroupId) {
         self.state.lock().members.remove(&group);
         self.withdraw(group);
     }
 
-    /// Asks the followers of a group that this node leads to be idle. To be called until the answer is known.
+    /// Asks the followers of a group that this node leads to quiesce. Call this until the response is known.
     pub(crate) fn ask(
         &self,
         group: LedGroup,
@@ -142,7 +142,7 @@ impl CoalescedHeartbeats {
             if led.others.iter().any(|(id, _)| is_open(id)) {
                 return Agreement::Waits;
             }
-            // Nodes that do not answer have to ask for votes when they return, which wakes the leader.
+            // Nodes that do not respond have to ask for votes when they return, which wakes the leader.
             let (answered, voters) = state.count_answers(led, is_recent);
             if answered <= voters / 2 {
                 return Agreement::Refused;
@@ -160,7 +160,7 @@ impl CoalescedHeartbeats {
         if was_refused { Agreement::Refused } else { Agreement::Waits }
     }
 
-    /// Notes that this node does not lead a group any more.
+    /// Records that this node does not lead a group any more.
     pub(crate) fn withdraw(&self, group: GroupId) {
         let mut state = self.state.lock();
         if state.led.remove(&group).is_some() {
@@ -168,7 +168,7 @@ impl CoalescedHeartbeats {
         }
     }
 
-    /// Returns whether a node has sent a heartbeat of late.
+    /// Returns whether a node has sent a heartbeat recently.
     pub(crate) fn is_alive(&self, node: MemberId, now: Instant) -> bool {
         let state = self.state.lock();
         state
@@ -182,7 +182,8 @@ impl CoalescedHeartbeats {
         self.state.lock().followers.get(&node)?.answered
     }
 
-    /// Takes the heartbeat of another node. `led` is None if its list has not changed since the last answer.
+    /// Handles the heartbeat of another node. `led` is None if its list has not changed since the last
+    /// response.
     pub(crate) fn hear(
         &self,
         from: MemberId,
@@ -217,8 +218,8 @@ impl CoalescedHeartbeats {
         Response::Beat { version, busy }
     }
 
-    /// Takes the answer of another node to a heartbeat. None: there was none. Wakes the leaders of groups that do not
-    /// follow them, because another node may lead there by now.
+    /// Handles a heartbeat response, or its absence (None). Wakes the leaders of groups that do not follow
+    /// them, because another node may lead there by now.
     fn note_answer(&self, from: MemberId, answer: Option<(u64, Vec<GroupId>)>, now: Instant) {
         let mut state = self.state.lock();
         let HeartbeatState { followers, led, members, .. } = &mut *state;
@@ -238,7 +239,7 @@ impl CoalescedHeartbeats {
         astray.iter().for_each(|member| member.wake());
     }
 
-    /// Wakes members whose leader, or whose majority, does not answer. Returns the heartbeats that are due.
+    /// Wakes members whose leader, or whose majority, does not respond. Returns the heartbeats that are due.
     fn next_round(&self, now: Instant, timeout: Duration) -> Vec<(MemberId, Request)> {
         let mut state = self.state.lock();
         let is_cut_off = |(group, led): (&GroupId, &Led)| {

@@ -1,4 +1,4 @@
-//! The timers of one member: when they stop, and when they run again.
+//! Stops and restarts the timers of a member.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -25,16 +25,16 @@ const IDLE_AFTER: Duration = Duration::from_secs(1);
 pub(crate) struct Quiescence {
     /// The leadership under which they were stopped, which may be this node's own.
     under: Mutex<Option<Leadership>>,
-    /// Whether `under` is Some. Every write asks for it.
+    /// Whether `under` is Some. Checked on every write.
     is_idle: AtomicBool,
     woken_at: Mutex<Option<Instant>>,
     /// Notified when the member wakes.
     pub(crate) woken: Notify,
     /// How many times the member was about to write.
     writes: AtomicU64,
-    /// Whether a read has asked for the lease since the watcher has last looked.
+    /// Whether a read has asked for the lease since the watcher's last check.
     is_lease_wanted: AtomicBool,
-    /// The last leadership of this node that it has begun to hand over.
+    /// The last leadership for which this node started a transfer.
     handed_over: Mutex<Option<Leadership>>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) trait QuiescentMember: Send + Sync {
     /// Starts the timers again.
     fn wake(&self);
 
-    /// Returns all members, each with whether it votes, if this node leads.
+    /// Returns all members, with their voting status, if this node leads.
     fn led_members(&self) -> Option<Vec<(MemberId, bool)>>;
 
     /// Starts an attempt to take over, if the node `silent` leads the group.
@@ -112,7 +112,7 @@ impl<T: Runtime> QuiescentMember for MemberState<T> {
     }
 }
 
-/// Returns all members, each with whether it votes.
+/// Returns all members, with their voting status.
 fn members<T: Runtime>(now: &Metrics<T>) -> Vec<(MemberId, bool)> {
     let membership = now.membership_config.membership();
     let voters: Vec<MemberId> = membership.voter_ids().collect();
@@ -127,10 +127,10 @@ fn leadership<T: Runtime>(now: &Metrics<T>) -> Option<Leadership> {
 }
 
 impl<T: Runtime> MemberState<T> {
-    /// Wakes this member if a request of another node demands it.
+    /// Wakes this member if a peer request requires it.
     ///
     /// # Errors
-    /// The request must not be answered: its sender asks for votes although the leader's node is alive.
+    /// The request must be rejected: its sender asks for votes although the leader's node is alive.
     pub(crate) fn wake_for(&self, from: MemberId, request: &Request) -> Result<(), String> {
         let Some(under) = self.idle_under() else { return Ok(()) };
         match request {
@@ -157,8 +157,8 @@ impl<T: Runtime> MemberState<T> {
         }
     }
 
-    /// Returns how long the leader's node may be silent. Each call returns another time, so that the voters of a group
-    /// do not stand for election at the same moment.
+    /// Returns how long the leader's node may be silent. The value is randomized, so that the voters of a
+    /// group do not start an election at the same moment.
     pub(crate) fn timeout_with_leader(&self) -> Duration {
         let (min, max) = (self.config.election_timeout_ms_min, self.config.election_timeout_ms_max);
         Duration::from_millis(T::Rt::thread_rng().random_range(min..=max))
@@ -178,8 +178,8 @@ impl<T: Runtime> MemberState<T> {
         }
     }
 
-    /// Keeps the group from being idle under the present leadership, which accepts no more writes. If the handover fails,
-    /// only the timers of the followers bring a new leader.
+    /// Keeps the group from being idle under the current leadership, which accepts no more writes. If the
+    /// transfer fails, only the timers of the followers bring a new leader.
     pub(crate) fn stay_awake_for_handover(&self) {
         *self.idle.handed_over.lock() = leadership(&metrics(self));
         self.idle.writes.fetch_add(1, Ordering::SeqCst);
@@ -199,7 +199,7 @@ impl<T: Runtime> MemberState<T> {
         }
         let lease = Duration::from_millis(self.config.election_timeout_ms_max);
         let mut changes = self.raft.metrics();
-        // The watcher finds out what has happened to the node.
+        // The watcher detects and reports the failure.
         drop(self.raft.trigger().heartbeat().await);
         let answered = async {
             while metrics(self).last_quorum_acked.is_none_or(|at| at.elapsed() >= lease) {
@@ -212,7 +212,7 @@ impl<T: Runtime> MemberState<T> {
     }
 }
 
-/// How the watcher of a member decides whether the group is idle.
+/// The watcher's state for detecting an idle group.
 #[derive(Default)]
 pub(crate) struct Quiet {
     /// The last applied entry and the number of writes, and since when they have not changed.

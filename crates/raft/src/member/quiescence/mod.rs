@@ -1,23 +1,25 @@
-//! An idle group costs no processor time, so that a node can keep hundreds of databases.
+//! Quiescence: idle groups use no CPU, so a node can host hundreds of databases.
 //!
-//! The members of a busy group need timers: the leader sends heartbeats, and its followers stand for election when
-//! there are none. If nothing was written to a group for a second and all members have every entry, the timers of
-//! the group are stopped on all of them, and the group is idle. From then on the *nodes* watch each other, with one
-//! heartbeat for all idle groups together ([`heartbeats`]). It contains the groups that the sender leads whenever that
-//! list has changed.
+//! The members of a busy group need timers: the leader sends heartbeats, and its followers start an election
+//! when there are none. If nothing was written to a group for a second and all members have every entry, the
+//! timers of the group are stopped on all of them, and the group is idle. From then on the *nodes* watch each
+//! other, with one heartbeat for all idle groups together ([`heartbeats`]). It contains the groups that the
+//! sender leads whenever that list has changed.
 //!
 //! A member wakes, which means that its timers run again:
 //!
-//! - a follower, when the leader's node falls silent or no longer lists the group, when another node leads, or when
-//!   a voter takes over;
-//! - the leader, when something is to be written, when no majority of the nodes answers, when a member answers the list
-//!   that it is behind, or when a node asks for votes. That node does not know the leader, and the next heartbeat tells it.
+//! - a follower, when the leader's node falls silent or no longer lists the group, when another node leads,
+//!   or when a voter takes over;
+//! - the leader, when something is to be written, when no majority of the nodes answers, when a member
+//!   reports that it is behind, or when a node asks for votes. That node does not know the leader, and the
+//!   next heartbeat tells it.
 //!
-//! A write wakes the leader alone. Its followers go on trusting the heartbeats of its node. A leader that has begun to hand
-//! over no longer lists the group, so that its followers elect another one if the handover fails.
+//! A write wakes only the leader. Its followers keep relying on the heartbeats of its node. A leader that has
+//! started a transfer no longer lists the group, so that its followers elect another one if the transfer
+//! fails.
 //!
-//! All this is about timers only. Elections, writes and read indexes need a majority as always, so a mistake here
-//! could delay them and never make them wrong. The system group is never idle.
+//! Quiescence affects only timers. Elections, writes and read indexes need a majority as always, so a bug
+//! here could affect liveness, but not safety. The system group is never idle.
 
 mod heartbeats;
 mod member;

@@ -1,4 +1,4 @@
-//! Keeps the names of the files in a directory: those that a program sees, and those that are durable.
+//! A simulated directory, with its visible and its durable entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use super::image::Image;
 pub struct Inode {
     /// The content that a program reads.
     pub seen: Image,
-    /// The content that certainly survives a loss of power.
+    /// The content that certainly survives a power failure.
     pub durable: Image,
     /// The size up to which space is reserved for the file.
     pub reserved: u64,
@@ -25,21 +25,20 @@ pub struct Inode {
 
 pub type File = Arc<Mutex<Inode>>;
 
-/// A change of names that is not durable yet.
+/// A directory operation that is not yet durable.
 pub enum Change {
     Made(String, File),
     Renamed(String, String),
     Removed(String),
 }
 
-/// A directory.
 #[derive(Default)]
 pub struct Folder {
     /// The files that a program sees.
     pub seen: BTreeMap<String, File>,
     /// The files whose names are durable.
     pub durable: BTreeMap<String, File>,
-    /// The changes of names since the last sync, in order.
+    /// The directory operations since the last sync, in order.
     pub pending: Vec<Change>,
 }
 

@@ -1,9 +1,9 @@
-//! Keeps the bytes of a file in blocks.
+//! Stores the bytes of a file in blocks.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-/// The size of a block in bytes. A block is a sector of the disk, which is written as a whole or not at all.
+/// The size of a block in bytes. A block is a sector of the disk, which is written atomically.
 pub const BLOCK: u64 = 512;
 
 type Block = [u8; BLOCK as usize];
@@ -47,7 +47,7 @@ impl Image {
     }
 }
 
-/// Returns which part of `len` bytes at `offset` lies in a block, and at which place in the block.
+/// Returns which part of `len` bytes at `offset` lies in a block, and at which offset in the block.
 fn overlap(number: u64, offset: u64, len: usize) -> (Range<usize>, Range<usize>) {
     let (start, end) = (number * BLOCK, (number + 1) * BLOCK);
     let (from, until) = (start.max(offset), end.min(offset + len as u64));

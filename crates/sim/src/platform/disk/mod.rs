@@ -4,12 +4,13 @@
 //! differ in the 512-byte blocks that were written since the last sync. Names of files are treated in the
 //! same way: a directory has the names that a program sees, and those that are durable.
 //!
-//! A crash of the process loses nothing. A loss of power keeps only some of the blocks and changes of names
-//! that were not synced. So a write may be torn at any block, and files may appear without content or not at
-//! all. A single block is written as a whole or not at all.
+//! A crash of the process loses nothing. A power failure keeps only some of the blocks and directory
+//! operations that were not synced. So a write may be torn at any block, and files may appear without content
+//! or not at all. A single block is written atomically.
 //!
-//! Faults can be set: an error at the nth call of a kind, a full disk, a crash *inside* the nth call, and a
-//! disk that hangs. There are also disks that lie about having synced, to prove that the checks find it.
+//! Faults can be injected: an error at the nth call of a kind, a full disk, a crash *inside* the nth call,
+//! and a disk that hangs. There are also disks that lie about having synced, to prove that the checks find
+//! it.
 
 mod folder;
 mod image;
@@ -52,7 +53,7 @@ pub enum DiskDefect {
     Votes,
 }
 
-/// Which changes of names are left after a loss of power.
+/// Which directory operations survive a power failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NameOrder {
     /// The first ones, as on a journalling file system.
@@ -72,7 +73,7 @@ struct Switches {
     /// Whether all calls fail, because the node has crashed inside a call.
     is_frozen: bool,
     hangs_until: Option<Instant>,
-    /// Whether a call has failed in this life of the node.
+    /// Whether a call has failed since the node started.
     has_failed: bool,
 }
 
@@ -82,7 +83,7 @@ struct FileContent {
     switches: Switches,
 }
 
-/// The disk of one node. All lives of the node use the same one.
+/// The disk of one node. It persists across restarts.
 pub struct Drive {
     node: MemberId,
     world: Arc<World>,
@@ -104,7 +105,7 @@ impl Drive {
         Arc::new(Drive { node, world, latency, lie, order, content: Mutex::default() })
     }
 
-    /// Waits as long as the disk takes until it writes. While it hangs, that takes longer.
+    /// Waits for the write latency, and for any hang to end.
     pub async fn wait(&self) {
         sleep(self.world.delay(self.latency)).await;
         loop {
@@ -149,7 +150,7 @@ impl Drive {
         switches.is_full
     }
 
-    /// Changes the disk as a loss of power does: only a part of what was not synced is left.
+    /// Changes the disk as a power failure does: only a part of what was not synced is left.
     pub fn lose_power(&self) {
         self.thaw();
         let mut content = self.content.lock();
@@ -204,7 +205,7 @@ impl Drive {
         at_stake
     }
 
-    /// Lets a new life use the disk after the last one has crashed inside a call.
+    /// Lets a new process use the disk after the last one has crashed inside a call.
     pub fn thaw(&self) {
         let switches = &mut self.content.lock().switches;
         switches.is_frozen = false;
@@ -212,7 +213,7 @@ impl Drive {
         switches.has_failed = false;
     }
 
-    /// Returns whether a call has failed in the current life. That is a valid reason for the node to stop.
+    /// Returns whether a call has failed in the current process. That is a valid reason for the node to stop.
     pub fn has_failed(&self) -> bool {
         self.content.lock().switches.has_failed
     }
@@ -234,7 +235,8 @@ impl Drive {
         copy
     }
 
-    /// Returns a directory as one life sees it. `life` is None for checks from outside, which meet no faults.
+    /// Returns a directory as one process sees it. `life` is None for checks from outside, which bypass
+    /// faults.
     pub fn folder(self: &Arc<Self>, name: &'static str, life: Option<&Arc<Life>>) -> Arc<dyn Disk> {
         self.content.lock().folders.entry(name).or_default();
         Arc::new(View { drive: Arc::clone(self), name, life: life.cloned() })
@@ -247,7 +249,7 @@ impl Drive {
         (end.saturating_sub(offset) as usize).min(len)
     }
 
-    /// Decides how a call goes. Every call begins with this.
+    /// Decides the outcome of a disk operation. Every operation starts here.
     fn enter(&self, life: Option<&Arc<Life>>, call: Call) -> io::Result<Passage> {
         let mut content = self.content.lock();
         let switches = &mut content.switches;
@@ -274,7 +276,7 @@ impl Drive {
             if *left == 0 {
                 switches.crash_in = None;
                 switches.is_frozen = true;
-                self.world.count("crashes inside a call of the disk");
+                self.world.count("crashes during a disk operation");
                 self.world.note(|| format!("disk {}: the node crashes in {call:?}", self.node));
                 return Ok(Passage::Crashes);
             }

@@ -1,5 +1,5 @@
 //! Implements `Disk` and `DiskFile`, the interfaces through which the log and the snapshots use a disk, for
-//! one life of a node.
+//! one process of a node.
 
 use std::io;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::platform::life::Life;
 const RECORD_KIND_AT: usize = 12;
 const RECORD_KIND_VOTE: u8 = 2;
 
-/// How a call goes.
+/// The outcome of a disk operation.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Passage {
     Free,
@@ -25,7 +25,7 @@ pub enum Passage {
     Crashes,
 }
 
-/// One directory, as one life of a node sees it.
+/// One directory, as one process of a node sees it.
 pub struct View {
     pub drive: Arc<Drive>,
     pub name: &'static str,
@@ -41,13 +41,13 @@ fn broken() -> io::Error {
 }
 
 impl View {
-    /// Changes names of files.
+    /// Applies a directory operation.
     fn change(&self, call: impl FnOnce(&mut Folder) -> io::Result<()>) -> io::Result<()> {
         let passage = self.drive.enter(self.life.as_ref(), Call::Names)?;
         if passage == Passage::Fails {
             return Err(broken());
         }
-        // Even if the node crashes here, the change is made. Whether it is durable is another question.
+        // Even if the node crashes here, the change is made. It may not be durable.
         let done = self.with(call);
         self.end(passage)?;
         done
@@ -135,7 +135,6 @@ impl Disk for View {
     }
 }
 
-/// An open file.
 struct OpenFile {
     drive: Arc<Drive>,
     what: String,
@@ -187,7 +186,7 @@ impl DiskFile for OpenFile {
             DiskDefect::Votes => inode.ends_with_vote,
         };
         match passage {
-            Passage::Free if is_lie => self.drive.world.count("lies of a disk"),
+            Passage::Free if is_lie => self.drive.world.count("syncs silently skipped"),
             Passage::Free => {
                 let pending = std::mem::take(&mut inode.pending);
                 let inode = &mut *inode;

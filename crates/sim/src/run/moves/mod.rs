@@ -1,14 +1,14 @@
 //! Runs in which databases are created, moved, stopped, started and dropped, and nodes join and leave, while faults occur.
 //!
-//! Each node runs the real life cycle of replicas ([`samyama_raft::replicas`]) for a [`host`] of the simulation. An [`operator`]
-//! changes the [`list`] of databases at random, also foolishly. The state of each database is a [`checksum`] of its log. These
-//! properties must hold:
+//! Each node runs the real life cycle of replicas ([`samyama_raft::replicas`]) for a [`host`] of the
+//! simulation. An [`operator`] changes the [`list`] of databases at random, including unwise changes. The
+//! state of each database is a [`checksum`] of its log. These properties must hold:
 //!
-//! - A group is bootstrapped once: all nodes, in all their lives and replicas, apply the same entries.
-//! - Acknowledged writes survive every move: no linearizable read goes back behind one.
-//! - When the faults have ended, every database gets a leader again, and comes to the nodes that should have it.
+//! - A group is bootstrapped once: all nodes, across restarts and replicas, apply the same entries.
+//! - Acknowledged writes survive every move: no linearizable read misses one.
+//! - When the faults have ended, every database gets a leader again, and moves to the nodes that should have it.
 //!   Their replicas catch up without another write.
-//! - Disk space comes back: nothing is left of a replica that has moved away, or of a dropped database.
+//! - Disk space is reclaimed: nothing is left of a replica that has moved away, or of a dropped database.
 
 pub mod operator;
 
@@ -28,14 +28,15 @@ use crate::platform::runtime::{Simulated, now, sleep};
 use crate::setup::Setup;
 use crate::world::World;
 
-/// The longest time that a repaired cluster may take to bring all databases to where they are wanted.
+/// The longest time that a healed cluster may take to bring all databases to their desired placement.
 const CONVERGENCE: Duration = Duration::from_secs(120);
 const CLIENT_TIMEOUT: Duration = Duration::from_secs(1);
 const CLIENTS: usize = 3;
-/// A few such entries fill a request, so a new replica gets the log in pieces and passes through old memberships.
+/// A few such entries fill a request, so a new replica gets the log in batches and passes through old
+/// memberships.
 pub const LARGE_BYTES: usize = 700 << 10;
 
-/// The story of such a run.
+/// The scenario of such a run.
 pub async fn storm(world: Arc<World>, setup: Setup) {
     let Some(cluster) = begin(&world, setup).await else { return };
     let clients = join_all((0..CLIENTS).map(|_| client(&cluster)));
@@ -63,7 +64,7 @@ pub async fn begin(world: &Arc<World>, setup: Setup) -> Option<Arc<Cluster>> {
     Some(cluster)
 }
 
-/// Repairs everything and starts all databases, which must then come to their nodes. Then drops them.
+/// Heals everything and starts all databases, which must then reach their desired placement. Then drops them.
 pub async fn conclude(cluster: &Arc<Cluster>) {
     // The groups that still have a majority become idle before their other members return.
     if cluster.world.chance(0.5) {
@@ -158,7 +159,8 @@ async fn read(cluster: &Cluster, group: GroupId) {
     }
 }
 
-/// Waits until every database takes a write and is where it should be, and nothing else is left on the disks.
+/// Waits until every database accepts a write and is where it should be, and nothing else is left on the
+/// disks.
 pub async fn settles(cluster: &Cluster) -> bool {
     let began = now();
     loop {
@@ -193,7 +195,7 @@ async fn check_placed(cluster: &Cluster, group: GroupId, wanted: &WantedGroup) -
     // A write would wake an idle group, and so hide a replica that does not catch up by itself.
     let acknowledged = cluster.moves.acknowledged.lock().get(&group).copied().unwrap_or(0);
     check_replicas(cluster, group, wanted, acknowledged)?;
-    let index = write(cluster, group).await.ok_or("takes no write")?;
+    let index = write(cluster, group).await.ok_or("accepts no write")?;
     sleep(Duration::from_millis(200)).await;
     check_replicas(cluster, group, wanted, index)
 }

@@ -1,4 +1,4 @@
-//! An operator who changes databases and members at random, and waits for no move to end.
+//! A simulated operator that changes databases and members at random, without waiting for moves to finish.
 
 use std::time::Duration;
 
@@ -13,10 +13,10 @@ use crate::replicas::list::{Database, List};
 
 const DATABASES_MAX: usize = 4;
 const STEP_TIMEOUT: Duration = Duration::from_secs(2);
-/// A change of the cluster's members is given up after this many attempts, and stays half done.
+/// A change of the cluster's members is abandoned after this many attempts, and stays half done.
 const ATTEMPTS_MAX: usize = 30;
 
-/// Gives commands until the task is dropped.
+/// Issues commands until the task is dropped.
 pub async fn operate(cluster: &Cluster) {
     let world = &cluster.world;
     let between_commands = Duration::from_millis([100, 700, 2_000][world.between(0, 2) as usize]);
@@ -49,7 +49,7 @@ pub async fn operate(cluster: &Cluster) {
     }
 }
 
-/// Draws any placement.
+/// Draws a random placement.
 fn place(cluster: &Cluster, database: &mut Database) {
     let (world, mut ids) = (&cluster.world, cluster.ids());
     database.preferred.clear();
@@ -81,7 +81,7 @@ pub async fn change(cluster: &Cluster, edit: impl FnOnce(&mut List)) {
     commit(cluster, |list, _| edit(list)).await;
 }
 
-/// Commits an entry of the system group, and lets a new version of the list hold from there on.
+/// Commits an entry of the system group, and publishes a new version of the list at its index.
 async fn commit(cluster: &Cluster, edit: impl FnOnce(&mut List, &RaftStatus)) {
     let (index, status) = loop {
         if let Some(leader) = cluster.leader() {
@@ -115,7 +115,7 @@ async fn add_node(cluster: &Cluster) {
     }
 }
 
-/// Removes a node from the cluster, and switches it off for ever as soon as that is acknowledged.
+/// Removes a node from the cluster, and shuts it down permanently as soon as that is acknowledged.
 async fn remove_node(cluster: &Cluster) {
     let members: Vec<MemberId> =
         status(cluster).iter().flat_map(|status| &status.members).map(|one| one.id).collect();
