@@ -77,7 +77,7 @@ def loads(cluster: Cluster, connection: BoltConnection) -> Iterator[tuple[str, L
     for name in DATABASES:
         connection.run(f"CREATE DATABASE {name} WAIT")
     for depth in (1, 16):
-        cluster.wait_equal()
+        cluster.wait_converged()
         leaders = cluster.database_leaders()
         addresses = [cluster.node(id).bolt for id in leaders.values()]
         spread = replace(write, addresses=addresses, databases=list(leaders))

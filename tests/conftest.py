@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import pytest
-from tests.support.at_rest import AtRest
 from tests.support.durations import Durations
+from tests.support.idle_check import IdleCheck
 from tests.support.skips import Skips
 
 
@@ -14,12 +14,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Durations(), "durations by file")
-    config.pluginmanager.register(AtRest(), "at rest")
+    config.pluginmanager.register(IdleCheck(), "at rest")
     config.pluginmanager.register(Skips(), "skips")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Files that start clusters come first: where workers share the files, a long one must not begin last."""
+    """Run cluster test files first, so that no parallel worker starts a long file last."""
     with_clusters = {item.path for item in items if item.get_closest_marker("cluster")}
     items.sort(key=lambda item: item.path not in with_clusters)
 

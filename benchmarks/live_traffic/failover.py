@@ -23,7 +23,7 @@ _SETTLE_S = 11
 
 def failovers_s(job: Job, driver: neo4j.Driver, cluster: Cluster) -> tuple[float, float]:
     """Return the time until the next acknowledged write for both failovers. The job is repeated if it fails."""
-    cluster.wait_equal(600)
+    cluster.wait_converged(600)
     time.sleep(_SETTLE_S)
     with ThreadPoolExecutor(1) as thread:
         running = thread.submit(job.run, driver, cluster)

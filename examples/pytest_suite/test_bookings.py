@@ -41,7 +41,7 @@ def test_a_node_that_was_partitioned_shows_the_new_bookings(samyama_cluster: Clu
         assert Bookings(driver).book("A1", "Ada")
 
     samyama_cluster.heal()
-    samyama_cluster.wait_equal()
+    samyama_cluster.wait_converged()
 
     with samyama_cluster.driver(isolated) as driver:
         assert Bookings(driver).guests() == {"A1": "Ada"}

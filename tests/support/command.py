@@ -1,4 +1,4 @@
-"""Runs ``samyama`` commands as a user does: a process, its output, its exit code."""
+"""Runs ``samyama`` commands in a subprocess and captures the output and exit code."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def samyama_command(
     timeout_s: float = 600,
     **variables: str,
 ) -> subprocess.CompletedProcess[str]:
-    """``variables`` of the environment, which has none of ours besides."""
+    """Run a command. ``variables`` are the only Samyama variables in its environment."""
     environment = {k: v for k, v in os.environ.items() if not k.startswith("SAMYAMA_")}
     return subprocess.run(
         [sys.executable, "-m", "samyama", *arguments],

@@ -1,8 +1,8 @@
-"""Pages of Markdown whose fenced blocks are run by tests.
+"""Runs the fenced blocks of Markdown pages as tests.
 
-A page is prose with blocks between it. A block that is run, such as a query, has its results in the blocks right behind
-it. `with_results` runs all blocks of a page and puts the new results in the places of the old ones; everything else
-stays as it is, byte for byte. `compare` compares this with the page, or writes it if the tests run with ``--update``.
+An executable block, such as a query, is followed by its result blocks. `with_results` runs a page and replaces the
+results, preserving everything else byte for byte. `compare` checks that output against the page, or saves it with
+``--update``.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Block:
 
     language: str
     text: str
-    #: What stands behind the language, for example `` file=shop.py``.
+    #: The text after the language, for example `` file=shop.py``.
     options: str = ""
     indentation: str = ""
     #: The number of the first line of the text in the page, from 1.
@@ -39,7 +39,7 @@ class Block:
 def read(path: Path) -> list[str | Block]:
     """Splits a page into pieces of prose and blocks.
 
-    Raises: ValueError: a block does not end.
+    Raises: ValueError: a block is not terminated.
     """
     page = path.read_text("utf-8")
     pieces: list[str | Block] = []
@@ -53,12 +53,12 @@ def read(path: Path) -> list[str | Block]:
         at = found.end()
     if opening := _OPENING.search(page, at):
         line = page.count("\n", 0, opening.start()) + 1
-        raise ValueError(f"{path}:{line}: the block does not end")
+        raise ValueError(f"{path}:{line}: unterminated block")
     return [*pieces, page[at:]]
 
 
 def blocks(path: Path, language: str) -> list[str]:
-    """Returns the texts of all blocks of a page in one language."""
+    """Returns the contents of all blocks of a page in one language."""
     return [
         piece.text
         for piece in read(path)
@@ -67,16 +67,15 @@ def blocks(path: Path, language: str) -> list[str]:
 
 
 def statements(text: str) -> list[str]:
-    """Splits the text of a block into statements of Cypher. Each ends with a semicolon at the end of a line."""
+    """Splits the text of a block into Cypher statements. Each ends with a semicolon at the end of a line."""
     pieces = re.split(r";\s*$", text, flags=re.MULTILINE)
     return [piece.strip() for piece in pieces if piece.strip()]
 
 
 def with_results(path: Path, results: Collection[str], run: Callable[[Block], list[Block]]) -> str:
-    """Runs the blocks of a page, and returns the page as it is now.
+    """Runs the blocks of a page, and returns the updated page.
 
-    `run` returns what takes the place of a block and of its old results: the block itself, and its new results.
-    `results` are the languages of results.
+    `run` returns the block and its new results. `results` lists the languages of result blocks.
     """
     pieces: list[str] = []
     for piece in read(path):
@@ -91,7 +90,7 @@ def with_results(path: Path, results: Collection[str], run: Callable[[Block], li
 
 
 def compare(path: Path, now: str, update: bool) -> None:
-    """Fails and shows the difference if a page is not what it should be now. With `update`, writes it instead."""
+    """Fails with a diff if the page is out of date. With `update`, rewrites the page instead."""
     if update:
         path.write_text(now, "utf-8")
         return

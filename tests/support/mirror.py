@@ -1,4 +1,4 @@
-"""A copy of a graph that is built from the change feed alone, and the same form of a graph that a query reads."""
+"""Rebuilds a graph from the change feed alone, for comparison with the graph that a query reads."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def _id(entity: dict[str, Any]) -> int:
 
 
 class Mirror:
-    """Applies events, and checks that each fits: its state before is the last state after, and no node is missing."""
+    """Applies events, checking that each before-state matches the previous after-state and that nodes exist."""
 
     def __init__(self) -> None:
         self.entities: Entities = {}
@@ -39,7 +39,7 @@ class Mirror:
             f"a node is missing for {event}"
         )
         assert (key in self.entities) == (before is not None), (
-            f"{self.entities.get(key)} does not fit {event}"
+            f"{self.entities.get(key)} does not match {event}"
         )
         names, values, _ = self.entities.pop(key, (set(), {}, None))
         if before is not None:

@@ -1,4 +1,4 @@
-"""Where the repository is, so that tests need not count the folders above them."""
+"""The repository root."""
 
 from pathlib import Path
 

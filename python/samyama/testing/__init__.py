@@ -22,7 +22,7 @@ operating-system processes with their own directories, sockets and fsyncs. Examp
 - :mod:`~samyama.testing.checkers` decides whether a recorded history is linearizable, serializable
   and complete.
 - :mod:`~samyama.testing.bolt` is a plain client, without the retries and the routing of a driver.
-- :func:`wait_for_rest` finds resources that a node leaks after its clients disconnect: a busy thread, a
+- :func:`wait_until_idle` finds resources that a node leaks after its clients disconnect: a busy thread, a
   transaction, memory.
 - :class:`Worker` runs load in a separate process, so that it does not skew timings.
 
@@ -33,10 +33,10 @@ For simulated clusters in virtual time see ``crates/sim``.
 """
 
 from samyama.testing.cluster import Cluster
+from samyama.testing.idle import wait_until_idle
 from samyama.testing.links import Links, WireCounts
 from samyama.testing.node import Node, StartFailed, Timeout, wait_until
-from samyama.testing.outcomes import told_by
-from samyama.testing.rest import wait_for_rest
+from samyama.testing.outcomes import classify_error
 from samyama.testing.worker import Worker, WorkerFailed, serve
 
 __all__ = [
@@ -49,7 +49,7 @@ __all__ = [
     "Worker",
     "WorkerFailed",
     "serve",
-    "told_by",
-    "wait_for_rest",
+    "classify_error",
+    "wait_until_idle",
     "wait_until",
 ]

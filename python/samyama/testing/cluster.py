@@ -57,8 +57,8 @@ class Cluster:
 
     Examples:
         >>> with Cluster(1, spares=2) as growing:
-        ...     growing.join().id, growing.voters_needed()
-        ...     growing.remove(2).id, growing.voters_needed()
+        ...     growing.join().id, growing.quorum_size()
+        ...     growing.remove(2).id, growing.quorum_size()
         ...     growing.start_spare().id
         (2, 2)
         (2, 1)
@@ -129,7 +129,7 @@ class Cluster:
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
         if kind is not None and os.environ.get("SAMYAMA_TESTING_KEEP"):
             self._owns_directory = False
-            print(f"kept for a look: {self.directory}", file=sys.stderr)
+            print(f"cluster directory kept: {self.directory}", file=sys.stderr)
         self.close()
 
     def start(self, timeout_s: float = 60.0) -> None:
@@ -198,18 +198,18 @@ class Cluster:
         self.write_config(node)
         node.start()
 
-        def answers() -> bool:
+        def responds() -> bool:
             node.check_alive()
             return node.try_status() is not None
 
-        wait_until(f"node {node.id} to answer", answers, timeout_s)
+        wait_until(f"node {node.id} to respond", responds, timeout_s)
         return node
 
-    def join(self, *, instead_of: int | None = None, timeout_s: float = 60.0) -> Node:
+    def join(self, *, replaces: int | None = None, timeout_s: float = 60.0) -> Node:
         """Start the next spare node, add it as a member, and wait until it has its database replicas.
 
         Args:
-            instead_of: The id of the member that it replaces, if any.
+            replaces: The id of the member that it replaces, if any.
             timeout_s: The timeout for each step, in seconds.
 
         Returns:
@@ -220,8 +220,8 @@ class Cluster:
         """
         node = self.start_spare(timeout_s)
         members = [member.http_url for member in self.nodes if member.alive and not member.paused]
-        add_member(Members(members, Login.resolve(), timeout_s), node.http_url, instead_of)
-        self.note_members()
+        add_member(Members(members, Login.resolve(), timeout_s), node.http_url, replaces)
+        self.refresh_members()
         return node
 
     def remove(self, id: int, timeout_s: float = 60.0) -> Node:
@@ -240,20 +240,20 @@ class Cluster:
         node = self.node(id)
         members = [member.http_url for member in self.nodes if member.alive and not member.paused]
         remove_member(Members(members, Login.resolve(), timeout_s), id)
-        self.note_members()
+        self.refresh_members()
         return node
 
-    def note_members(self) -> None:
+    def refresh_members(self) -> None:
         """Update :attr:`nodes` from the leader, after a membership change that was not made through this object.
 
         Examples:
-            >>> cluster.note_members()
+            >>> cluster.refresh_members()
             >>> [node.id for node in cluster.nodes]
             [1, 2, 3]
         """
         by_id = {node.id: node for node in self.all_nodes}
 
-        def named() -> set[int] | None:
+        def member_ids() -> set[int] | None:
             statuses = (node.try_status(SYSTEM_DATABASE) for node in self.all_nodes)
             leading = [
                 s for s in statuses if s and (s.role, s.membership_state) == ("leader", "member")
@@ -261,7 +261,7 @@ class Cluster:
             leader = max(leading, key=lambda status: status.term, default=None)
             return None if leader is None else {member.id for member in leader.members}
 
-        ids = wait_until("a leader that names the members", named)
+        ids = wait_until("a leader that reports the members", member_ids)
         self.nodes = [by_id[id] for id in sorted(ids)]
         self.spares = [node for node in self.spares if node.id not in ids]
 
@@ -357,13 +357,13 @@ class Cluster:
         )
 
     def statuses(self, database: str = DEFAULT_DATABASE) -> dict[int, NodeStatus]:
-        """Return the status of every node that answers, by id.
+        """Return the status of every node that responds, by id.
 
         Args:
             database: The name of a database, or ``system`` for the Raft group of the cluster itself.
 
         Examples:
-            >>> wait_until("all nodes to answer", lambda: sorted(cluster.statuses()) == [1, 2, 3])
+            >>> wait_until("all nodes to respond", lambda: sorted(cluster.statuses()) == [1, 2, 3])
             True
         """
         return {node.id: status for node in self.nodes if (status := node.try_status(database))}
@@ -450,7 +450,7 @@ class Cluster:
             if database.role == "leader"
         }
 
-    def voters_needed(self) -> int:
+    def quorum_size(self) -> int:
         """Return the number of nodes that make a majority."""
         return len(self.nodes) // 2 + 1
 
@@ -467,7 +467,7 @@ class Cluster:
         leader = self.leader(database=database)
         return [node for node in self.nodes if node.alive and node.id != leader.id]
 
-    def wait_equal(
+    def wait_converged(
         self, timeout_s: float = 60.0, *, database: str = DEFAULT_DATABASE
     ) -> dict[int, NodeStatus]:
         """Wait until all running nodes have applied the same log index and have the same graph, for each database.
@@ -481,21 +481,21 @@ class Cluster:
 
         Raises:
             AssertionError: Two graphs differ at the same log index.
-            Timeout: A node stays behind.
+            Timeout: A node does not catch up.
 
         Examples:
-            >>> len({status.fingerprint for status in cluster.wait_equal().values()})
+            >>> len({status.fingerprint for status in cluster.wait_converged().values()})
             1
         """
 
-        def equal() -> dict[int, NodeStatus] | None:
+        def converged() -> dict[int, NodeStatus] | None:
             statuses = list(self.statuses(SYSTEM_DATABASE).values())
             running = [node for node in self.nodes if node.alive and not node.paused]
             if len(statuses) < len(running) or not _have_equal_databases(statuses):
                 return None
             return {status.id: status.about(database) for status in statuses}
 
-        return wait_until("all nodes to be equal", equal, timeout_s)
+        return wait_until("all nodes to converge", converged, timeout_s)
 
     # ------------------------------------------------------------------------------------------------ faults
 
@@ -507,7 +507,7 @@ class Cluster:
     @property
     def links(self) -> Links:
         """The links between nodes, for fault injection. Requires ``links=True``."""
-        assert self._links is not None, "make the cluster with links=True to disturb its links"
+        assert self._links is not None, "link faults require Cluster(links=True)"
         return self._links
 
     def partition(self, *groups: Sequence[int]) -> None:
@@ -597,5 +597,5 @@ def _toml(value: object) -> str:
         return f"[{', '.join(map(_toml, value))}]"
     if isinstance(value, dict):
         return f"{{ {', '.join(f'{_toml(key)} = {_toml(item)}' for key, item in value.items())} }}"
-    assert isinstance(value, str), f"no TOML form for {value!r}"
+    assert isinstance(value, str), f"cannot encode {value!r} as TOML"
     return '"' + value.replace("\\", "\\\\").replace('"', '\\"') + '"'

@@ -31,27 +31,27 @@ class Guard:
 
     def watch(self, pid: int) -> None:
         """Kill this process if the parent dies."""
-        self._tell(f"+{pid}")
+        self._send(f"+{pid}")
 
-    def forget(self, pid: int) -> None:
+    def unwatch(self, pid: int) -> None:
         """Remove a process that has ended from the list."""
-        self._tell(f"-{pid}")
+        self._send(f"-{pid}")
 
-    def _tell(self, line: str) -> None:
-        assert self._process.stdin is not None, "it is a pipe"
+    def _send(self, line: str) -> None:
+        assert self._process.stdin is not None, "opened with PIPE"
         with suppress(BrokenPipeError, ValueError):
             self._process.stdin.write(line.encode() + b"\n")
             self._process.stdin.flush()
 
     def close(self) -> None:
         """End the guard, which kills the processes that are still on its list."""
-        assert self._process.stdin is not None, "it is a pipe"
+        assert self._process.stdin is not None, "opened with PIPE"
         with suppress(BrokenPipeError):
             self._process.stdin.close()
         self._process.wait(10)
 
 
-def _stand_guard() -> None:
+def _run_guard() -> None:
     watched: set[int] = set()
     for line in sys.stdin.buffer:
         pid = int(line[1:])
@@ -62,4 +62,4 @@ def _stand_guard() -> None:
 
 
 if __name__ == "__main__":
-    _stand_guard()
+    _run_guard()

@@ -78,7 +78,8 @@ class _Wire:
 async def _hold(reader: asyncio.StreamReader, *wires: _Wire) -> bytes:
     """Stall a connection attempt while a wire is cut, like a lost SYN. Return the bytes sent in the meantime.
 
-    Raises: ConnectionError: the node has given up. On a real network, the other node never sees such an attempt.
+    Raises: ConnectionError: the node abandoned the attempt. On a real network, the other node never sees such an
+    attempt.
     """
     early = bytearray()
 
@@ -119,23 +120,23 @@ class _Proxy:
         assert task is not None, "asyncio runs every connection in a task"
         self.tasks.add(task)
         try:
-            await self._carry(reader, writer)
+            await self._forward(reader, writer)
         except (OSError, asyncio.CancelledError):
             pass
         finally:
             self.tasks.discard(task)
             writer.transport.abort()
 
-    async def _carry(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def _forward(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         outbound, inbound = (
             self.links.wires[self.source, self.target],
             self.links.wires[self.target, self.source],
         )
         early = await _hold(reader, outbound, inbound)
-        far_reader, far_writer = await asyncio.open_connection(*self.address)
+        upstream_reader, upstream_writer = await asyncio.open_connection(*self.address)
         pumps = [
-            asyncio.create_task(self._pump(reader, far_writer, outbound, early)),
-            asyncio.create_task(self._pump(far_reader, writer, inbound)),
+            asyncio.create_task(self._pump(reader, upstream_writer, outbound, early)),
+            asyncio.create_task(self._pump(upstream_reader, writer, inbound)),
         ]
         try:
             await asyncio.wait(pumps, return_when=asyncio.FIRST_COMPLETED)
@@ -143,7 +144,7 @@ class _Proxy:
             for pump in pumps:
                 pump.cancel()
             await asyncio.gather(*pumps, return_exceptions=True)
-            far_writer.transport.abort()
+            upstream_writer.transport.abort()
 
     async def _pump(
         self,
@@ -318,17 +319,17 @@ class Links:
 
         self._run(work())
 
-    def reset(self, one: int, other: int) -> None:
+    def reset(self, first: int, second: int) -> None:
         """Close all connections between two nodes, whichever of them opened them.
 
         Args:
-            one: The id of one node.
-            other: The id of the other node.
+            first: The id of one node.
+            second: The id of the other node.
         """
 
         async def work() -> None:
-            self._proxies[one, other].break_all()
-            self._proxies[other, one].break_all()
+            self._proxies[first, second].break_all()
+            self._proxies[second, first].break_all()
 
         self._run(work())
 

@@ -36,7 +36,7 @@ class StartFailed(RuntimeError):
 
 
 def wait_until(
-    what: str, condition: Callable[[], T | None], timeout_s: float = 30.0, every_s: float = 0.02
+    what: str, condition: Callable[[], T | None], timeout_s: float = 30.0, interval_s: float = 0.02
 ) -> T:
     """Call ``condition`` until its result is true.
 
@@ -44,7 +44,7 @@ def wait_until(
         what: A description of the condition, for the error message.
         condition: A function without arguments.
         timeout_s: The timeout, in seconds.
-        every_s: The polling interval, in seconds.
+        interval_s: The polling interval, in seconds.
 
     Returns:
         The first true result.
@@ -53,7 +53,7 @@ def wait_until(
         Timeout: The condition was still false after ``timeout_s``.
 
     Examples:
-        >>> wait_until("node 1 to answer", cluster.node(1).try_status).id
+        >>> wait_until("node 1 to respond", cluster.node(1).try_status).id
         1
     """
     deadline = time.monotonic() + timeout_s
@@ -61,8 +61,8 @@ def wait_until(
         if result := condition():
             return result
         if time.monotonic() > deadline:
-            raise Timeout(f"waited {timeout_s:g} s for {what}")
-        time.sleep(every_s)
+            raise Timeout(f"timed out after {timeout_s:g} s waiting for {what}")
+        time.sleep(interval_s)
 
 
 class Node:
@@ -71,7 +71,7 @@ class Node:
     Examples:
         >>> node = cluster.followers()[0]
         >>> node.pause()
-        >>> node.stands_still(), node.try_status()
+        >>> node.is_suspended(), node.try_status()
         (True, None)
         >>> node.resume()
         >>> node.kill()
@@ -154,12 +154,12 @@ class Node:
         return f"{'https://' * self.requires_tls}{self.http}"
 
     def start(self) -> None:
-        """Start the process and return at once; :meth:`wait_ready` waits for it.
+        """Start the process and return immediately; :meth:`wait_ready` waits for it.
 
         Raises:
             AssertionError: The node is already running.
         """
-        assert not self.alive, f"node {self.id} runs already"
+        assert not self.alive, f"node {self.id} is already running"
         if (code := self.exit_code) is not None:
             self._earlier_exit_codes.append(code)
         environment = {
@@ -209,7 +209,7 @@ class Node:
         """
         if not self.alive:
             raise StartFailed(
-                f"node {self.id} ended with code {self.exit_code}:\n{self.log_tail()}"
+                f"node {self.id} exited with code {self.exit_code}:\n{self.log_tail()}"
             )
 
     def kill(self) -> None:
@@ -238,9 +238,9 @@ class Node:
         """Pause the process with SIGSTOP. It hangs, and its sockets stay open."""
         self._signal(signal.SIGSTOP)
         self.paused = True
-        wait_until(f"node {self.id} to stand still", self.stands_still, 5.0, every_s=0.001)
+        wait_until(f"node {self.id} to be suspended", self.is_suspended, 5.0, interval_s=0.001)
 
-    def stands_still(self) -> bool:
+    def is_suspended(self) -> bool:
         """Return True if every thread is stopped. A thread that sleeps in the kernel stops a moment later."""
         if self.pid is None:
             return True
@@ -351,11 +351,11 @@ class Node:
         try:
             code = self._process.wait(timeout_s)
             if self._guard is not None:
-                self._guard.forget(self._process.pid)
+                self._guard.unwatch(self._process.pid)
             return code
         except subprocess.TimeoutExpired:
             self._signal(signal.SIGKILL)
             self._process.wait(10)
             raise Timeout(
-                f"node {self.id} did not end within {timeout_s:g} s:\n{self.log_tail()}"
+                f"node {self.id} did not exit within {timeout_s:g} s:\n{self.log_tail()}"
             ) from None

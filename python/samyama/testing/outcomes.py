@@ -11,43 +11,42 @@ from typing import Literal
 
 from samyama.testing.bolt import BoltFailure, ConnectionLost
 
-__all__ = ["COMMIT_FAILED", "Told", "told_by"]
+__all__ = ["COMMIT_FAILED", "ErrorOutcome", "classify_error"]
 
-Told = Literal["acknowledged", "refused", "unknown"]
+ErrorOutcome = Literal["acknowledged", "rejected", "unknown"]
 
 #: The server's error code for an unknown commit outcome. Drivers do not retry it.
 COMMIT_FAILED = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
-CERTAIN = ("Neo.TransientError.", "Neo.ClientError.")
+DEFINITE_FAILURES = ("Neo.TransientError.", "Neo.ClientError.")
 
 
-def told_by(error: Exception) -> tuple[Told, str]:
-    """Return what an error says about the write that failed.
+def classify_error(error: Exception) -> tuple[ErrorOutcome, str]:
+    """Return the outcome of a write that failed with this error.
 
     Args:
         error: An error of :mod:`samyama.testing.bolt` or of Neo4j's driver. Any other error is a bug in the
             test, and is re-raised.
 
     Returns:
-        The word ``refused`` or ``unknown``, and the code or name of the error.
+        Either ``rejected`` or ``unknown``, and the code or name of the error.
 
     Examples:
         >>> from samyama.testing.bolt import ConnectionLost
-        >>> told_by(ConnectionLost("reset", asked=True))
+        >>> classify_error(ConnectionLost("reset", in_flight=True))
         ('unknown', 'ConnectionLost')
     """
     if isinstance(error, ConnectionLost):
-        return ("unknown" if error.asked else "refused"), "ConnectionLost"
-    code = error.code if isinstance(error, BoltFailure) else _code_of_driver(error)
-    return ("refused" if code.startswith(CERTAIN) else "unknown"), code
+        return ("unknown" if error.in_flight else "rejected"), "ConnectionLost"
+    code = error.code if isinstance(error, BoltFailure) else _driver_error_code(error)
+    return ("rejected" if code.startswith(DEFINITE_FAILURES) else "unknown"), code
 
 
-def _code_of_driver(error: Exception) -> str:
+def _driver_error_code(error: Exception) -> str:
     from neo4j.exceptions import DriverError, Neo4jError
 
     if isinstance(error, Neo4jError):
         return error.code or type(error).__name__
     if isinstance(error, DriverError):
-        # Some of these errors are raised before anything was sent, but "unknown" is always a
-        # correct answer.
+        # Some of these errors are raised before anything was sent, but "unknown" is always safe.
         return type(error).__name__
     raise error

@@ -28,7 +28,7 @@ class PortBlock:
     """A block of up to ``SIZE`` ports on loopback for one cluster."""
 
     def __init__(self, count: int) -> None:
-        assert count <= SIZE, f"a block has {SIZE} ports, {count} are wanted"
+        assert count <= SIZE, f"requested {count} ports, but a block has only {SIZE}"
         self.ports, self._lock = next(self._free_blocks(count))
 
     def _free_blocks(self, count: int) -> Iterator[tuple[list[int], IO[str]]]:

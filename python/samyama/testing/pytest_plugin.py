@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 __all__ = ["pytest_addoption", "samyama_cluster", "samyama_database", "samyama_driver"]
 
 #: How long a cluster that a test has broken may take to recover.
-_WHOLE_TIMEOUT_S = 60.0
+_RECOVERY_TIMEOUT_S = 60.0
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -64,8 +64,8 @@ def _samyama_shared_cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]
 @pytest.fixture
 def samyama_cluster(_samyama_shared_cluster: Cluster) -> Cluster:
     """Return an empty multi-process cluster with all nodes running."""
-    _make_whole(_samyama_shared_cluster)
-    _make_empty(_samyama_shared_cluster)
+    _recover(_samyama_shared_cluster)
+    _clear(_samyama_shared_cluster)
     return _samyama_shared_cluster
 
 
@@ -76,17 +76,17 @@ def samyama_driver(samyama_cluster: Cluster) -> Iterator[neo4j.Driver]:
         yield driver
 
 
-def _make_whole(cluster: Cluster) -> None:
+def _recover(cluster: Cluster) -> None:
     if cluster.has_links:
         cluster.heal()
     for node in cluster:
         if node.paused:
             node.resume()
-    cluster.start(_WHOLE_TIMEOUT_S)
-    cluster.wait_for_leader(timeout_s=_WHOLE_TIMEOUT_S)
+    cluster.start(_RECOVERY_TIMEOUT_S)
+    cluster.wait_for_leader(timeout_s=_RECOVERY_TIMEOUT_S)
 
 
-def _make_empty(cluster: Cluster) -> None:
+def _clear(cluster: Cluster) -> None:
     with connect(cluster.uri) as client, client.session() as session:
         session.run("MATCH (n) CALL (n) { DETACH DELETE n } IN TRANSACTIONS").consume()
         for name in session.run("SHOW CONSTRAINTS YIELD name RETURN name").value():

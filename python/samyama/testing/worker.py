@@ -33,18 +33,18 @@ import msgspec
 
 from samyama.testing.node import wait_until
 
-__all__ = ["Work", "Worker", "WorkerFailed", "serve"]
+__all__ = ["Workload", "Worker", "WorkerFailed", "serve"]
 
 
 class WorkerFailed(RuntimeError):
     """The worker's process exited without replying."""
 
 
-class Work(Protocol):
+class Workload(Protocol):
     """The load that a worker runs. Its main thread calls all three methods."""
 
     def start(self) -> None:
-        """Start the load and return at once."""
+        """Start the load and return immediately."""
         ...
 
     def progress(self) -> dict[str, Any]:
@@ -96,7 +96,7 @@ class Worker:
             stdout=subprocess.PIPE,
             env=environment,
         )
-        self._ask(specification)
+        self._request(specification)
 
     def __enter__(self) -> Worker:
         return self
@@ -119,9 +119,9 @@ class Worker:
         Raises:
             WorkerFailed: The process exited without replying.
         """
-        answer = self._ask("progress")
-        assert isinstance(answer, dict), "progress is a table"
-        return answer
+        reply = self._request("progress")
+        assert isinstance(reply, dict), "expected a dictionary"
+        return reply
 
     def stop(self) -> Any:
         """Stop the load.
@@ -132,7 +132,7 @@ class Worker:
         Raises:
             WorkerFailed: The process exited without replying.
         """
-        return self._ask("stop")
+        return self._request("stop")
 
     def wait_for(self, what: str, *, more: int, timeout_s: float = 90.0) -> None:
         """Wait until the progress counter ``what`` has increased by ``more``.
@@ -149,25 +149,25 @@ class Worker:
         goal = self.progress()[what] + more
         wait_until(f"{more} more {what}", lambda: self.progress()[what] >= goal, timeout_s)
 
-    def _ask(self, question: Any) -> Any:
-        assert self._process.stdin is not None, "it is a pipe"
-        assert self._process.stdout is not None, "it is a pipe"
+    def _request(self, request: Any) -> Any:
+        assert self._process.stdin is not None, "opened with PIPE"
+        assert self._process.stdout is not None, "opened with PIPE"
         with suppress(BrokenPipeError):
-            self._process.stdin.write(msgspec.json.encode(question) + b"\n")
+            self._process.stdin.write(msgspec.json.encode(request) + b"\n")
             self._process.stdin.flush()
         line = self._process.stdout.readline()
         if not line:
             raise WorkerFailed(
-                f"{self._module} ended with code {self._process.wait(10)}; see stderr"
+                f"{self._module} exited with code {self._process.wait(10)}; see stderr"
             )
         return msgspec.json.decode(line)
 
 
-def serve(make: Callable[[dict[str, Any]], Work]) -> None:
+def serve(factory: Callable[[dict[str, Any]], Workload]) -> None:
     """Run the main loop of a worker process.
 
     Args:
-        make: A function that takes the specification and returns the load: an object with the methods
+        factory: A function that takes the specification and returns the load: an object with the methods
             ``start()``, ``progress()`` and ``stop()``.
 
     Examples:
@@ -189,22 +189,22 @@ def serve(make: Callable[[dict[str, Any]], Work]) -> None:
     """
     sys.setswitchinterval(
         0.0005
-    )  # Switch threads often, so that an answer gets its time stamp as soon as it arrives.
+    )  # Switch threads often, so that a response is timestamped as soon as it arrives.
     threading.excepthook = _die
     requests, replies = sys.stdin.buffer, sys.stdout.buffer
 
-    def answer(value: Any) -> None:
+    def reply(value: Any) -> None:
         replies.write(msgspec.json.encode(value) + b"\n")
         replies.flush()
 
-    work = make(msgspec.json.decode(requests.readline()))
+    work = factory(msgspec.json.decode(requests.readline()))
     work.start()
-    answer("started")
+    reply("started")
     for line in requests:
         if msgspec.json.decode(line) == "stop":
-            answer(work.stop())
+            reply(work.stop())
             return
-        answer(work.progress())
+        reply(work.progress())
     os._exit(1)  # The parent has died or closed the pipe.
 
 

@@ -102,7 +102,7 @@ def test_the_directory_of_one_member_gives_what_it_knew_when_the_others_are_lost
     with Cluster(3) as cluster:
         with cluster.driver() as driver:
             driver.execute_query("UNWIND range(1, 100) AS i CREATE (:N {i: i})")
-            cluster.wait_equal()
+            cluster.wait_converged()
             # The mark of what is committed goes to the disk with the next entry.
             driver.execute_query("CREATE (:Last)")
         survivor = cluster.followers()[0]

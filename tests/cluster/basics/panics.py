@@ -82,7 +82,7 @@ class Place(Numbers):
     def check_all(self) -> None:
         """All nodes run, are equal, and hold what was acknowledged, and nothing that was refused."""
         self.cluster.start()
-        self.cluster.wait_equal()
+        self.cluster.wait_converged()
         self.check(self.cluster.nodes[:1])
 
 
@@ -233,7 +233,7 @@ def measure(place: Place, case: PanicCase) -> Measured:
     assert plant(node, case.place) == 200, case.place
     began = time.monotonic()
     told = case.strike(place, node)
-    wait_until("a write", place.write_anywhere, 60, every_s=0.001)
+    wait_until("a write", place.write_anywhere, 60, interval_s=0.001)
     took_ms = (time.monotonic() - began) * 1000
     if case.ends and len(place.cluster.nodes) > 1:
         wait_until("the node to end", lambda: not node.alive, 20)

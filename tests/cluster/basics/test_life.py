@@ -21,7 +21,7 @@ def test_a_cluster_forms_writes_and_stops() -> None:
         shown = "SHOW DATABASES YIELD name, writer, currentStatus WHERE name = 'neo4j' RETURN currentStatus, writer"
         copies = sorted(tuple(record) for record in driver.execute_query(shown).records)
         assert copies == [("online", False), ("online", False), ("online", True)]
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert cluster.nodes[-1].stop() == 0
 
 
@@ -40,7 +40,7 @@ def test_the_leader_is_killed_and_nothing_acknowledged_is_lost() -> None:
             acknowledged.append(round_number * 100 + 50)
             leader.start()
             leader.wait_ready()
-        cluster.wait_equal()
+        cluster.wait_converged()
         records, _, _ = driver.execute_query("MATCH (n:N) RETURN n.i AS i")
         found = [record["i"] for record in records]
         assert len(found) == len(set(found)), "a write was doubled"
@@ -64,7 +64,7 @@ def test_a_leader_that_is_cut_off_acknowledges_nothing_and_heals() -> None:
             with direct.session(default_access_mode="READ") as session:
                 assert session.run(stale).single(strict=True)["v"] == 0
             cluster.heal()
-            cluster.wait_equal()
+            cluster.wait_converged()
             assert direct.execute_query("MATCH (k:K) RETURN k.v AS v").records[0]["v"] == 1
 
 
@@ -75,4 +75,4 @@ def test_a_planned_stop_hands_leadership_over() -> None:
         assert cluster.wait_for_leader(other_than=leader.id, timeout_s=5).id != leader.id
         leader.start()
         leader.wait_ready()
-        cluster.wait_equal()
+        cluster.wait_converged()

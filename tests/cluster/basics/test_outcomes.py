@@ -40,7 +40,7 @@ def whole(cluster: Cluster) -> Iterator[None]:
         driver.execute_query("MATCH (n) DETACH DELETE n")
     yield
     cluster.start()
-    cluster.wait_equal()
+    cluster.wait_converged()
 
 
 def kill_leader(cluster: Cluster, but_not: Node | None = None) -> Node:
@@ -421,7 +421,7 @@ def test_a_large_transaction_is_all_or_nothing(cluster: Cluster) -> None:
         else:
             killed.start()
             killed.wait_ready()
-        cluster.wait_equal()
+        cluster.wait_converged()
         with cluster.driver(node) as driver, driver.session() as session:
             # Unlike IN TRANSACTIONS, these statements survive an election.
             for _ in range(0, LARGE, 50_000):

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 from tests.cluster.basics.numbers import Numbers
 
-from samyama.testing import Cluster, Node, told_by, wait_until
+from samyama.testing import Cluster, Node, classify_error, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 pytestmark = pytest.mark.cluster
@@ -30,7 +30,7 @@ class Place(Numbers):
                 with BoltConnection(node.bolt) as connection:
                     connection.run("CREATE (:N {i: $i})", {"i": number})
             except (BoltFailure, ConnectionLost) as error:
-                if told_by(error)[0] == "unknown":
+                if classify_error(error)[0] == "unknown":
                     self.unknown.add(number)
                 return False
             self.acknowledged.add(number)
@@ -50,7 +50,7 @@ def place(shared: Place) -> Iterator[Place]:
     """Given whole to each test, and made whole after it."""
     yield shared
     shared.cluster.start()
-    shared.cluster.wait_equal()
+    shared.cluster.wait_converged()
     shared.check(shared.cluster.nodes)
     assert not shared.cluster.panics()
 
@@ -85,7 +85,7 @@ def test_one_more_and_nobody_writes_but_old_answers_are_given(place: Place) -> N
     if len(place.cluster.nodes) == 1:
         pytest.skip("one node has no minority to be left in")
     place.write(place.cluster.leader())
-    place.cluster.wait_equal()
+    place.cluster.wait_converged()
     spared = len(place.cluster.nodes) // 2
     for node in place.cluster.nodes[spared:]:
         node.kill()
@@ -95,7 +95,7 @@ def test_one_more_and_nobody_writes_but_old_answers_are_given(place: Place) -> N
             # No answer in time is none as well: how long it may take is another test's business.
             with pytest.raises((BoltFailure, ConnectionLost)) as refusal:
                 connection.run("CREATE (:N {i: $i})", {"i": number}, tx_timeout=1_500)
-            if told_by(refusal.value)[0] == "unknown":
+            if classify_error(refusal.value)[0] == "unknown":
                 place.unknown.add(number)
         with BoltConnection(node.bolt, timeout_s=30.0) as connection:
             with pytest.raises(BoltFailure, match=r"Neo\.TransientError"):
@@ -121,4 +121,4 @@ def test_a_rolling_restart_loses_nothing(place: Place) -> None:
             place.write(rest[0])
         node.start()
         node.wait_ready()
-    place.cluster.wait_equal()
+    place.cluster.wait_converged()

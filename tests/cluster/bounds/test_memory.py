@@ -195,7 +195,7 @@ def first_word(node: Node) -> str:
         assert code == 503, "it was ready at once: the graph is too small for this test"
         return text if "step" in text else ""
 
-    return wait_until("HTTP to answer", answer, 20, every_s=0.002)
+    return wait_until("HTTP to answer", answer, 20, interval_s=0.002)
 
 
 def test_an_idle_node_returns_the_memory_that_its_start_has_freed() -> None:
@@ -260,7 +260,7 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
         empty_bytes = psutil.Process(follower.pid).memory_info().rss
         for _ in range(8):
             assert run(leader, f"{GROW} RETURN count(*)", text="x" * 1_000) == "10000"
-        cluster.wait_equal()
+        cluster.wait_converged()
         follower.pause()
         behind = leader.status().last_log_index
 
@@ -269,7 +269,7 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
             # What is on its way to the follower arrives when it goes on.
             return leader.status().purged_index > behind + 50
 
-        wait_until("the leader to purge what the follower lacks", is_purged, 120, every_s=0)
+        wait_until("the leader to purge what the follower lacks", is_purged, 120, interval_s=0)
         process = Path(f"/proc/{follower.pid}")
         (process / "clear_refs").write_text("5")
         graph_bytes = psutil.Process(follower.pid).memory_info().rss - empty_bytes
@@ -284,7 +284,7 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
                     )
                 return follower.status().applied_index > behind + 50
 
-            wait_until("the snapshot to be installed", is_installed, 120, every_s=0.01)
+            wait_until("the snapshot to be installed", is_installed, 120, interval_s=0.01)
         peak_bytes = int((process / "status").read_text().split("VmHWM:")[1].split()[0]) << 10
         print(f"graph {graph_bytes // MIB} MiB, at most {(peak_bytes - empty_bytes) // MIB} MiB")
         assert peak_bytes - empty_bytes < graph_bytes + 40 * MIB

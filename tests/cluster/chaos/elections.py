@@ -55,7 +55,7 @@ def silence_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) 
         written_ms = time.time() * 1000
         elected_ms = connection.run(NEWEST_LEADER).value
     leader.resume()
-    cluster.wait_equal()
+    cluster.wait_converged()
     return Replacement(elected_ms - began_ms, written_ms - began_ms)
 
 

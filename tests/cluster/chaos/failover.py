@@ -123,11 +123,11 @@ def campaign(
             _judge(writes, death, end) for death, end in zip(deaths, ends, strict=True)
         ]
         report.light_per_s = _rate(writes, [death.moment for death in deaths])
-        statuses = cluster.wait_equal()
+        statuses = cluster.wait_converged()
         report.fingerprint = next(iter(statuses.values())).fingerprint
         report.serials = compare(cluster, writes)
         assert not cluster.panics(), cluster.panics()
-    assert report.serials.kept, _accuse(report, deaths, writes)
+    assert report.serials.passed, _accuse(report, deaths, writes)
     return report
 
 
@@ -158,7 +158,7 @@ def _accuse(report: FailoverReport, deaths: list[Death], writes: list[Write]) ->
     """Which promise was broken, to whom, and how long after which death."""
     serials = report.serials
     assert serials is not None, "only a finished comparison accuses"
-    wrong = {*serials.lost, *serials.doubled, *serials.undead, *serials.phantom}
+    wrong = {*serials.lost, *serials.duplicated, *serials.resurrected, *serials.phantom}
     lines = [f"a promise was broken: {serials}"]
     for write in writes:
         if write.serial in wrong:
@@ -317,9 +317,9 @@ def show(report: FailoverReport, console: Console) -> None:
     serials = report.serials
     assert serials is not None, "a finished campaign has compared"
     console.print(
-        f"{serials.acknowledged} writes acknowledged: lost {len(serials.lost)}, doubled {len(serials.doubled)}. "
-        f"Refused and there all the same: {len(serials.undead)}. Outcome unknown: {serials.unknown}, of which "
-        f"{serials.unknown_done} are there."
+        f"{serials.acknowledged} writes acknowledged: lost {len(serials.lost)}, doubled {len(serials.duplicated)}. "
+        f"Refused and there all the same: {len(serials.resurrected)}. Outcome unknown: {serials.unknown}, of which "
+        f"{serials.unknown_applied} are there."
     )
     console.print(f"All {report.nodes} graphs are equal: fingerprint {report.fingerprint}.")
     console.print(

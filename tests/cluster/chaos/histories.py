@@ -37,14 +37,14 @@ from samyama.testing import Cluster, Worker
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.checkers import (
     BookmarkRead,
+    Observation,
     Operation,
-    Sight,
     check_bookmarks,
     check_counter,
-    check_never_back,
+    check_monotonic_reads,
     check_register,
 )
-from samyama.testing.faults import DRAWERS, Done, Nemesis
+from samyama.testing.faults import FAULT_FACTORIES, FaultRecord, Nemesis
 
 __all__ = ["HistoryVerdict", "judge", "record_history", "run_history", "settings_for"]
 
@@ -70,7 +70,7 @@ class HistoryVerdict:
     seconds: float
     operations: int
     keys: int
-    faults: list[Done]
+    faults: list[FaultRecord]
     #: Told to clients: code, how often.
     told: dict[str, int]
     unknown: int
@@ -95,11 +95,11 @@ def run_history(
 ) -> HistoryVerdict:
     """History ``number`` of this cluster, recorded and judged.
 
-    Raises: Void: a fault did not happen. Timeout: the cluster did not recover. AssertionError: graphs differ.
+    Raises: IneffectiveFault: no fault happened. Timeout: the cluster did not recover. AssertionError: graphs differ.
     """
     names = ["neo4j", *(f"chaos-{i}" for i in range(1, databases))]
     records, done, seconds = record_history(
-        cluster, number, seed, names, lambda nemesis: nemesis.disturb(classes, faults)
+        cluster, number, seed, names, lambda nemesis: nemesis.run(classes, faults)
     )
     verdict = judge(f"{'+'.join(classes)} seed {seed}", seed, records, done, seconds)
     if verdict.broken:
@@ -116,7 +116,7 @@ def record_history(
     seed: int,
     databases: list[str],
     disturb: Callable[[Nemesis], object],
-) -> tuple[list[RegisterOperation], list[Done], float]:
+) -> tuple[list[RegisterOperation], list[FaultRecord], float]:
     """Returns: what clients saw, what was done to the cluster, and how long it took in seconds."""
     parameters = setup_parameters(number, counters=max(2, len(databases)))
     with cluster.driver() as driver:
@@ -126,7 +126,7 @@ def record_history(
             for statement in SETUP:
                 driver.execute_query(statement, parameters, database_=name)
     # A stale read on a follower must find its counter.
-    cluster.wait_equal()
+    cluster.wait_converged()
     counters = list(range(parameters["counter_from"], parameters["counter_to"] + 1))
     specification = RegisterSpecification(
         seed=seed,
@@ -145,7 +145,7 @@ def record_history(
         records = msgspec.convert(clients.stop(), list[RegisterOperation])
     seconds = time.monotonic() - began
     nemesis.settle()
-    return records + _read_everywhere(cluster, specification), nemesis.done, seconds
+    return records + _read_everywhere(cluster, specification), nemesis.history, seconds
 
 
 def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[RegisterOperation]:
@@ -176,7 +176,7 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
 
 
 def judge(
-    name: str, seed: int, records: list[RegisterOperation], done: list[Done], seconds: float
+    name: str, seed: int, records: list[RegisterOperation], done: list[FaultRecord], seconds: float
 ) -> HistoryVerdict:
     """Put the record before every judge."""
     used = {record.key for record in records if record.kind == "write"}
@@ -214,8 +214,8 @@ def judge(
     ]
     verdict.broken += [
         f"stale reads of {later.observer} went back from {earlier.value} to {later.value}"
-        for earlier, later in check_never_back(
-            Sight(
+        for earlier, later in check_monotonic_reads(
+            Observation(
                 (record.client, record.connection, record.key), record.value, record.called_ns / 1e9
             )
             for record in answered
@@ -230,7 +230,7 @@ def _operation(record: RegisterOperation) -> Operation | None:
     """None: it has no place in the history, because it certainly did nothing or saw nothing."""
     kind = "read" if record.kind == "see" else record.kind
     value = tuple(record.value) if isinstance(record.value, list) else record.value
-    if record.told == "refused" or (record.told == "unknown" and kind == "read"):
+    if record.told == "rejected" or (record.told == "unknown" and kind == "read"):
         return None
     returned = record.answered_ns / 1e9 if record.told == "acknowledged" else None
     return Operation(record.key, kind, value, record.called_ns / 1e9, returned)  # type: ignore[arg-type]
@@ -240,7 +240,7 @@ def _operation(record: RegisterOperation) -> Operation | None:
 @click.option("--count", "--histories", default=20, show_default=True)
 @click.option("--nodes", default=3, show_default=True)
 @click.option(
-    "--classes", default=",".join(DRAWERS), show_default=True, help="Of faults, drawn from."
+    "--classes", default=",".join(FAULT_FACTORIES), show_default=True, help="Of faults, drawn from."
 )
 @click.option("--faults", default=2, show_default=True, help="In each history.")
 @click.option(

@@ -59,7 +59,7 @@ def measure(
     cluster: Cluster, name: str, disturbance: contextlib.AbstractContextManager[list[str]]
 ) -> Disturbance:
     """Write, disturb, write on; look at terms and latencies."""
-    cluster.wait_equal()
+    cluster.wait_converged()
     term, elections = _term(cluster), _elections(cluster)
     with writers_of({name: cluster.nodes}) as writers:
         writers.wait_for("acknowledged", more=500)
@@ -68,7 +68,7 @@ def measure(
             end_ns = time.monotonic_ns()
         writers.wait_for("acknowledged", more=1)
         writes = msgspec.convert(writers.stop()["writes"], list[Write])
-    cluster.wait_equal()
+    cluster.wait_converged()
     assert not cluster.panics(), cluster.panics()
     assert all(write.told == "acknowledged" for write in writes), "a small write was refused"
     quiet = sorted(_latency_ms(write) for write in writes if write.answered_ns < begin_ns)
@@ -130,7 +130,9 @@ def slow_queries(cluster: Cluster, cpu_seconds: float = CPU_SECONDS) -> Iterator
             _cpu_s(node) - begin >= cpu_seconds for node, begin in zip(cluster, before, strict=True)
         )
 
-    wait_until(f"every node to spend {cpu_seconds:g} s of its processor", burnt, 180.0, every_s=0.1)
+    wait_until(
+        f"every node to spend {cpu_seconds:g} s of its processor", burnt, 180.0, interval_s=0.1
+    )
     evidence.append(
         ", ".join(
             f"node {node.id} spent {_cpu_s(node) - begin:.1f} s"

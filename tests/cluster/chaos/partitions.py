@@ -74,7 +74,7 @@ def campaign(*, nodes: int = 3, count: int = 3, seed: int = 0, say: Any = print)
             )
         report.serials = compare(cluster, writes)
         assert not cluster.panics(), cluster.panics()
-    assert report.serials.kept, f"a promise was broken: {report.serials}"
+    assert report.serials.passed, f"a promise was broken: {report.serials}"
     assert not any(cut.minority_acknowledged for cut in report.cuts), report.cuts
     return report
 
@@ -113,7 +113,7 @@ def _one_cut(cluster: Cluster, last_serial: int) -> tuple[Cut, list[Write]]:
         cluster.heal()
         writers.wait_for("acknowledged", more=300)
         writes = msgspec.convert(writers.stop()["writes"], list[Write])
-    cluster.wait_equal()
+    cluster.wait_converged()
     assert held > 0, "nothing was held back on a wire: there was no partition"
     acknowledged = [write for write in writes if write.told == "acknowledged"]
     cut = Cut(
@@ -180,7 +180,7 @@ def compare(cluster: Cluster, writes: list[Write]) -> SerialsReport:
         first,
         acknowledged=told("acknowledged"),
         unknown=told("unknown"),
-        refused=told("refused"),
+        rejected=told("rejected"),
     )
 
 
@@ -209,7 +209,7 @@ def main(nodes: int, count: int, seed: int, path: Path | None) -> None:
         f"(the limit is {READ_TIMEOUT_MS} ms), its stale reads worked."
     )
     console.print(
-        f"{serials.acknowledged} writes acknowledged, lost {len(serials.lost)}, doubled {len(serials.doubled)}; "
+        f"{serials.acknowledged} writes acknowledged, lost {len(serials.lost)}, doubled {len(serials.duplicated)}; "
         f"{serials.unknown} of unknown outcome. All graphs equal after each healing."
     )
     if path is not None:

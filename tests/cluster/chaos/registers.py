@@ -23,7 +23,7 @@ from typing import Any
 
 import msgspec
 
-from samyama.testing import serve, told_by
+from samyama.testing import classify_error, serve
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost, Reply
 
 __all__ = ["SETUP", "RegisterOperation", "RegisterSpecification", "setup_parameters"]
@@ -187,7 +187,7 @@ class _RegisterClient(threading.Thread, ABC):
             answer, bookmark = ask()
             value, told = seen(answer), "acknowledged"
         except Exception as error:
-            told, code = told_by(error)
+            told, code = classify_error(error)
             value, bookmark, lost = unseen, None, isinstance(error, ConnectionLost)
         answered_ns = time.monotonic_ns()
         self.records.append(
@@ -265,7 +265,7 @@ class _Bare(_RegisterClient):
             connection.begin(db=db, tx_timeout=TX_TIMEOUT_MS)
             reply: Reply = connection.run(query, parameters)
         except ConnectionLost as error:
-            raise ConnectionLost(str(error), asked=False) from None
+            raise ConnectionLost(str(error), in_flight=False) from None
         except BoltFailure as error:
             raise BoltFailure({"code": f"Neo.ClientError.Before.Commit ({error.code})"}) from None
         return reply.value, connection.commit()

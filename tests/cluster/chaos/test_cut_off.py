@@ -104,7 +104,7 @@ def test_a_cut_off_leader_tells_each_client_the_truth(replaced: bool) -> None:
         assert UNKNOWN in codes.values(), f"the first is on its way when the links are cut: {codes}"
         assert took_s < 2 * TIMEOUT_S
         cluster.heal()
-        cluster.wait_equal()
+        cluster.wait_converged()
         for who, code in codes.items():
             found = count(cluster, who)
             assert is_true(code, found), f"{who} was told {code}, and is there {found} times"
@@ -120,7 +120,7 @@ def test_a_cut_off_leader_tells_each_client_the_truth(replaced: bool) -> None:
         with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as connection:
             connection.run("CREATE (:W {who: 'after'})")
         assert [count(cluster, who) for who in ("keyed", "after")] == [1, 1]
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert not cluster.panics()
 
 
@@ -141,7 +141,7 @@ def test_who_forwards_to_a_cut_off_leader_answers_too() -> None:
             codes = {"auto": told(auto, 2), "explicit": told(explicit, 1)}
         assert all(code.startswith("Neo.") for code in codes.values()), codes
         cluster.heal()
-        cluster.wait_equal()
+        cluster.wait_converged()
         for who, code in codes.items():
             found = count(cluster, who)
             assert is_true(code, found), f"{who} was told {code}, and is there {found} times"
@@ -165,7 +165,7 @@ def test_a_batch_in_doubt_is_no_failed_batch() -> None:
             code = told(client, 2)
         assert code in (UNKNOWN, "Neo.DatabaseError.Statement.ExecutionFailed"), code
         cluster.heal()
-        cluster.wait_equal()
+        cluster.wait_converged()
 
 
 def test_a_deposed_leader_does_not_acknowledge_a_write_that_found_nothing_on_its_old_graph() -> (

@@ -23,7 +23,7 @@ def innocent() -> list[RegisterOperation]:
         record("write", 1, 10, 0),
         record("read", 1, 10, 1),
         record("write", 1, 11, 2, told="unknown", code="ConnectionLost"),
-        record("write", 1, 12, 2, told="refused", code="Neo.TransientError.X"),
+        record("write", 1, 12, 2, told="rejected", code="Neo.TransientError.X"),
         record("read", 1, 11, 4),
         record("cas", 1, (11, 13, True), 5),
         record("read", 1, 13, 6),

@@ -12,7 +12,7 @@ from tests.cluster.chaos.histories import judge, record_history
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.faults import Nemesis
-from samyama.testing.faults.processes import Kill, everyone
+from samyama.testing.faults.processes import Kill, pick_all
 
 pytestmark = pytest.mark.cluster
 
@@ -50,9 +50,9 @@ def test_databases_lose_their_leaders_one_by_one_and_together() -> None:
 
         def disturb(nemesis: Nemesis) -> None:
             for node in cluster:
-                nemesis.do(kill(node), 0.3)
+                nemesis.inject(kill(node), 0.3)
                 node.wait_ready()
-            nemesis.do(Kill(everyone), 0.0)
+            nemesis.inject(Kill(pick_all), 0.0)
 
         check(cluster, list(create(cluster, each=1)), disturb)
 
@@ -61,7 +61,7 @@ def test_databases_lose_their_leaders_one_by_one_and_together() -> None:
 def test_a_node_that_leads_forty_databases_dies() -> None:
     with Cluster(3) as cluster:
         led = [name for name, id in create(cluster, each=40).items() if id == 1]
-        check(cluster, led, lambda nemesis: nemesis.do(kill(cluster.node(1)), 1.0))
+        check(cluster, led, lambda nemesis: nemesis.inject(kill(cluster.node(1)), 1.0))
 
 
 def test_the_members_of_one_database_change_while_others_are_under_load() -> None:

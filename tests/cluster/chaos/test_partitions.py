@@ -16,7 +16,7 @@ from tests.cluster.chaos.writers import Write
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
-from samyama.testing.faults import Bridge, CutOneWay, Fault, Ring, Slow, the_leader
+from samyama.testing.faults import Bridge, CutOneWay, Fault, Ring, Slow, pick_leader
 
 pytestmark = pytest.mark.cluster
 
@@ -53,21 +53,21 @@ def acknowledged(writes: list[Write], from_ns: int, to_ns: int) -> list[Write]:
 
 
 def judged(cluster: Cluster, writes: list[Write]) -> None:
-    cluster.wait_equal()
+    cluster.wait_converged()
     report = compare(cluster, writes)
-    assert report.kept, report
+    assert report.passed, report
     assert not cluster.panics()
 
 
 @pytest.mark.parametrize(
     ("nodes", "fault"),
     [
-        (3, CutOneWay("mute", the_leader)),
-        (3, CutOneWay("deaf", the_leader)),
+        (3, CutOneWay("mute", pick_leader)),
+        (3, CutOneWay("deaf", pick_leader)),
         (3, Bridge()),
         pytest.param(5, Bridge(), marks=pytest.mark.long),
         (5, Ring()),
-        pytest.param(5, CutOneWay("deaf", the_leader), marks=pytest.mark.long),
+        pytest.param(5, CutOneWay("deaf", pick_leader), marks=pytest.mark.long),
     ],
     ids=lambda value: str(value) if isinstance(value, int) else value.name.replace(" ", "-"),
 )
@@ -170,7 +170,7 @@ def test_a_leader_that_hung_does_not_answer_with_the_past(level: str) -> None:
                 # The question lies in the socket when the process wakes up.
                 extra = {"mode": "r", "tx_metadata": {"samyama.read": level}}
                 asleep.send((0x10, "MATCH (c:Counter) RETURN c.n", {}, extra), (0x3F, {"n": -1}))
-                assert old.stands_still(), "it was to sleep until now"
+                assert old.is_suspended(), "it was to sleep until now"
                 old.resume()
                 rows: list[list[int]] = []
                 refusal = ""
@@ -182,7 +182,7 @@ def test_a_leader_that_hung_does_not_answer_with_the_past(level: str) -> None:
                 assert refusal.startswith("Neo.TransientError") or rows == [[value]], (
                     f"node {old.id} woke up and answered {refusal or rows} instead of {value}"
                 )
-            cluster.wait_equal()
+            cluster.wait_converged()
         assert not cluster.panics()
 
 

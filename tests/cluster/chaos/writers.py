@@ -18,7 +18,7 @@ from typing import Any
 
 import msgspec
 
-from samyama.testing import serve, told_by
+from samyama.testing import classify_error, serve
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 __all__ = ["DriverClients", "LightClients", "Write", "WriterSpecification"]
@@ -103,9 +103,9 @@ class _Light(_WriterClient):
         try:
             self.connection.run(QUERY, {"serial": serial})
         except BoltFailure as error:
-            self.record(serial, called_ns, *told_by(error))
+            self.record(serial, called_ns, *classify_error(error))
         except ConnectionLost as error:
-            self.record(serial, called_ns, *told_by(error))
+            self.record(serial, called_ns, *classify_error(error))
             self.connection.close()
             self.connection = None
         else:
@@ -123,7 +123,7 @@ class _Driver(_WriterClient):
         try:
             self.driver.execute_query(QUERY, serial=serial)
         except Exception as error:
-            self.record(serial, called_ns, *told_by(error))
+            self.record(serial, called_ns, *classify_error(error))
         else:
             self.record(serial, called_ns, "acknowledged", "")
 

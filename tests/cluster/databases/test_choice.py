@@ -166,7 +166,7 @@ def test_the_next_write_of_a_user_goes_to_the_new_home_database(
         connection.run("GRANT ROLE admin TO ada")
     monkeypatch.setenv("SAMYAMA_USER", "ada")
     monkeypatch.setenv("SAMYAMA_PASSWORD", "password1")
-    cluster.wait_equal()
+    cluster.wait_converged()
     auth = {"scheme": "basic", "principal": "ada", "credentials": "password1"}
     stale = {"samyama.read": "stale"}
     with (
@@ -203,7 +203,7 @@ def test_the_next_write_of_a_user_goes_to_the_new_home_database(
         ada.run("ALTER USER ada SET HOME DATABASE neo4j", db="system")
 
         # A stale read still needs no majority.
-        cluster.wait_equal()
+        cluster.wait_converged()
         leader.kill()
         other.kill()
         assert ada.run(count, tx_metadata=stale).value == expected["neo4j"]

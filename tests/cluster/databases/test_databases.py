@@ -80,7 +80,7 @@ def test_databases_have_leaders_of_their_own_and_a_dead_node_stops_none() -> Non
             numbers = [0, 1, 2, 3] if name in NAMES[:3] else [0, 2, 3]
             assert sales(driver, name) == [(name, i) for i in numbers]
         assert driver.execute_query("MATCH (n) RETURN count(n)").records[0][0] == 0
-        cluster.wait_equal()
+        cluster.wait_converged()
         wait_until_spread(cluster, NAMES, most=2)
         assert cluster.panics() == []
 
@@ -110,7 +110,7 @@ def test_an_idle_leader_that_hangs_is_replaced_and_finds_its_way_back() -> None:
         with cluster.driver(next(n for n in cluster if n is not hanging)) as other:
             write(other, name, 1)
         hanging.resume()
-        cluster.wait_equal()
+        cluster.wait_converged()
         write(driver, name, 2)
         assert sales(driver, name) == [(name, i) for i in range(3)]
         assert cluster.panics() == []
@@ -171,7 +171,7 @@ def test_a_killed_node_comes_back_with_its_databases_and_without_dropped_ones() 
         driver.execute_query("CREATE DATABASE dropped WAIT")
         assert sales(driver, "dropped") == []
 
-        status = cluster.wait_equal()[1]
+        status = cluster.wait_converged()[1]
         node.stop()
         assert verify(data(node)).damages == []
         for database in status.databases:
@@ -202,7 +202,7 @@ def test_databases_follow_the_members_of_the_cluster() -> None:
             for name in names:
                 write(driver, name, number)
                 assert sales(driver, name) == [(name, i) for i in range(number + 1)]
-        cluster.wait_equal()
+        cluster.wait_converged()
 
 
 def test_a_database_on_one_node_is_found_from_all() -> None:
@@ -226,7 +226,7 @@ def test_a_database_on_one_node_is_found_from_all() -> None:
                 == 2
             ),
         )
-        cluster.wait_equal()
+        cluster.wait_converged()
 
 
 def test_secondaries_serve_reads_and_no_write_waits_for_them() -> None:
@@ -245,7 +245,7 @@ def test_secondaries_serve_reads_and_no_write_waits_for_them() -> None:
 
             wait_until("two readers", lambda: routed("READ") >= {n.bolt for n in secondaries}, 60)
             assert routed("WRITE") == {primary.bolt}
-            cluster.wait_equal()
+            cluster.wait_converged()
             for node in secondaries:
                 with BoltConnection(node.bolt) as reader:
                     assert reader.run(count, db="wide", mode="r").value == 1
@@ -268,12 +268,12 @@ def test_a_secondary_that_restarts_learns_the_commit_index_of_an_idle_database()
         # Whether the restart shows the fault depends on which of two tasks of the secondary runs first.
         for i in range(1, 4):
             write(driver, "wide", i)
-            cluster.wait_equal()
+            cluster.wait_converged()
             secondary.kill()
             wait_until("the database to be idle", is_idle, 60)
             secondary.start()
             secondary.wait_ready()
-            cluster.wait_equal()
+            cluster.wait_converged()
 
 
 def test_the_benchmark_of_databases_prints_all_figures() -> None:

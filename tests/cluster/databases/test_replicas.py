@@ -88,7 +88,7 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
     wait_for_one_copy_each()
     alter("3 PRIMARIES WAIT")
     check(101)
-    cluster.wait_equal()
+    cluster.wait_converged()
     assert shown(cluster, names[0]) == {"1": "online", "2": "online", "3": "online"}
 
     alter("1 PRIMARY WAIT")
@@ -96,7 +96,7 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
     for name in names:
         run(cluster, f"STOP DATABASE {name} WAIT")
     with pytest.raises(Rejected, match="shop0 is stopped"):
-        cluster.join(instead_of=1)
+        cluster.join(replaces=1)
     assert [(member.id, member.voter) for member in cluster.leader().status().members] == [
         (id, True) for id in (1, 2, 3)
     ]
@@ -166,7 +166,7 @@ def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuil
         for _ in range(60):
             driver.execute_query("CREATE (:Note {text: 'in a snapshot'})", database_="damaged")
     wait_until("a snapshot", lambda: any(data.glob("groups/*/snapshots/snap-*[0-9a-f]")), TIMEOUT_S)
-    cluster.wait_equal()
+    cluster.wait_converged()
     victim.stop()
     replace_in_files(data, "log/*.wal", WRITTEN.encode(), CORRUPTED.encode())
     snapshots = data / f"groups/{group_of(data, 'damaged')}/snapshots"

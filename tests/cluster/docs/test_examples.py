@@ -69,7 +69,7 @@ def names(example: doctest.DocTest, request: pytest.FixtureRequest) -> Iterator[
         if example.name.startswith(WITH_A_CLUSTER) and re.search(r"\bcluster\b", source):
             found["cluster"] = cluster = request.getfixturevalue("cluster")
             # In reverse order: the next example gets a healthy cluster.
-            stack.callback(cluster.wait_equal)
+            stack.callback(cluster.wait_converged)
             stack.callback(cluster.start)
             stack.callback(cluster.heal)
         yield found

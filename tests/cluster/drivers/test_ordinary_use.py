@@ -29,6 +29,6 @@ def test_a_driver_finds_what_it_is_used_to(name: str, nodes: int) -> None:
         node = cluster.followers()[0] if nodes > 1 else cluster.nodes[0]
         done = command(node.bolt)
         if nodes > 1:
-            cluster.wait_equal()
+            cluster.wait_converged()
         assert not cluster.panics()
     judge(name, done)

@@ -140,7 +140,7 @@ class Comparison(ExitStack):
             for text in SET_UP:
                 admin.run(text)
             # Every node has to know the user's home database.
-            cluster.wait_equal()
+            cluster.wait_converged()
             with self._connect(_node(cluster, path), path) as connection:
                 answers = send(connection, path, script.statements)
                 for statement, expected in zip(script.statements, outcomes, strict=True):
@@ -157,7 +157,7 @@ class Comparison(ExitStack):
             for key in sorted(content.keys() | stored.keys()):
                 if content.get(key) != stored.get(key):
                     return key, content.get(key), stored.get(key)
-            cluster.wait_equal()
+            cluster.wait_converged()
             if not script.administers:
                 for text in TEAR_DOWN:
                     admin.run(text)

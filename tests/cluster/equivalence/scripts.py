@@ -96,7 +96,7 @@ def _write(choices: Choices) -> Statement:
 
 def _failing_write(choices: Choices) -> Statement:
     """Return a write that fails after it has changed something, in its first row or in a later one."""
-    last = choices.one([0, 2, 1_500])
+    last = choices.pick([0, 2, 1_500])
     return Statement(f"UNWIND range({last}, 0, -1) AS x CREATE (:Failed {{v: 1 / x}}) RETURN x")
 
 
@@ -113,6 +113,6 @@ def _subqueries(choices: Choices) -> Statement:
             f"CREATE (n:Counted {{v: 0}}) RETURN n.v AS c{at}",
             "MATCH (n:Counted) SET n.v = n.v + 1",
         ]
-        bodies.append(choices.one(choices.one([reads, writes])))
+        bodies.append(choices.pick(choices.pick([reads, writes])))
     columns = [f"c{at}" for at, body in enumerate(bodies) if "RETURN" in body]
     return Statement("RETURN " + ", ".join(["1 AS one", *columns]), subqueries=tuple(bodies))

@@ -45,7 +45,7 @@ def test_a_member_that_is_cut_off_answers_only_for_the_moments_that_it_has(
     with cluster.driver() as driver:
         driver.execute_query("CREATE (:Early)")
         [early] = driver.execute_query(last).records
-        cluster.wait_equal()
+        cluster.wait_converged()
         cluster.isolate((node := cluster.followers()[0]).id)
         with BoltConnection(cluster.wait_for_leader(other_than=node.id).bolt) as leader:
             leader.run("CREATE (:Early)")

@@ -1,7 +1,7 @@
 """Queries that would eat a node: each must end by a limit, by its time or by being cancelled, and the node must go on.
 
 ``ends``: what ends it. ``memory``: the limit of one query. ``time``: the time of a transaction. ``either``.
-``answers``: it only looks hostile, and is answered. ``refused``: it is an error of its own. ``any``: one of these.
+``answers``: it only looks hostile, and is answered. ``rejected``: it is an error of its own. ``any``: one of these.
 ``bad argument``: it is an ArgumentError.
 """
 
@@ -72,12 +72,14 @@ _MANY_VARIABLES = "WITH " + ", ".join(f"1 AS a{number}" for number in range(2_00
 
 HOSTILE = (
     Hostile(
-        "many variables, often passed on", f"{_MANY_VARIABLES}{' WITH *' * 900} RETURN 1", "refused"
+        "many variables, often passed on",
+        f"{_MANY_VARIABLES}{' WITH *' * 900} RETURN 1",
+        "rejected",
     ),
     Hostile(
         "many variables in many scopes",
         f"{_MANY_VARIABLES} RETURN {'any(x IN [1] WHERE ' * 600}true{')' * 600}",
-        "refused",
+        "rejected",
     ),
     Hostile(
         "tests of labels inside each other",
@@ -85,8 +87,10 @@ HOSTILE = (
         "answers",
         {"l": "K"},
     ),
-    Hostile("a type of 3,000 levels", f"RETURN 1 IS :: INTEGER{' LIST' * 3_000}", "refused"),
-    Hostile("a type of many alternatives", f"RETURN 1 IS :: {'DATE | ' * 3_000}INTEGER", "refused"),
+    Hostile("a type of 3,000 levels", f"RETURN 1 IS :: INTEGER{' LIST' * 3_000}", "rejected"),
+    Hostile(
+        "a type of many alternatives", f"RETURN 1 IS :: {'DATE | ' * 3_000}INTEGER", "rejected"
+    ),
     Hostile("a list of ten thousand million", "RETURN size(range(1, 10000000000)) AS s", "memory"),
     Hostile(
         "JSON of many small lists",
@@ -166,7 +170,7 @@ HOSTILE = (
     Hostile(
         "a list in a list in a list",
         "RETURN size(reduce(l = [], i IN range(1, 2000000) | [l])) AS s",
-        "refused",
+        "rejected",
     ),
     *(
         Hostile(
@@ -203,18 +207,18 @@ HOSTILE = (
         "deep lists compared",
         "WITH reduce(l = [], i IN range(1, 100000) | [l]) AS a, reduce(l = [], i IN range(1, 100000) | [l]) AS b "
         "RETURN a = b AS e, a < b AS l",
-        "refused",
+        "rejected",
     ),
     Hostile(
         "deep lists as a result",
         "RETURN reduce(l = [], i IN range(1, 100000) | [l]) AS l",
-        "refused",
+        "rejected",
     ),
     Hostile(
         "deep maps as a group",
         "UNWIND [1, 2] AS x WITH reduce(m = {a: 1}, i IN range(1, 100000) | {a: m}) AS m, x "
         "RETURN DISTINCT m, count(*) AS c ORDER BY m",
-        "refused",
+        "rejected",
     ),
     Hostile("trails without end", "MATCH p = (:K)-[*]-(:K) RETURN count(p) AS c", "time"),
     Hostile("trails in a list", "MATCH p = (:K)-[*]-(:K) RETURN collect(p) AS c", "either"),
@@ -260,7 +264,7 @@ HOSTILE = (
     Hostile(
         "a pattern that is a big machine",
         "RETURN 'a' =~ '((((a{1,100}){1,100}){1,100}){1,100}){1,100}' AS m",
-        "refused",
+        "rejected",
     ),
     Hostile(
         "patterns one after the other",
@@ -292,11 +296,13 @@ HOSTILE = (
         "MATCH (a:N), (b:N), (c:N) SET a.never = b.i + c.i",
         "either",
     ),
-    Hostile("an age of durations", "RETURN duration({years: 9223372036854775807}) AS d", "refused"),
+    Hostile(
+        "an age of durations", "RETURN duration({years: 9223372036854775807}) AS d", "rejected"
+    ),
     Hostile(
         "beyond the last day",
         "RETURN date('2020-01-01') + duration({years: 2000000000}) AS d",
-        "refused",
+        "rejected",
     ),
     Hostile(
         "a long list as parameter, times itself",
@@ -305,13 +311,13 @@ HOSTILE = (
         {"l": list(range(3_000))},
     ),
     Hostile("ten thousand unions", " UNION ALL ".join(["RETURN 1 AS x"] * 10_000), "any"),
-    Hostile("a text of a megabyte", "RETURN " + " + ".join(["1"] * 250_000) + " AS x", "refused"),
+    Hostile("a text of a megabyte", "RETURN " + " + ".join(["1"] * 250_000) + " AS x", "rejected"),
     Hostile(
         "cases in cases",
         "RETURN " + "CASE 1 WHEN " * 40 + "1" + ", 2 THEN 3 END" * 40 + " AS x",
         "any",
     ),
-    Hostile("brackets without end", "RETURN " + "[" * 100_000, "refused"),
+    Hostile("brackets without end", "RETURN " + "[" * 100_000, "rejected"),
 )
 
 
@@ -325,7 +331,7 @@ def ended_as(query: Hostile, code: str | None) -> str | None:
         return None if code is None else f"{query.name}: {code}, it should be answered"
     if code is None:
         return f"{query.name}: was answered"
-    if query.ends == "refused":
+    if query.ends == "rejected":
         # What takes very long to compile may be ended before it is found to be wrong.
         is_own = code.startswith("Neo.ClientError.Statement.") or code in _CODES["time"]
         return None if is_own else f"{query.name}: {code} is no error of the statement"

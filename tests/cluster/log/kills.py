@@ -78,8 +78,8 @@ class KillReport:
         )
         yield (
             f"{self.serials.acknowledged} writes acknowledged, {len(self.serials.lost)} lost, "
-            f"{len(self.serials.doubled)} doubled; {self.serials.unknown} unknown, of which "
-            f"{self.serials.unknown_done} are there"
+            f"{len(self.serials.duplicated)} doubled; {self.serials.unknown} unknown, of which "
+            f"{self.serials.unknown_applied} are there"
         )
         yield (
             f"restart to ready: median {statistics.median(times):.0f} ms, worst {times[-1]:.0f} ms "
@@ -204,11 +204,11 @@ def _compare(node: Node, writes: list[Write], report: KillReport) -> None:
     """Clients, node and reader. Nobody writes now."""
     with BoltConnection(node.bolt) as connection:
         found = [row[0] for row in connection.run("MATCH (w:W) RETURN w.serial").rows]
-    told: dict[str, list[int]] = {"acknowledged": [], "unknown": [], "refused": []}
+    told: dict[str, list[int]] = {"acknowledged": [], "unknown": [], "rejected": []}
     for write in writes:
         told[write.told].append(write.serial)
     report.serials = check_serials(found, **told)
-    assert report.serials.kept, f"promises broken: {report.serials}"
+    assert report.serials.passed, f"promises broken: {report.serials}"
     status = node.status()
     assert status.nodes == len(found), f"{status.nodes} counted, {len(found)} found"
     read = replay(node.directory / "data", status.applied_index)

@@ -84,7 +84,7 @@ def test_a_leader_whose_disk_dies_is_replaced_and_nothing_is_lost() -> None:
         assert set(range(40, 60)) <= acknowledged, "the others go on"
         disk.remove()
         cluster.start()
-        cluster.wait_equal()
+        cluster.wait_converged()
         for node in cluster:
             assert acknowledged <= numbers(node), f"node {node.id} has lost something"
 
@@ -141,7 +141,7 @@ def test_a_sync_that_hangs_is_shown_while_it_hangs() -> None:
             wait_until("the status to show it", lambda: node.status().sync_pending_ms > 3_000, 30)
             assert node.metrics()["samyama_log_sync_pending_ms"] > 3_000
             findings = diagnose(take_survey([node.http], Login()))
-            disk.mend()
+            disk.heal()
             writing.result()
         assert any("node 1, a leader, has not completed a log sync" in one.text for one in findings)
         wait_until("the sync to end", lambda: node.status().sync_pending_ms == 0)

@@ -10,11 +10,11 @@ import pytest
 from samyama._ops.inspect.identity import read_replicas
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
-from samyama.testing.faults.disk import SmallDisk, may_mount
+from samyama.testing.faults.disk import SmallDisk, can_mount
 
 pytestmark = [
     pytest.mark.cluster,
-    pytest.mark.skipif(not may_mount(), reason="not run: needs root, to mount a small file system"),
+    pytest.mark.skipif(not can_mount(), reason="not run: needs root, to mount a small file system"),
 ]
 
 SETTINGS = {"storage": {"segment_bytes": 1 << 20}}
@@ -115,7 +115,7 @@ def test_with_three_full_disks_writes_are_refused_and_reads_survive_an_election(
         leader.start()
         with BoltConnection(follower.bolt, timeout_s=30) as connection:
             wait_until("writes to come back", lambda: write(connection, 1) is None, 20)
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert count(leader) == 2
 
 
@@ -141,13 +141,13 @@ def test_of_three_nodes_one_with_a_full_disk_stops_nobody_and_catches_up(who: st
                 refused += failure is not None
                 return acknowledged >= 900
 
-            wait_until("900 writes to be acknowledged", push, 60, every_s=0)
+            wait_until("900 writes to be acknowledged", push, 60, interval_s=0)
         if who == "the leader":
             assert cluster.leader() is not node, "it has handed leadership over"
         assert node.alive
         assert "no space" in (node.status().shortage or ""), "its disk was full all the time"
         disks[node.id].free()
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert count(node) == acknowledged
         print(f"{who}: {acknowledged} acknowledged, {refused} refused meanwhile")
 
@@ -183,6 +183,6 @@ def test_dropping_a_database_makes_room_on_a_full_disk(size: int) -> None:
                     )
                 return write(connection, 0) is not None
 
-            wait_until("writes to be refused", is_full, 60, every_s=0)
+            wait_until("writes to be refused", is_full, 60, interval_s=0)
             connection.run("DROP DATABASE large")
             wait_until("writes to come back", lambda: write(connection, 1) is None, 30)

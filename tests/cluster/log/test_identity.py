@@ -160,7 +160,7 @@ def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:
     with Cluster(3, directory=tmp_path) as cluster:
         with cluster.driver() as driver:
             driver.execute_query("CREATE (:N {i: 1})")
-        cluster.wait_equal()
+        cluster.wait_converged()
         node = cluster.followers()[0]
         node.stop()
         before = read_identity(node.directory / "data")
@@ -223,13 +223,13 @@ def test_another_clusters_data(tmp_path: Path) -> None:
         shutil.rmtree(node.directory / "data")
         shutil.move(kept, node.directory / "data")
         ours.start()
-        ours.wait_equal()
+        ours.wait_converged()
 
 
 @pytest.mark.parametrize("missing", ["IDENTITY", "log"])
 def test_a_directory_that_is_there_in_part(tmp_path: Path, missing: str) -> None:
     with Cluster(3, directory=tmp_path) as cluster:
-        cluster.wait_equal()
+        cluster.wait_converged()
         node = cluster.followers()[0]
         node.stop()
         there = node.directory / "data" / missing
@@ -246,7 +246,7 @@ def test_a_directory_that_is_there_in_part(tmp_path: Path, missing: str) -> None
             shutil.rmtree(there)  # made at the start, and empty
         shutil.move(aside, there)
         cluster.start()
-        cluster.wait_equal()
+        cluster.wait_converged()
 
 
 def test_a_damaged_identity_is_named(tmp_path: Path) -> None:

@@ -51,7 +51,7 @@ def test_what_is_kept_of_keys_is_what_the_log_comes_to() -> None:
             forwarded.run(LARGE, {"count": 300, "text": TEXT}, tx_metadata={KEY: "a large one"})
             for number in range(60):
                 forwarded.run("CREATE (:N {i: $i})", {"i": number})
-        cluster.wait_equal()
+        cluster.wait_converged()
         wait_until(
             "snapshots",
             lambda: all(snapshot_files(data(node) / "groups/1/snapshots") for node in cluster),

@@ -16,7 +16,7 @@ from samyama._cli.log import command
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
 from samyama.testing.bolt.connection import ConnectionLost
-from samyama.testing.faults.disk import SmallDisk, may_mount
+from samyama.testing.faults.disk import SmallDisk, can_mount
 
 pytestmark = [
     pytest.mark.cluster,
@@ -66,12 +66,12 @@ def test_killed_nodes_keep_every_acknowledged_write() -> None:
             finally:
                 is_over.set()
             writing.result()
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert len(acknowledged) > KILLS
         assert set(acknowledged) <= set(numbers(cluster))
 
 
-@pytest.mark.skipif(not may_mount(), reason="not run: needs root, to mount a small file system")
+@pytest.mark.skipif(not can_mount(), reason="not run: needs root, to mount a small file system")
 def test_a_full_disk_refuses_writes_until_there_is_room_and_loses_nothing() -> None:
     with closing(Cluster(1, settings=ROCKSDB)) as cluster, SmallDisk(cluster.nodes[0], 160) as disk:
         node, acknowledged = cluster.nodes[0], []
@@ -114,7 +114,7 @@ def test_a_log_moves_into_rocksdb_and_back() -> None:
             for i in range(20):
                 connection.run("CREATE (:N {i: $i})", {"i": i})
                 connection.run("USE other CREATE (:N {i: $i})", {"i": i})
-        before = cluster.wait_equal()[1]
+        before = cluster.wait_converged()[1]
         node.stop()
         data = str(node.directory / "data")
         for store in ("rocksdb", "files"):
@@ -129,7 +129,7 @@ def test_a_log_moves_into_rocksdb_and_back() -> None:
             cluster.write_config(node)
             node.start()
             node.wait_ready()
-            now = cluster.wait_equal()[1]
+            now = cluster.wait_converged()[1]
             assert now.fingerprint == before.fingerprint
             assert now.databases[0].fingerprint == before.databases[0].fingerprint
             node.stop()

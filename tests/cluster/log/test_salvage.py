@@ -277,7 +277,7 @@ def test_a_member_is_recognised_without_the_file_of_its_peers(tmp_path: Path) ->
         cluster.join()
         with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
             connection.run("CREATE (:N {i: 0})")
-        cluster.wait_equal()
+        cluster.wait_converged()
         for node in cluster:
             node.kill()
             shutil.copytree(node.directory / "data", tmp_path / f"{node.id}/source")

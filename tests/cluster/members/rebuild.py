@@ -93,10 +93,10 @@ def rebuild(nodes: int, relationships: int, *, before_s: float, every: int) -> R
             assert done.result().returncode == 0, done.result().stdout + done.result().stderr
             worker.wait_for("acknowledged", more=100)
             writes = msgspec.convert(worker.stop()["writes"], list[Write])
-        cluster.note_members()
+        cluster.refresh_members()
         assert lost not in cluster.nodes
         assert sizes, "it was to be rebuilt by a snapshot"
-        cluster.wait_equal(timeout_s=60)
+        cluster.wait_converged(timeout_s=60)
         told = [write for write in writes if write.told == "acknowledged"]
         _check_written(cluster.node(new.id).bolt, writes)
         assert not cluster.panics()

@@ -69,10 +69,10 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             assert ("tolerate" in added.stderr) == (count % 2 == 0), "an even number is remarked on"
             assert [member.voter for member in first.status().members] == [True] * count
             assert node.status().nodes >= 300, "the data are there when the command ends"
-            cluster.note_members()
+            cluster.refresh_members()
             write(node, 1000 * count, 20)
         assert [node.id for node in cluster] == [1, 2, 3, 4, 5]
-        cluster.wait_equal()
+        cluster.wait_converged()
         with BoltConnection(first.bolt) as connection:
             connection.send((ROUTE, {}, [], {}))
             servers = connection.summary()["rt"]["servers"]
@@ -88,7 +88,7 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             gone = cluster_command("remove", str(leader.id), leader.http)
             assert gone.returncode == 0, gone.stderr
             assert f"node {leader.id} was removed" in gone.stdout
-            cluster.note_members()
+            cluster.refresh_members()
             wait_until_removed(leader)
             serves_nobody(leader, "was removed")
             again = cluster_command("remove", str(leader.id), cluster.nodes[0].http)
@@ -138,10 +138,10 @@ def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() 
         )  # fmt: skip
         assert used.returncode == 4
         assert "choose 4 or higher" in used.stderr
-        new = cluster.join(instead_of=lost.id)
+        new = cluster.join(replaces=lost.id)
         assert new.id == 4
         assert lost not in cluster.nodes
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert ask(new, COUNT) == 200
         # Its own old directory would be no better: it is told that it was removed.
         lost.start()
@@ -193,8 +193,8 @@ def test_a_leader_that_is_cut_off_changes_nothing_and_the_majority_does() -> Non
                 told.result()
             assert "does not respond" in str(why.value) or "do not respond" in str(why.value)
         cluster.heal()
-        cluster.note_members()
-        cluster.wait_equal()
+        cluster.refresh_members()
+        cluster.wait_converged()
         assert {member.id for member in old.status().members} == {1, 2, 3, 4}
         assert ask(new, COUNT) == 100
         assert not cluster.panics()
@@ -214,7 +214,7 @@ def test_a_distant_node_is_added_when_the_timeouts_are_made_for_the_distance() -
             cluster.links.delay(source, target, 100)
         distant = cluster.join()
         write(distant, 1000, 5)
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert ask(distant, COUNT) == 55
         status = first.status()
         assert status.term == 1, "nobody was missed"
@@ -243,10 +243,10 @@ def test_an_addition_goes_on_when_the_leader_dies_in_the_middle() -> None:
             added = adding.result()
         assert added.returncode == 0, added.stderr
         leader.start()
-        cluster.note_members()
+        cluster.refresh_members()
         assert len(cluster.nodes) == 4
         for node in cluster:
             node.wait_ready()
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert ask(new, COUNT) == 500
         assert not cluster.panics()

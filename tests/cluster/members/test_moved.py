@@ -41,7 +41,7 @@ def test_one_member_moves_and_then_all_at_once() -> None:
         moved.start()
         moved.wait_ready()
         wait_until_known(cluster)
-        cluster.wait_equal()
+        cluster.wait_converged()
 
         for node in cluster:
             node.kill()
@@ -54,5 +54,5 @@ def test_one_member_moves_and_then_all_at_once() -> None:
         with BoltConnection(cluster.followers()[0].bolt) as connection:
             connection.run("CREATE (:N {i: 101})")
             assert connection.run("MATCH (n:N) RETURN count(n)").value == 101
-        cluster.wait_equal()
+        cluster.wait_converged()
         assert cluster.panics() == []

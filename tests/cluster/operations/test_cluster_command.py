@@ -24,7 +24,7 @@ def test_a_cluster_from_well_to_lost_and_back() -> None:
     with Cluster(3, settings=STEADY) as cluster, cluster.driver() as driver:
         first = cluster.nodes[0]
         driver.execute_query("UNWIND range(1, 5) AS i CREATE (:N {i: i})-[:R]->(:N)")
-        cluster.wait_equal()
+        cluster.wait_converged()
         well = cluster_command("status", first.http)
         leader = cluster.leader()
         assert well.returncode == 0, well.stdout + well.stderr

@@ -58,7 +58,7 @@ def test_another_signal_while_it_stops_changes_nothing() -> None:
             return not node.alive
 
         # Until the process is gone: the last moments count, too.
-        wait_until("the end", is_gone, every_s=0.001)
+        wait_until("the end", is_gone, interval_s=0.001)
         assert node.exit_code == 0
 
 

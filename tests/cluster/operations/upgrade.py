@@ -168,7 +168,7 @@ def upgrade(old: Path, told: Any) -> list[str]:
                 wrong.append(
                     f"{acknowledged} writes were acknowledged, and the graph has {facts[0]} facts"
                 )
-            cluster.wait_equal()
+            cluster.wait_converged()
             wrong += _check_that_security_is_on(cluster.leader())
             told(f"{acknowledged:,} acknowledged writes, all there, and all graphs equal")
     return wrong

@@ -102,11 +102,11 @@ class QueryConnection:
             self._connection.close()
             self._connection.connect()
         except OSError as error:
-            raise ConnectionLost(str(error), asked=False) from None
+            raise ConnectionLost(str(error), in_flight=False) from None
         try:
             return request(self._connection, path, body, method, **self._headers | headers)
         except (OSError, http.client.HTTPException) as error:
-            raise ConnectionLost(str(error), asked=True) from None
+            raise ConnectionLost(str(error), in_flight=True) from None
 
     def _send(self, path: str, body: dict[str, Any], method: str = "POST") -> Any:
         answer = self._request(path, body, method).json

@@ -273,7 +273,7 @@ def test_a_node_that_is_behind_does_not_refuse_what_was_just_allowed(
     with with_authentication(3, tmp_path, links=True) as cluster:
         leader, late = cluster.leader(), cluster.followers()[0]
         ask(leader, "CREATE USER ada SET PASSWORD 'from the admin'")
-        cluster.wait_equal()
+        cluster.wait_converged()
         with (
             driver(late, ("ada", "from the admin")) as as_ada,
             driver(late) as as_admin,
@@ -313,7 +313,7 @@ def test_a_node_that_is_behind_does_not_show_what_was_just_denied(
         changes.execute_query("CREATE (:A), (:B), (:C)")
         changes.execute_query("CREATE USER ada SET PASSWORD 'a reader' CHANGE NOT REQUIRED")
         changes.execute_query("GRANT ROLE reader TO ada")
-        cluster.wait_equal()
+        cluster.wait_converged()
         auth = {"scheme": "basic", "principal": "ada", "credentials": "a reader"}
         with (
             BoltConnection(late.bolt, auth=auth) as ada,

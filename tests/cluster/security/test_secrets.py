@@ -42,7 +42,7 @@ def test_a_secret_is_introduced_node_by_node_and_replaced_without_a_restart() ->
         cluster.nodes[1].restart()
         with BoltConnection(cluster.nodes[1].bolt, timeout_s=20) as connection:
             connection.run("CREATE (:Written)")
-        assert {status.nodes for status in cluster.wait_equal().values()} == {7}
+        assert {status.nodes for status in cluster.wait_converged().values()} == {7}
 
         cluster.secret_file.chmod(0o644)
         node.stop()

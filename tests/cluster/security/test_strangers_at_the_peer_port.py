@@ -46,7 +46,7 @@ def writing(cluster: Cluster) -> Iterator[Writing]:
     count = writing.stop()
     assert count > 0
     assert (cluster.leader(), leader.status().term) == (leader, term), "the leader was disturbed"
-    for status in cluster.wait_equal().values():
+    for status in cluster.wait_converged().values():
         assert status.nodes == count
     assert not cluster.panics()
 

@@ -47,7 +47,7 @@ def test_nothing_between_the_nodes_can_be_read(files: Files, peers: str, is_read
         leader = cluster.leader()
         leader.kill()
         write(cluster.wait_for_leader(other_than=leader.id))
-        assert {status.nodes for status in cluster.wait_equal().values()} == {51}
+        assert {status.nodes for status in cluster.wait_converged().values()} == {51}
         assert sum(map(len, heard)) > 50 * len(WORD)
         assert any(WORD.encode() in chunk for chunk in heard) == is_readable
         assert not cluster.panics()
@@ -112,7 +112,7 @@ def test_a_burst_of_writes_is_forwarded(files: Files) -> None:
             client.send((RUN, "CREATE ()", {}, {}), (DISCARD, {"n": -1}))
         for client in 2 * clients:
             client.summary()
-        assert {status.nodes for status in cluster.wait_equal().values()} == {len(clients)}
+        assert {status.nodes for status in cluster.wait_converged().values()} == {len(clients)}
 
 
 def restart_each(cluster: Cluster, settings: dict[str, dict[str, str]]) -> None:
@@ -137,7 +137,7 @@ def test_tls_is_switched_on_node_by_node_while_clients_write(files: Files) -> No
         assert [failure for client in clients for failure in client.failures] == []
         count = sum(client.acknowledged for client in clients)
         assert count > 0
-        assert {status.nodes for status in cluster.wait_equal().values()} == {count}
+        assert {status.nodes for status in cluster.wait_converged().values()} == {count}
         with PeerClient(target_of(cluster.nodes[0]), 99) as peer, pytest.raises(Refused):
             peer.hello(cluster.secret_file.read_bytes().strip())
 
@@ -176,4 +176,4 @@ def test_certificate_and_authority_are_replaced_without_a_restart(
         replace(files.certificate, new.certificate.read_bytes())
         replace(files.authority, new.authority.read_bytes())
         assert certificate_of(cluster.nodes[0]) != before
-        assert {status.nodes for status in cluster.wait_equal().values()} == {9}
+        assert {status.nodes for status in cluster.wait_converged().values()} == {9}

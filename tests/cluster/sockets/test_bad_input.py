@@ -128,7 +128,7 @@ def judge(attack: Attack, answers: list[Structure], closed: bool) -> None:
 @pytest.mark.parametrize("name", AFTER_HANDSHAKE)
 def test_strangers_are_told_what_is_wrong(node: Node, name: str) -> None:
     attack = AFTER_HANDSHAKE[name]
-    with BoltConnection(node.bolt, log_on=False, timeout_s=20.0) as connection:
+    with BoltConnection(node.bolt, login=False, timeout_s=20.0) as connection:
         connection.send_raw(HANDSHAKE)
         assert connection.receive_raw(4) == bytes((0, 0, 8, 5))
         if not attack.code:

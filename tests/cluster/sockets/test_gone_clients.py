@@ -42,7 +42,7 @@ def cluster() -> Iterator[Cluster]:
         with cluster.driver() as driver:
             driver.execute_query("UNWIND range(1, 40) AS i CREATE (:B {i: i})")
             driver.execute_query("MATCH (a:B), (b:B) WHERE a.i < b.i CREATE (a)-[:R]->(b)")
-        cluster.wait_equal()
+        cluster.wait_converged()
         yield cluster
         assert not cluster.panics()
 
@@ -61,7 +61,7 @@ def all_ends(cluster: Cluster) -> Iterator[None]:
     spent = sum(map(cpu_s, nodes))
     memory = sum(map(memory_bytes, nodes))
     yield
-    wait_until("nothing to run", lambda: not any(map(running, nodes)), 20.0, every_s=0.1)
+    wait_until("nothing to run", lambda: not any(map(running, nodes)), 20.0, interval_s=0.1)
     time.sleep(0.3)
     spent = sum(map(cpu_s, nodes)) - spent
     grown = sum(map(memory_bytes, nodes)) - memory

@@ -164,7 +164,7 @@ def test_what_is_no_bolt_ends_the_connection_with_a_reason(
     node: Node, name: str, logged_on: bool
 ) -> None:
     payload, code, reason = MISUSE[name]
-    with WebConnection(node.bolt, log_on=logged_on) as page:
+    with WebConnection(node.bolt, login=logged_on) as page:
         page.send_frames(payload)
         page.wait_for_end()
         assert page.close_code == code
@@ -182,7 +182,7 @@ def test_what_is_no_bolt_ends_the_connection_with_a_reason(
     ],
 )
 def test_who_opens_no_websocket_is_told_what_this_port_is(node: Node, sent: bytes) -> None:
-    with BoltConnection(node.bolt, log_on=False, timeout_s=20.0) as connection:
+    with BoltConnection(node.bolt, login=False, timeout_s=20.0) as connection:
         connection.send_raw(sent)
         assert connection.receive_raw(12) == b"HTTP/1.1 400"
         assert b"This is a Bolt port" in connection.receive_raw(200)

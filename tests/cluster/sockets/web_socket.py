@@ -72,11 +72,11 @@ class WebConnection(BoltConnection):
         origin: str | None = ORIGIN,
         host: str | None = None,
         timeout_s: float = 20.0,
-        log_on: bool = True,
+        login: bool = True,
         auth: Mapping[str, str] | None = None,
         tls: ssl.SSLContext | None = None,
     ) -> None:
-        super().__init__(address, timeout_s=timeout_s, log_on=False)
+        super().__init__(address, timeout_s=timeout_s, login=False)
         if tls:
             self._socket = tls.wrap_socket(self._socket, server_hostname=address.partition(":")[0])
         #: What has arrived and was not looked at, and how the server has closed.
@@ -88,11 +88,11 @@ class WebConnection(BoltConnection):
         head, _, rest = bytes(self._frames).partition(b"\r\n\r\n")
         if not head.startswith(b"HTTP/1.1 101"):
             self.close()
-            raise ConnectionLost((head + rest).decode(), asked=False)
+            raise ConnectionLost((head + rest).decode(), in_flight=False)
         self._frames = bytearray(rest)
-        if log_on:
-            self._shake_hands((5, 8))
-            self._introduce(auth or {"scheme": "none"})
+        if login:
+            self._handshake((5, 8))
+            self._authenticate(auth or {"scheme": "none"})
 
     def send_raw(self, data: bytes) -> None:
         self.send_frames(frame(BINARY, data))

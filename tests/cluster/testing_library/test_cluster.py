@@ -13,17 +13,17 @@ import pytest
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.faults import (
-    DRAWERS,
+    FAULT_FACTORIES,
     Bridge,
     Halves,
+    IneffectiveFault,
     Isolate,
     Kill,
     Lossy,
     Nemesis,
     Ring,
-    Void,
-    a_follower,
-    the_leader,
+    pick_follower,
+    pick_leader,
 )
 
 pytestmark = pytest.mark.cluster
@@ -59,23 +59,23 @@ def test_a_fault_that_bites_nothing_is_void() -> None:
             return [(cluster.spares[0].id, cluster.leader().id)]
 
     with Cluster(3, spares=1, links=True) as cluster:
-        cluster.wait_equal()
-        with pytest.raises(Void, match="nothing shows"):
-            Nemesis(cluster, 0).do(Idle(), 0.0)
+        cluster.wait_converged()
+        with pytest.raises(IneffectiveFault, match="no observable effect"):
+            Nemesis(cluster, 0).inject(Idle(), 0.0)
 
 
 def test_every_fault_can_be_done_undone_and_proved() -> None:
     with Cluster(5, links=True) as cluster:
         nemesis = Nemesis(cluster, 0)
-        makers = [maker for drawer in DRAWERS.values() for maker in drawer]
+        makers = [maker for drawer in FAULT_FACTORIES.values() for maker in drawer]
         for maker in makers:
             fault = maker()
-            cluster.wait_equal()  # connections that the last fault broke are there again
+            cluster.wait_converged()  # connections that the last fault broke are there again
             # Losing one piece in fifty takes a while when hardly anything is said.
-            nemesis.do(fault, 2.0 if isinstance(fault, Lossy) else 0.5)
+            nemesis.inject(fault, 2.0 if isinstance(fault, Lossy) else 0.5)
         nemesis.settle()
-        assert len(nemesis.done) == len(makers)
-        assert all(done.evidence for done in nemesis.done)
+        assert len(nemesis.history) == len(makers)
+        assert all(done.evidence for done in nemesis.history)
 
 
 def test_neighbouring_seeds_go_through_every_kind_of_fault() -> None:
@@ -83,9 +83,9 @@ def test_neighbouring_seeds_go_through_every_kind_of_fault() -> None:
         names = {
             fault.name
             for seed in range(20)
-            for fault in Nemesis(cluster, seed).draw(list(DRAWERS), 2)
+            for fault in Nemesis(cluster, seed).draw(list(FAULT_FACTORIES), 2)
         }
-        every = {maker().name for drawer in DRAWERS.values() for maker in drawer}
+        every = {maker().name for drawer in FAULT_FACTORIES.values() for maker in drawer}
         assert names == every - {Ring.name}
         same = [[f.name for f in Nemesis(cluster, 7).draw(["kills"], 3)] for _ in range(2)]
         assert same[0] == same[1]
@@ -97,7 +97,7 @@ def test_partitions_of_five_leave_somebody_a_majority(fault: Halves | Bridge | R
         cut = set(fault._choose(cluster, random.Random(3)))
         ids = {node.id for node in cluster}
         seen = {id: {other for other in ids if (id, other) not in cut} for id in ids}
-        assert any(len(others) >= cluster.voters_needed() for others in seen.values())
+        assert any(len(others) >= cluster.quorum_size() for others in seen.values())
         assert cut, "something is cut"
         assert all((b, a) in cut for a, b in cut), "both ways"
 
@@ -115,9 +115,9 @@ def test_two_clusters_share_no_port() -> None:
 def test_choices_of_nodes() -> None:
     with Cluster(3) as cluster:
         leader = cluster.leader()
-        assert the_leader(cluster, random.Random(0)) == [leader]
-        assert leader not in a_follower(cluster, random.Random(0))
-        kill = Kill(the_leader)
+        assert pick_leader(cluster, random.Random(0)) == [leader]
+        assert leader not in pick_follower(cluster, random.Random(0))
+        kill = Kill(pick_leader)
         kill.begin(cluster, random.Random(0))
         assert not leader.alive
         assert kill.evidence() == "", "it was not started again yet"
@@ -135,10 +135,10 @@ def test_the_bare_client_tells_what_a_lost_connection_leaves_open() -> None:
         node.kill()
         with pytest.raises(ConnectionLost) as lost:
             idle.receive()
-        assert not lost.value.asked
+        assert not lost.value.in_flight
         with pytest.raises(ConnectionLost) as lost:
             asking.run("CREATE (:A)")
-        assert lost.value.asked, "it was sent, as far as the client can tell"
+        assert lost.value.in_flight, "it was sent, as far as the client can tell"
         with pytest.raises(ConnectionLost) as refused:
             BoltConnection(node.bolt)
-        assert not refused.value.asked
+        assert not refused.value.in_flight

@@ -64,7 +64,7 @@ def test_what_is_cut_or_has_more_behind_it_is_malformed() -> None:
     for size in range(len(whole)):
         with pytest.raises(Malformed):
             unpack(whole[:size])
-    with pytest.raises(Malformed, match="behind the end"):
+    with pytest.raises(Malformed, match="trailing bytes"):
         unpack(whole + b"\x00")
     for data in (b"\xc7", b"\xa1\x01\x01", b"\xa2\x81a\x01\x81a\x02", b"\x81\xff"):
         with pytest.raises(Malformed):

@@ -12,12 +12,12 @@ from tests.support.paths import ROOT
 
 UNREST = """
 import pytest
-from tests.support import at_rest
+from tests.support import idle_check
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.bolt.connection import PULL, RUN
 
-at_rest.TIMEOUT_S = 0.5
+idle_check.TIMEOUT_S = 0.5
 
 def test_transaction():
     with Cluster(1) as cluster:

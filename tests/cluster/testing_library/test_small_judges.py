@@ -8,9 +8,9 @@ import pytest
 
 from samyama.testing.checkers import (
     BookmarkRead,
-    Sight,
+    Observation,
     check_bookmarks,
-    check_never_back,
+    check_monotonic_reads,
     check_serials,
     linearizability,
     list_append,
@@ -28,31 +28,36 @@ def test_the_examples_in_the_documents_hold(module: object) -> None:
 
 def test_each_broken_promise_about_a_serial_has_its_name() -> None:
     def check(*found: int) -> dict[str, list[int]]:
-        report = check_serials(found, acknowledged=[1, 2], unknown=[3], refused=[4])
-        names = ("lost", "doubled", "undead", "phantom")
+        report = check_serials(found, acknowledged=[1, 2], unknown=[3], rejected=[4])
+        names = ("lost", "duplicated", "resurrected", "phantom")
         broken = {name: getattr(report, name) for name in names if getattr(report, name)}
-        assert report.kept == (not broken)
+        assert report.passed == (not broken)
         return broken
 
     assert check(1, 2) == {}
     assert check(1, 2, 3) == {}
     assert check(1) == {"lost": [2]}
-    assert check(1, 2, 2) == {"doubled": [2]}
-    assert check(1, 2, 3, 3) == {"doubled": [3]}
-    assert check(1, 2, 4) == {"undead": [4]}
+    assert check(1, 2, 2) == {"duplicated": [2]}
+    assert check(1, 2, 3, 3) == {"duplicated": [3]}
+    assert check(1, 2, 4) == {"resurrected": [4]}
     assert check(1, 2, 5) == {"phantom": [5]}
 
 
 def test_a_serial_used_twice_is_the_writers_fault() -> None:
     with pytest.raises(AssertionError, match="writers are broken"):
-        check_serials([1], acknowledged=[1], unknown=[1], refused=[])
+        check_serials([1], acknowledged=[1], unknown=[1], rejected=[])
 
 
 def test_only_the_same_observer_may_not_see_less() -> None:
-    sights = [Sight("a", 1, 0.0), Sight("b", 0, 1.0), Sight("a", 1, 2.0), Sight("b", 2, 3.0)]
-    assert check_never_back(sights) == []
-    back = [*sights, Sight("b", 1, 4.0), Sight("b", 1, 5.0)]
-    assert len(check_never_back(back)) == 2, "the standard is the most that was seen"
+    sights = [
+        Observation("a", 1, 0.0),
+        Observation("b", 0, 1.0),
+        Observation("a", 1, 2.0),
+        Observation("b", 2, 3.0),
+    ]
+    assert check_monotonic_reads(sights) == []
+    back = [*sights, Observation("b", 1, 4.0), Observation("b", 1, 5.0)]
+    assert len(check_monotonic_reads(back)) == 2, "the standard is the most that was seen"
 
 
 def test_a_bookmark_is_a_lower_bound() -> None:

@@ -18,7 +18,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from samyama.testing import serve, told_by
+from samyama.testing import classify_error, serve
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 __all__ = ["FINAL_READ", "SETUP", "Appended", "AppenderSpecification"]
@@ -143,10 +143,10 @@ class _AppenderClient(threading.Thread):
         try:
             connection.commit()
         except (BoltFailure, ConnectionLost) as error:
-            told, code = told_by(error)
+            told, code = classify_error(error)
             if isinstance(error, ConnectionLost):
                 self._drop()
-            return ("aborted" if told == "refused" else "unknown"), code
+            return ("aborted" if told == "rejected" else "unknown"), code
         return "committed", ""
 
     def _drop(self) -> None:

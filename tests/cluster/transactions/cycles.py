@@ -26,7 +26,7 @@ from samyama._engine.config.schema import Limits
 from samyama.testing import Cluster, Worker
 from samyama.testing.bolt import BoltConnection
 from samyama.testing.checkers import Anomaly, Transaction, check_list_append
-from samyama.testing.faults import Done, Kill, Nemesis, Pause, everyone
+from samyama.testing.faults import FaultRecord, Kill, Nemesis, Pause, pick_all
 
 __all__ = ["CycleVerdict", "run_history"]
 
@@ -39,7 +39,7 @@ class CycleVerdict:
     transactions: int
     outcomes: dict[str, int]
     codes: dict[str, int]
-    faults: list[Done]
+    faults: list[FaultRecord]
     judged_s: float
     anomalies: list[Anomaly] = field(default_factory=list)
 
@@ -56,7 +56,7 @@ def run_history(
 ) -> CycleVerdict:
     """Record and judge. A single node is killed and paused: it has no followers and no links.
 
-    Raises: Void, Timeout, AssertionError: as :func:`tests.cluster.chaos.histories.run_history`.
+    Raises: IneffectiveFault, Timeout, AssertionError: as :func:`tests.cluster.chaos.histories.run_history`.
     """
     first, last = number * KEYS, (number + 1) * KEYS - 1
     with cluster.driver() as driver:
@@ -71,10 +71,10 @@ def run_history(
     ) as clients:
         clients.wait_for("committed", more=150)
         if alone and faults:
-            for fault in (Kill(everyone), Pause(everyone)):
-                nemesis.do(fault, 0.5)
+            for fault in (Kill(pick_all), Pause(pick_all)):
+                nemesis.inject(fault, 0.5)
         elif faults:
-            nemesis.disturb(classes, faults)
+            nemesis.run(classes, faults)
         clients.wait_for("committed", more=150)
         appended = msgspec.convert(clients.stop(), list[Appended])
     nemesis.settle()
@@ -95,7 +95,7 @@ def run_history(
         len(history),
         dict(Counter(each.outcome for each in appended)),
         dict(Counter(each.code for each in appended if each.code)),
-        nemesis.done,
+        nemesis.history,
         time.monotonic() - began,
         anomalies,
     )

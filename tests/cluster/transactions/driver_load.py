@@ -12,7 +12,7 @@ from typing import Any
 
 import msgspec
 
-from samyama.testing import serve, told_by
+from samyama.testing import classify_error, serve
 
 __all__ = ["Call", "DriverLoad", "Outcome", "RetryCount"]
 
@@ -109,7 +109,7 @@ class _Load:
             try:
                 result = driver.execute_query(QUERIES[self.load.kind], {"key": key, "by": number})
             except Exception as error:
-                self.calls.append(Call(number, key, None, 0, *told_by(error)))
+                self.calls.append(Call(number, key, None, 0, *classify_error(error)))
             else:
                 value = result.records[0]["value"]
                 created = result.summary.counters.nodes_created

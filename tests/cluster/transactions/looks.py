@@ -203,23 +203,23 @@ _TEMPLATES = {kind: text.strip().splitlines() for kind, text in (("r", _READS), 
 
 
 def _filled(template: str, choices: Choices) -> str:
-    key = choices.one(KEYS)
+    key = choices.pick(KEYS)
 
     def slot(found: re.Match[str]) -> str:
         match found[1]:
             case "L":
-                return choices.one(LABELS)
+                return choices.pick(LABELS)
             case "T":
-                return choices.one(TYPES)
+                return choices.pick(TYPES)
             case "n":
                 return str(choices.between(0, 7))
             case "i":
-                return choices.one(VALUES["integer"][:4])
+                return choices.pick(VALUES["integer"][:4])
             case "s":
-                return choices.one(VALUES["string"][:4])
+                return choices.pick(VALUES["string"][:4])
             case "K":
                 return key
-        return choices.one(VALUES[KEY_KINDS[key]])
+        return choices.pick(VALUES[KEY_KINDS[key]])
 
     return _SLOT.sub(slot, template)
 
@@ -229,21 +229,21 @@ def read(choices: Choices) -> Query:
     return Query(
         [
             "CYPHER runtime=pipelined " * choices.chance(50)
-            + _filled(choices.one(_TEMPLATES["r"]), choices)
+            + _filled(choices.pick(_TEMPLATES["r"]), choices)
         ]
     )
 
 
 def write(choices: Choices) -> str:
     """One statement, of several clauses now and then."""
-    text = _filled(choices.one(_TEMPLATES["w"]), choices)
+    text = _filled(choices.pick(_TEMPLATES["w"]), choices)
     while choices.chance(20):
-        text += f" WITH count(*) AS rows {_filled(choices.one(_TEMPLATES['w']), choices)}"
+        text += f" WITH count(*) AS rows {_filled(choices.pick(_TEMPLATES['w']), choices)}"
     return text
 
 
 def schema_change(choices: Choices) -> str:
-    return choices.one(_SCHEMA_CHANGES)
+    return choices.pick(_SCHEMA_CHANGES)
 
 
 def schema(choices: Choices) -> list[str]:

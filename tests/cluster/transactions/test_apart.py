@@ -66,4 +66,4 @@ def test_who_meets_nobody_is_never_refused(nodes: int) -> None:
         assert tuple(record) == (CLIENTS, CLIENTS * CALLS, CLIENTS * CALLS)
         (record,) = driver.execute_query("MATCH (e:E) RETURN count(*) AS n").records
         assert record["n"] == CLIENTS * CALLS
-        cluster.wait_equal()
+        cluster.wait_converged()

@@ -26,7 +26,7 @@ def run(cluster: Cluster, load: DriverLoad) -> Outcome:
         call.code for call in outcome.calls
     )
     assert outcome.retries < 0.01 * len(outcome.calls), outcome.failures
-    cluster.wait_equal()
+    cluster.wait_converged()
     assert not cluster.panics()
     return outcome
 

@@ -194,4 +194,4 @@ def test_the_next_leader_enforces_a_new_constraint(cluster: Cluster) -> None:
     with pytest.raises(BoltFailure, match="already exists"):
         ask(survivor, "CREATE (:Doc {id: 60000})")
     leader.restart(120)
-    cluster.wait_equal()
+    cluster.wait_converged()

@@ -189,7 +189,7 @@ class Campaign:
             if not bench.load(graph):
                 return
             # Who commits is the last: what it writes would refuse others.
-            ending = choices.one(("again", "again and commit", "commit"))
+            ending = choices.pick(("again", "again and commit", "commit"))
             cases = [StaleReadCase(read, texts) for read in reads]
             cases[-1] = dataclasses.replace(cases[-1], ending=ending)
             changed: set[int] = set()
@@ -203,7 +203,7 @@ class Campaign:
                 if broken is not None:
                     self._report(bench, number, graph, skew, broken)
         for _ in range(RACES):
-            first, second, third = (choices.one(writes[:WRITES]) for _ in range(3))
+            first, second, third = (choices.pick(writes[:WRITES]) for _ in range(3))
             race = Race(((*first, *second), third))
             broken = bench.race(graph, race)
             if broken is not None:
@@ -220,8 +220,8 @@ class Campaign:
         changing = [place for place in range(len(writes)) if changes[place]]
         if not changing:
             return None
-        one, other = choices.one(changing), choices.one(changing)
-        first, second = choices.one(sorted(changes[other])), choices.one(sorted(changes[one]))
+        one, other = choices.pick(changing), choices.pick(changing)
+        first, second = choices.pick(sorted(changes[other])), choices.pick(sorted(changes[one]))
         return Skew((reads[first], reads[second]), (writes[one], writes[other]))
 
     def _report(
@@ -242,7 +242,7 @@ def _plans(choices: Choices) -> Plans:
     if choices.chance(50):
         return Plans()
     names = sorted(RULES)
-    return Plans(frozenset(choices.some(names, len(names))), 1 + choices.below(1_000))
+    return Plans(frozenset(choices.subset(names, len(names))), 1 + choices.below(1_000))
 
 
 def again(finding: IsolationFinding) -> IsolationFinding | None:

@@ -9,7 +9,7 @@ from typing import Any
 from zoneinfo import ZoneInfo
 
 from tests.embedded.against_neo4j.sides import error_text
-from tests.embedded.differential.answers import Answer, TooSlow, graph_form
+from tests.embedded.differential.answers import Answer, StepLimitExceeded, graph_form
 from tests.embedded.differential.canonical import Canonical
 
 from samyama.testing.bolt import BoltConnection, BoltFailure, Structure
@@ -56,7 +56,7 @@ class ComparedServer:
             }
             reply = self.connection.run(text)
             if len(reply.rows) > ROWS_MAX:
-                raise TooSlow
+                raise StepLimitExceeded
             rows = [tuple(canonical(value, self.numbers) for value in row) for row in reply.rows]
             answer = Answer(reply.fields, rows, counters=_counters(reply.summary))
             if writes:
@@ -64,7 +64,7 @@ class ComparedServer:
             return answer
         except BoltFailure as failure:
             if failure.code.endswith(_LIMITS):
-                raise TooSlow from None
+                raise StepLimitExceeded from None
             return Answer(error=(error_text(failure), "", ""), message=failure.message)
         finally:
             # After a failure there is no transaction to roll back; this one ends it in any case.

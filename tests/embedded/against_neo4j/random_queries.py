@@ -8,7 +8,7 @@ from collections import Counter
 from tests.embedded.against_neo4j.bench import ComparedServer
 from tests.embedded.against_neo4j.dialect import rewritten
 from tests.embedded.against_neo4j.known import Difference, KnownDifferences
-from tests.embedded.differential.answers import Answer, TooSlow
+from tests.embedded.differential.answers import Answer, StepLimitExceeded
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.render import table
 from tests.support.generators.choices import Choices, Seeded
@@ -54,7 +54,7 @@ def compare_on_graph(
         query = _query(Choices(Seeded(first + number)), cypher)
         try:
             found = _difference(query, samyama, neo4j)
-        except TooSlow:
+        except StepLimitExceeded:
             continue
         compared += 1
         if found is not None:

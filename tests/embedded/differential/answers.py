@@ -11,7 +11,7 @@ from typing import Any
 from tests.embedded.differential.canonical import Canonical, from_engine, from_reference
 from tests.support.generators.graphs import GraphSpec
 from tests.support.reference import graph as reference_graph
-from tests.support.reference.context import TooSlow
+from tests.support.reference.context import StepLimitExceeded
 from tests.support.reference.errors import CypherFailure
 from tests.support.reference.interpreter import run
 
@@ -25,7 +25,7 @@ __all__ = [
     "Engine",
     "GraphForm",
     "Oracle",
-    "TooSlow",
+    "StepLimitExceeded",
     "role_statements",
     "user_statement",
 ]
@@ -230,7 +230,7 @@ class Engine:
         columns = result.keys()
         records = list(itertools.islice(result, ROWS_MAX + 1))
         if len(records) > ROWS_MAX:
-            raise TooSlow
+            raise StepLimitExceeded
         rows = [tuple(from_engine(value, self.numbers) for value in record) for record in records]
         self.answered += 1
         self.with_rows += bool(rows)
@@ -250,6 +250,6 @@ class Engine:
 def _failed(error: SamyamaError) -> Answer:
     """Raises: TooSlow: it was ended by a limit."""
     if error.code in ENDED:
-        raise TooSlow from None
+        raise StepLimitExceeded from None
     told = (error.error_type, error.phase, error.detail)
     return Answer(error=told if any(told) else (error.code, "", ""), message=error.message)

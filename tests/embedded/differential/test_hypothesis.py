@@ -12,7 +12,7 @@ from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.check import NoVerdict
 from tests.support.generators.choices import Choices
 from tests.support.generators.graphs import generate_graph
-from tests.support.generators.hypothesis_source import Drawn
+from tests.support.generators.hypothesis_source import HypothesisSource
 
 EXAMPLES = settings(
     max_examples=60,
@@ -30,7 +30,7 @@ def bench() -> Iterator[Bench]:
 
 
 def _check(bench: Bench, data: st.DataObject, check: Reads | Writes) -> None:
-    choices = Choices(Drawn(data))
+    choices = Choices(HypothesisSource(data))
     graph, query = generate_graph(choices, 5), check.make(choices)
     bench.load(graph)
     try:

@@ -200,7 +200,7 @@ def test_the_leader_fetches_for_who_forwards(server: Web) -> None:
             query = "LOAD CSV WITH HEADERS FROM $url AS row CREATE (p:P {id: row.id}) RETURN p.id"
             records = driver.execute_query(query, url=server.url("/data/people.csv")).records
             assert [record[0] for record in records] == ["1", "2"]
-        cluster.wait_equal()
+        cluster.wait_converged()
 
 
 def tls_of(authority: trustme.CA, *names: str) -> ssl.SSLContext:

@@ -21,7 +21,7 @@ def cluster() -> Iterator[Cluster]:
     with Cluster(3) as cluster:
         with cluster.driver() as driver:
             driver.execute_query("CREATE (:Person {name: 'Ada'})-[:KNOWS]->(:Person {name: 'Bob'})")
-        cluster.wait_equal()
+        cluster.wait_converged()
         yield cluster
 
 

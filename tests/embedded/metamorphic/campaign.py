@@ -14,7 +14,7 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from tests.embedded.differential.answers import ENDED, TooSlow
+from tests.embedded.differential.answers import ENDED, StepLimitExceeded
 from tests.embedded.metamorphic.bench import Bench
 from tests.embedded.metamorphic.catalogue import CHECKS
 from tests.embedded.metamorphic.check import Check, Fault, NoVerdict
@@ -174,7 +174,7 @@ class Campaign:
                 return check.run(self.bench, query, choices)
         except NoVerdict:
             raise
-        except TooSlow:
+        except StepLimitExceeded:
             self._too_slow.add(query.text)
             raise NoVerdict from None
         except Exception as error:

@@ -6,7 +6,7 @@ import hashlib
 import re
 from pathlib import Path
 
-from tests.embedded.differential.answers import Answer, Oracle, TooSlow
+from tests.embedded.differential.answers import Answer, Oracle, StepLimitExceeded
 from tests.embedded.differential.compare import compare
 from tests.embedded.differential.render import table
 from tests.embedded.metamorphic.bench import INDEXES
@@ -34,7 +34,7 @@ def _wrong_query(finding: Finding) -> tuple[str, Answer] | None:
         query = Query([text], finding.query.columns, finding.query.ordered, finding.query.writes)
         try:
             right = oracle.ask(text, writes=finding.query.writes)
-        except TooSlow:
+        except StepLimitExceeded:
             continue
         if compare(query, answer, right) is not None:
             return text, right

@@ -76,11 +76,11 @@ def first_step(
 
 def finished(queries: Queries, clauses: list[str], scope: Scope) -> Query:
     """With a plain RETURN behind the clauses."""
-    names = queries.choices.some(list(scope.kinds), 3)
+    names = queries.choices.subset(list(scope.kinds), 3)
     columns = {name: scope.kinds[name] for name in names}
     items = list(columns)
     if not items or queries.choices.chance(50):
-        kind = queries.choices.one(("integer", "any", "string", "boolean", "float", "date"))
+        kind = queries.choices.pick(("integer", "any", "string", "boolean", "float", "date"))
         name = queries.names.fresh("c")
         columns[name] = kind
         items.append(f"{queries.expressions.of(kind, scope)} AS {name}")

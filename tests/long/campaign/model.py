@@ -13,7 +13,7 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from samyama.testing.outcomes import Told
+from samyama.testing.outcomes import ErrorOutcome
 
 __all__ = [
     "ADMIN",
@@ -102,11 +102,11 @@ class Write:
     def __post_init__(self) -> None:
         self.note("unknown")
 
-    def note(self, told: Told) -> None:
+    def note(self, told: ErrorOutcome) -> None:
         """Tell the model what the client was told."""
         self.database.batches[self.batch] = {
             "acknowledged": {self.after},
-            "refused": {self.before},
+            "rejected": {self.before},
             "unknown": {self.before, self.after},
         }[told]
 

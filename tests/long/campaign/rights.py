@@ -16,10 +16,10 @@ from tests.long.campaign.drawing import draw_batch, new_batch
 from tests.long.campaign.model import Database, User, Write
 from tests.long.campaign.run import LINEARIZABLE, Finding, Outcome, Run
 
-from samyama.testing import Node, told_by
+from samyama.testing import Node, classify_error
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.bolt.connection import PULL, RUN
-from samyama.testing.outcomes import Told
+from samyama.testing.outcomes import ErrorOutcome
 
 __all__ = ["attempt", "check_rights", "expect_refusal", "held_open", "pull"]
 
@@ -32,7 +32,7 @@ def attempt(run: Run, node: Node, request: Callable[[], Any]) -> Outcome:
         return Outcome("acknowledged", request())
     except (BoltFailure, ConnectionLost) as error:
         run.trace(f"node {node.id}: {str(error)[:200]}")
-        told, code = told_by(error)
+        told, code = classify_error(error)
         return Outcome(told, error=code)
 
 
@@ -47,7 +47,7 @@ def _confirmed(run: Run) -> list[Node]:
 
 def expect_refusal(
     run: Run, user: User, what: str, action: Callable[[BoltConnection], Any]
-) -> Told:
+) -> ErrorOutcome:
     """Try what is forbidden. A request without an answer is ``unknown``: it may arrive after a later GRANT."""
 
     def request(node: Node) -> None:
@@ -61,7 +61,7 @@ def expect_refusal(
             raise Finding("not refused", f"{user.name} could {what} on node {node.id}")
         if outcome.told == "unknown":
             return "unknown"
-    return "refused"
+    return "rejected"
 
 
 def check_rights(run: Run, user: User, database: Database, actor: User | None = None) -> None:
@@ -126,7 +126,7 @@ def held_open(run: Run, user: User, database: Database, *, expects_fault: bool) 
             is_confirmed = one.node.id not in run.unconfirmed
             is_forbidden = has_ended or (one.write and not run.model.may_write(user, database))
             if one.write:
-                one.write.note("refused" if has_ended and is_confirmed else outcome.told)
+                one.write.note("rejected" if has_ended and is_confirmed else outcome.told)
             if is_forbidden and is_confirmed and outcome.told == "acknowledged":
                 raise Finding("not ended", f"{what} has outlasted the change")
             is_closed = not one.write and outcome.error == "ConnectionLost"
@@ -139,7 +139,7 @@ def _hold(run: Run, stack: ExitStack, user: User, database: Database) -> list[_H
     """There is only one write, because a second one might wait for the first."""
     held: list[_Held] = []
     write = new_batch(run, database, draw_batch(run, database), ("", {"db": database.name}))
-    write.note("refused")
+    write.note("rejected")
     state = run.pick(["idle", "begun", "written", "written", "not pulled", "not pulled"])
     run.trace(f"{user.name} holds batch {write.batch} of {database.name}: {state}")
 

@@ -20,10 +20,10 @@ from tests.support.command import samyama_command
 from samyama._base.exit_codes import Exit
 from samyama._client.status import NodeStatus
 from samyama.errors import SamyamaError
-from samyama.testing import Cluster, Node, told_by, wait_for_rest
+from samyama.testing import Cluster, Node, classify_error, wait_until_idle
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.bolt.connection import PULL, RUN
-from samyama.testing.outcomes import COMMIT_FAILED, Told
+from samyama.testing.outcomes import COMMIT_FAILED, ErrorOutcome
 
 __all__ = ["LINEARIZABLE", "Finding", "Outcome", "Run", "Skip"]
 
@@ -52,7 +52,7 @@ class Skip(Exception):
 
 @dataclass
 class Outcome:
-    told: Told
+    told: ErrorOutcome
     #: What the action has returned, if it was acknowledged.
     value: Any = None
     #: Otherwise the last word of the error code.
@@ -141,7 +141,7 @@ class Run:
                     if outcome := self._judge(error, expected, is_disturbed or self.has_fault):
                         return outcome
             if is_disturbed:
-                return Outcome("refused", error="fault")
+                return Outcome("rejected", error="fault")
             if time.monotonic() > deadline:
                 raise Finding("unavailable", f"for {self.timeout_s:g} s: {errors}")
             time.sleep(0.2)
@@ -151,7 +151,7 @@ class Run:
     ) -> Outcome | None:
         """Return the outcome that the error means, or None if the request is to be sent again."""
         self.check_processes()
-        told, code = told_by(error)
+        told, code = classify_error(error)
         word = code.rpartition(".")[2]
         if word == expected or word in self.refusals():
             return Outcome(told, error=word)
@@ -337,7 +337,7 @@ class Run:
             self.ongoing.pop()[1]()
         self.wait_caught_up()
         for node in self.cluster:
-            if problems := wait_for_rest(node, self.timeout_s):
+            if problems := wait_until_idle(node, self.timeout_s):
                 raise Finding("panic" if node.panics() else "not at rest", "; ".join(problems))
 
 

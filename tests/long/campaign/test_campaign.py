@@ -51,7 +51,7 @@ def test_the_model_allows_what_the_client_was_told_and_nothing_else() -> None:
         "in part": [[7, 2, 5, 0, 1]],
         "with a stranger": [[7, 2, 5, 0, 2], [8, 2, 5, 0, 2]],
     }
-    expected = {"acknowledged": ["there"], "refused": ["absent"], "unknown": ["absent", "there"]}
+    expected = {"acknowledged": ["there"], "rejected": ["absent"], "unknown": ["absent", "there"]}
     for told, allowed in expected.items():
         write.note(told)
         assert [

@@ -1,7 +1,7 @@
-"""Where a generator's decisions come from: a seed, a recording, or Hypothesis; one generator serves all three.
+"""Sources of random choices for the generators: a seed, a recording, or Hypothesis.
 
-A decision is a whole number below a bound, and 0 is always the simplest. What was decided is a list of numbers, so any
-case can be told again from its list, and made simpler by making its list simpler (``shrink``).
+A choice is an integer below a bound, and 0 is always the simplest. A case can be replayed from its list of choices,
+and minimized by simplifying that list (``shrink``).
 """
 
 from __future__ import annotations
@@ -17,12 +17,12 @@ T = TypeVar("T")
 
 class Source(Protocol):
     def below(self, bound: int) -> int:
-        """A whole number from 0 up to the bound, which it does not reach."""
+        """Return an integer in ``range(bound)``."""
         ...
 
 
 class Choices:
-    """Decisions, and the list of those that were made."""
+    """Makes choices and records them."""
 
     def __init__(self, source: Source) -> None:
         self._source = source
@@ -36,28 +36,28 @@ class Choices:
         return found
 
     def between(self, low: int, high: int) -> int:
-        """Both included."""
+        """Both bounds are inclusive."""
         return low + self.below(high - low + 1)
 
-    def one(self, options: Sequence[T]) -> T:
-        """The simplest first."""
+    def pick(self, options: Sequence[T]) -> T:
+        """Pick an option. List the simplest first."""
         return options[self.below(len(options))]
 
     def chance(self, percent: int) -> bool:
-        """True so often; false is simpler."""
+        """Return True with the given probability. Shrinks to False."""
         return self.below(100) >= 100 - percent
 
     def weighted(self, *options: tuple[int, T]) -> T:
-        """(weight, option); the simplest first."""
+        """Pick from (weight, option) pairs. List the simplest first."""
         place = self.below(sum(weight for weight, _ in options))
         for weight, option in options:
             if place < weight:
                 return option
             place -= weight
-        raise AssertionError("the place lies within the weights")
+        raise AssertionError("unreachable: the draw is below the total weight")
 
-    def some(self, options: Sequence[T], most: int) -> list[T]:
-        """Different options, in their order."""
+    def subset(self, options: Sequence[T], most: int) -> list[T]:
+        """Pick distinct options, preserving their order."""
         count = self.between(0, min(most, len(options)))
         kept = list(options)
         while len(kept) > count:
@@ -66,18 +66,18 @@ class Choices:
 
 
 class Seeded:
-    """From a seed."""
+    """Draws choices from a seeded generator."""
 
     def __init__(self, seed: int) -> None:
         self._random = random.Random(seed)
 
     def below(self, bound: int) -> int:
-        # Faster than randrange, and even enough.
+        # Faster than randrange, and uniform enough.
         return int(self._random.random() * bound)
 
 
 class Recorded:
-    """From a list; zeros behind its end."""
+    """Replays a list of choices, then returns zeros."""
 
     def __init__(self, made: Sequence[int]) -> None:
         self._made = made
@@ -91,7 +91,7 @@ class Recorded:
 
 
 def _shorter(made: list[int]) -> list[list[int]]:
-    """Lists with a stretch cut out, long stretches first."""
+    """Yield lists with a slice removed, longest slices first."""
     found = []
     size = len(made) // 2
     while size:
@@ -101,12 +101,12 @@ def _shorter(made: list[int]) -> list[list[int]]:
 
 
 def _simpler(made: list[int]) -> list[list[int]]:
-    """Lists with one number less, zero first."""
+    """Yield lists with one number reduced, trying zero first."""
     found = []
     for at, number in enumerate(made):
-        for less in dict.fromkeys((0, number // 2, number - 1)):
-            if 0 <= less < number:
-                found.append([*made[:at], less, *made[at + 1 :]])
+        for smaller in dict.fromkeys((0, number // 2, number - 1)):
+            if 0 <= smaller < number:
+                found.append([*made[:at], smaller, *made[at + 1 :]])
     return found
 
 
@@ -121,9 +121,9 @@ def shrink(
 
     Args:
         made: A list that fails.
-        still_fails: Tells the case again and runs it.
-        size: Of what is made of a list: the length of a text, say.
-        tries: After so many runs the best so far is given back.
+        still_fails: Regenerates the case and runs it.
+        size: Measures the generated case, for example by its query length.
+        tries: The maximum number of runs.
     """
     best = list(made)
     best_size = size(best)

@@ -1,4 +1,4 @@
-"""Expressions that are lists, maps, nodes, or anything at all."""
+"""Generates list, map, node and untyped expressions."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Collections(Writer):
     def list_arithmetic(self, kind: str, scope: Scope, depth: int) -> str:
         items = self.of(f"list of {kind}", scope, depth)
         more = self.of(f"list of {kind}", scope, 0)
-        a, b = self.choices.one(("0", "1", "-1")), self.choices.one(("2", "1", "-1"))
+        a, b = self.choices.pick(("0", "1", "-1")), self.choices.pick(("2", "1", "-1"))
         forms = (
             f"({items} + {more})",
             f"tail({items})",
@@ -26,11 +26,11 @@ class Collections(Writer):
             f"({items})[..{b}]",
             f"({items})[{a}..]",
         )
-        return self.choices.one(forms)
+        return self.choices.pick(forms)
 
     def list_comprehension(self, kind: str, scope: Scope, depth: int) -> str:
         name = self.names.fresh("x")
-        source_kind = self.choices.one(("integer", "string"))
+        source_kind = self.choices.pick(("integer", "string"))
         source = self.of(f"list of {source_kind}", scope, depth)
         inner = scope.with_(**{name: source_kind})
         where = f" WHERE {self.of('boolean', inner, depth)}" if self.choices.chance(40) else ""
@@ -40,7 +40,7 @@ class Collections(Writer):
 
     def range_of(self, _: Scope, __: int) -> str:
         low, high = self.choices.between(0, 3), self.choices.between(-1, 4)
-        step = self.choices.one(("", ", 2", ", -1"))
+        step = self.choices.pick(("", ", 2", ", -1"))
         return f"range({low}, {high}{step})"
 
     def converted(self, kind: str, scope: Scope, depth: int) -> str:
@@ -48,49 +48,49 @@ class Collections(Writer):
         name = "toIntegerList" if kind == "integer" else "toStringList"
         return f"{name}({self.of(f'list of {other}', scope, depth)})"
 
-    def split_text(self, scope: Scope, depth: int) -> str:
+    def split_string(self, scope: Scope, depth: int) -> str:
         return f"split({self.of('string', scope, depth)}, 'b')"
 
     def map_literal(self, scope: Scope, depth: int) -> str:
         kinds = ("integer", "string", "list of integer", "any")
-        pairs = [f"{key}: {self.of(self.choices.one(kinds), scope, depth)}" for key in ("a", "b")]
+        pairs = [f"{key}: {self.of(self.choices.pick(kinds), scope, depth)}" for key in ("a", "b")]
         return f"{{{', '.join(pairs)}}}"
 
     def map_projection(self, scope: Scope, depth: int) -> str | None:
         entities = scope.of("node", "relationship", "map")
         if not entities:
             return None
-        subject = self.choices.one(entities)
+        subject = self.choices.pick(entities)
         extra = self.of("integer", scope, depth)
-        form = self.choices.one((".i, .s", ".*", f".i, x: {extra}", f".*, i: {extra}", ".m, .f"))
+        form = self.choices.pick((".i, .s", ".*", f".i, x: {extra}", f".*, i: {extra}", ".m, .f"))
         return f"{subject} {{{form}}}"
 
     def properties_of(self, scope: Scope, _: int) -> str | None:
         entities = scope.of("node", "relationship")
-        return f"properties({self.choices.one(entities)})" if entities else None
+        return f"properties({self.choices.pick(entities)})" if entities else None
 
     def bag(self, kind: str, scope: Scope, depth: int) -> str:
-        """A list whose order is open: from a pattern or a subquery."""
+        """A list in unspecified order, from a pattern or a subquery."""
         if self.queries is None or depth <= 0:
             return f"[{self.leaf(kind, scope)}]"
         return self.queries.bag(kind, scope, depth)
 
     def any_value(self, scope: Scope, depth: int) -> str:
         kinds = ("integer", "string", "float", "boolean", "date", "list of integer", "duration")
-        return self.of(self.choices.one(kinds), scope, depth)
+        return self.of(self.choices.pick(kinds), scope, depth)
 
     def any_of_map(self, scope: Scope, depth: int) -> str:
         source = self.of("map", scope, depth)
-        key = self.choices.one(("a", "b", "i", "x"))
-        return self.choices.one((f"({source}).{key}", f"({source})['{key}']"))
+        key = self.choices.pick(("a", "b", "i", "x"))
+        return self.choices.pick((f"({source}).{key}", f"({source})['{key}']"))
 
     def any_key(self, scope: Scope, _: int) -> str | None:
         entities = scope.of("node", "relationship")
         if not entities:
             return None
-        return f"{self.choices.one(entities)}['{self.choices.one(KEYS)}']"
+        return f"{self.choices.pick(entities)}['{self.choices.pick(KEYS)}']"
 
-    def any_by_chance(self, scope: Scope, depth: int) -> str | None:
+    def unchecked_operation(self, scope: Scope, depth: int) -> str | None:
         """An operator or a function on values that may be of the wrong type."""
         if not self.risky:
             return None
@@ -113,7 +113,7 @@ class Collections(Writer):
             f"keys({a})",
             f"({a} IN {b})",
         )
-        return self.choices.one(forms)
+        return self.choices.pick(forms)
 
     def value_type(self, scope: Scope, depth: int) -> str:
         return f"valueType({self.of('any', scope, depth)})"
@@ -122,11 +122,11 @@ class Collections(Writer):
         return f"nullIf({self.of('any', scope, depth)}, {self.of('any', scope, depth)})"
 
     def to_string_or_null(self, scope: Scope, depth: int) -> str:
-        kind = self.choices.one(("integer", "string", "list of integer", "date"))
+        kind = self.choices.pick(("integer", "string", "list of integer", "date"))
         return f"toStringOrNull({self.of(kind, scope, depth)})"
 
     def end_of(self, scope: Scope, _: int) -> str | None:
         relationships, paths = scope.of("relationship"), scope.of("path")
         options = [f"{end}({r})" for r in relationships for end in ("startNode", "endNode")]
         options += [f"nodes({p})[{place}]" for p in paths for place in ("0", "-1", "1")]
-        return self.choices.one(options) if options else None
+        return self.choices.pick(options) if options else None

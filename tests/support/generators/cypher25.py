@@ -1,6 +1,6 @@
-"""Reading queries with the additions of Cypher 25: NEXT, WHEN, braces, LET, FILTER, FOR, and the modes of MATCH.
+"""Generates read queries with Cypher 25 features: NEXT, WHEN, braces, LET, FILTER, FOR and match modes.
 
-Like those of ``queries``, each has one answer.
+As in ``queries``, each query has a deterministic result.
 """
 
 from __future__ import annotations
@@ -16,18 +16,18 @@ _KINDS = ("integer", "string", "boolean", "list of integer")
 
 
 class _AcyclicPatterns(Patterns):
-    """Neo4j has no ``-[*1..2]-`` in an ACYCLIC path, and overlooks paths of length 0 if a variable stands twice."""
+    """Neo4j has no ``-[*1..2]-`` in an ACYCLIC path, and misses paths of length 0 if a variable appears twice."""
 
-    #: The nodes of earlier clauses that do not stand in the path yet.
+    #: Nodes bound by earlier clauses that are not in the path yet.
     unused: list[str]
 
-    def many(self, scope: Scope) -> str:
+    def variable_length(self, scope: Scope) -> str:
         return self.quantified(scope)
 
     def node(self, scope: Scope) -> str:
         if self.unused and self.choices.chance(35):
             return f"({self.unused.pop()})"
-        name, labels = self.names.fresh("n"), self.choices.one(("", "", ":A", ":!B"))
+        name, labels = self.names.fresh("n"), self.choices.pick(("", "", ":A", ":!B"))
         inside = self._predicates(name, scope, "node")
         scope.kinds = {**scope.kinds, name: "node"}
         return f"({name}{labels}{inside})"
@@ -52,10 +52,10 @@ class Cypher25Queries(Queries):
 
     def _columns(self) -> dict[str, str]:
         count = self.choices.between(1, 2)
-        return {self.names.fresh("c"): self.choices.one(_KINDS) for _ in range(count)}
+        return {self.names.fresh("c"): self.choices.pick(_KINDS) for _ in range(count)}
 
     def _returning(self, scope: Scope, columns: dict[str, str]) -> str:
-        """A query with exactly these columns. An integer is the number of rows now and then."""
+        """A query with exactly these columns. An integer column is sometimes a row count."""
         clauses, scope = self.clauses(scope, self.choices.between(0, 1))
         items = []
         for name, kind in columns.items():
@@ -75,17 +75,17 @@ class Cypher25Queries(Queries):
     def _braces(self, scope: Scope) -> tuple[str, dict[str, str]]:
         columns = self._columns()
         parts = [self._returning(scope, columns) for _ in range(2)]
-        text = f" {self.choices.one(('UNION ALL', 'UNION'))} ".join(parts)
+        text = f" {self.choices.pick(('UNION ALL', 'UNION'))} ".join(parts)
         if scope.kinds or self.choices.chance(50):
-            # Behind NEXT, Neo4j runs a UNION that contains another one row by row.
+            # After NEXT, Neo4j runs a UNION that contains another one row by row.
             return text, columns
         return (
-            f"{{ {text} }}\n{self.choices.one(('UNION ALL', 'UNION'))} {self._returning(scope, columns)}",
+            f"{{ {text} }}\n{self.choices.pick(('UNION ALL', 'UNION'))} {self._returning(scope, columns)}",
             columns,
         )
 
     def match(self, scope: Scope) -> tuple[str, Scope]:
-        mode = self.choices.one(("", "REPEATABLE ELEMENTS", "ACYCLIC"))
+        mode = self.choices.pick(("", "REPEATABLE ELEMENTS", "ACYCLIC"))
         if mode != "ACYCLIC":
             text, after = self.patterns.paths(scope)
             return f"MATCH {mode} {text}{self.where(after, 20)}", after
@@ -97,12 +97,12 @@ class Cypher25Queries(Queries):
         return f"MATCH {text}{self.where(after, 20)}", after
 
     def shortest(self, scope: Scope) -> tuple[str, Scope]:
-        """Selectors with modes. Which of several paths is taken is open, so only ends and lengths go on."""
+        """Selectors with modes. The choice among paths is unspecified, so only endpoints and lengths are projected."""
         a, b, path, length = (self.names.fresh(prefix) for prefix in "nnpk")
-        hops = self.choices.one(
+        hops = self.choices.pick(
             ("--{1,3}", "-->{0,4}", "--{2,4}", "-->()--{1,2}", "(()--()<--()){1,2}")
         )
-        selector, groups = self.choices.one(
+        selector, groups = self.choices.pick(
             (
                 ("ANY SHORTEST", ""),
                 ("ALL SHORTEST", ""),
@@ -110,17 +110,17 @@ class Cypher25Queries(Queries):
                 ("SHORTEST 2", "GROUPS"),
             )
         )
-        match_mode, path_mode = self.choices.one((("REPEATABLE ELEMENTS", ""), ("", "ACYCLIC")))
+        match_mode, path_mode = self.choices.pick((("REPEATABLE ELEMENTS", ""), ("", "ACYCLIC")))
         text = f"MATCH {match_mode} {path} = {selector} {path_mode} {groups} ({a}){hops}({b})"
         after = scope.with_(**{a: "node", b: "node", length: "integer"})
         return f"{text}\nLET {length} = length({path})", after
 
     def with_(self, scope: Scope) -> tuple[str, Scope]:
-        form = self.choices.one((super().with_, self._let, self._filter, self.shortest))
+        form = self.choices.pick((super().with_, self._let, self._filter, self.shortest))
         return form(scope)
 
     def _let(self, scope: Scope) -> tuple[str, Scope]:
-        name, kind = self.names.fresh("c"), self.choices.one(_KINDS)
+        name, kind = self.names.fresh("c"), self.choices.pick(_KINDS)
         return f"LET {name} = {self.expressions.of(kind, scope)}", scope.with_(**{name: kind})
 
     def _filter(self, scope: Scope) -> tuple[str, Scope]:
@@ -129,7 +129,7 @@ class Cypher25Queries(Queries):
     def unwind(self, scope: Scope) -> tuple[str, Scope]:
         text, after = super().unwind(scope)
         source, _, name = text.removeprefix("UNWIND ").rpartition(" AS ")
-        return self.choices.one((text, f"FOR {name} IN {source}")), after
+        return self.choices.pick((text, f"FOR {name} IN {source}")), after
 
 
 def generate_cypher25(choices: Choices) -> Query:

@@ -1,7 +1,7 @@
-"""Expressions of a wanted kind over the variables in scope. What is written here evaluates without an error.
+"""Generates expressions of a given kind over the variables in scope. By default they evaluate without errors.
 
-Each kind has its productions; a production is a method that is named after what it writes. ``Writer.risky`` lets in
-what may fail: division by anything, overflow, wrong types.
+Each kind has productions: methods named after what they generate. ``Writer.risky`` allows expressions that may fail
+through division by zero, overflow or a type error.
 """
 
 from __future__ import annotations
@@ -34,15 +34,15 @@ def _for(kind: str, *productions: Production) -> tuple[Production, ...]:
     return (shared[0], shared[0], *productions, *shared[1:])
 
 
-def _of_moment(kind: str) -> tuple[Production, ...]:
+def _temporal_productions(kind: str) -> tuple[Production, ...]:
     return _for(
         kind,
-        lambda self, scope, depth: self.moment_arithmetic(kind, scope, depth),
-        lambda self, scope, depth: self.moment_of(kind, scope, depth),
+        lambda self, scope, depth: self.temporal_arithmetic(kind, scope, depth),
+        lambda self, scope, depth: self.temporal_of(kind, scope, depth),
     )
 
 
-def _of_list(kind: str, *productions: Production) -> tuple[Production, ...]:
+def _list_productions(kind: str, *productions: Production) -> tuple[Production, ...]:
     return _for(
         f"list of {kind}",
         lambda self, scope, depth: self.list_literal(kind, scope, depth),
@@ -63,7 +63,7 @@ _PRODUCTIONS: dict[str, tuple[Production, ...]] = {
         _E.logic,
         _E.negation,
         _E.membership,
-        _E.text_test,
+        _E.string_test,
         _E.label_test,
         _E.label_test,
         _E.quantifier,
@@ -97,19 +97,19 @@ _PRODUCTIONS: dict[str, tuple[Production, ...]] = {
         lambda self, scope, depth: self.element("string", scope, depth),
     ),
     "date": _for("date", _E.date_arithmetic, _E.date_of),
-    "localdatetime": _of_moment("localdatetime"),
-    "localtime": _of_moment("localtime"),
-    "time": _of_moment("time"),
-    "datetime": _of_moment("datetime"),
+    "localdatetime": _temporal_productions("localdatetime"),
+    "localtime": _temporal_productions("localtime"),
+    "time": _temporal_productions("time"),
+    "datetime": _temporal_productions("datetime"),
     "duration": _for("duration", _E.duration_of, _E.duration_arithmetic),
-    "list of integer": _of_list(
+    "list of integer": _list_productions(
         "integer", _E.range_of, lambda self, scope, depth: self.converted("integer", scope, depth)
     ),
-    "list of string": _of_list(
-        "string", _E.split_text, lambda self, scope, depth: self.converted("string", scope, depth)
+    "list of string": _list_productions(
+        "string", _E.split_string, lambda self, scope, depth: self.converted("string", scope, depth)
     ),
-    "list of any": _of_list("any"),
+    "list of any": _list_productions("any"),
     "map": _for("map", _E.map_literal, _E.map_projection, _E.properties_of),
-    "any": _for("any", _E.any_value, _E.any_by_chance, _E.any_of_map, _E.any_key, _E.null_if),
+    "any": _for("any", _E.any_value, _E.unchecked_operation, _E.any_of_map, _E.any_key, _E.null_if),
     "node": (_leaf("node"), _E.end_of),
 }

@@ -14,7 +14,7 @@ NODES_MAX, RELATIONSHIPS_MAX = 12, 16
 
 @dataclass
 class NodeSpec:
-    """``properties``: key to the literal that Cypher writes."""
+    """``properties`` maps keys to Cypher literals."""
 
     labels: list[str]
     properties: dict[str, str]
@@ -34,7 +34,7 @@ class GraphSpec:
     relationships: list[RelationshipSpec] = field(default_factory=list)
 
     def create(self, *, ids: bool = False) -> str:
-        """The statement that makes it; ``ids``: and returns the ids, nodes first."""
+        """Return the CREATE statement. With ``ids``, it returns the ids, nodes first."""
         pieces = [
             f"(n{at}{''.join(':' + label for label in node.labels)}{_map(node.properties)})"
             for at, node in enumerate(self.nodes)
@@ -60,7 +60,7 @@ def _map(properties: dict[str, str]) -> str:
 
 
 def _properties(choices: Choices, most: int) -> dict[str, str]:
-    return {key: choices.one(VALUES[KEY_KINDS[key]]) for key in choices.some(KEYS, most)}
+    return {key: choices.pick(VALUES[KEY_KINDS[key]]) for key in choices.subset(KEYS, most)}
 
 
 def generate_graph(
@@ -70,13 +70,13 @@ def generate_graph(
     for _ in range(
         choices.weighted((1, 0), (1, 1), (1, 2), (1, 3), *[(2, n) for n in range(4, nodes_max + 1)])
     ):
-        graph.nodes.append(NodeSpec(choices.some(LABELS, 2), _properties(choices, 5)))
+        graph.nodes.append(NodeSpec(choices.subset(LABELS, 2), _properties(choices, 5)))
     if graph.nodes:
         last = len(graph.nodes) - 1
         most = min(relationships_max, 2 * len(graph.nodes))
         for _ in range(choices.between(min(most, len(graph.nodes)), most)):
             ends = choices.between(0, last), choices.between(0, last)
             graph.relationships.append(
-                RelationshipSpec(choices.one(TYPES), *ends, _properties(choices, 3))
+                RelationshipSpec(choices.pick(TYPES), *ends, _properties(choices, 3))
             )
     return graph

@@ -1,14 +1,14 @@
-"""Hypothesis as the source of a generator's decisions: it explores, remembers what failed, and makes it simpler."""
+"""Drives a generator from Hypothesis, which explores, saves and shrinks failing cases."""
 
 from __future__ import annotations
 
 from hypothesis import strategies as st
 
-__all__ = ["Drawn"]
+__all__ = ["HypothesisSource"]
 
 
-class Drawn:
-    """Each decision is drawn from Hypothesis, which tends to the simplest, 0."""
+class HypothesisSource:
+    """Draws each choice from Hypothesis, which shrinks toward 0."""
 
     def __init__(self, data: st.DataObject) -> None:
         self._data = data

@@ -1,4 +1,4 @@
-"""Patterns: paths of nodes and relationships, some of whose variables are bound already."""
+"""Generates path patterns, which may reuse bound variables."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ __all__ = ["Patterns"]
 class Patterns:
     def __init__(self, choices: Choices, names: Names, expressions: Expressions) -> None:
         self.choices, self.names, self.expressions = choices, names, expressions
-        #: What was in scope before the pattern at work.
+        #: The scope before the current pattern.
         self.earlier = Scope()
 
     def paths(self, scope: Scope, *, most: int = 2) -> tuple[str, Scope]:
-        """Paths of one MATCH, and the scope behind them. No relationship variable stands twice."""
+        """Return the paths of one MATCH and the resulting scope. No relationship variable is repeated."""
         after = scope.copy()
         self.earlier = scope
         fixed = set(scope.of("relationship"))
@@ -35,7 +35,7 @@ class Patterns:
         named: bool = True,
         quantified: bool = True,
     ) -> str:
-        """One path; its variables come into the scope. ``fixed``: relationships that may not be bound again."""
+        """Generate a path and add its variables to the scope. Relationships in ``fixed`` cannot be bound again."""
         if named is False or hops is not None:
             self.earlier = scope.copy()
         if hops is None:
@@ -46,7 +46,7 @@ class Patterns:
             if form == "quantified" and hops <= 2 and quantified:
                 nodes += [self.quantified(scope), self.node(scope)]
             elif form == "many" and hop < 2:
-                nodes += [self.many(scope), self.node(scope)]
+                nodes += [self.variable_length(scope), self.node(scope)]
             else:
                 nodes += [self.relationship(scope, fixed), self.node(scope)]
         text = "".join(nodes)
@@ -60,8 +60,8 @@ class Patterns:
     def node(self, scope: Scope) -> str:
         known = scope.of("node")
         if known and self.choices.chance(35):
-            name = self.choices.one(known)
-            labels = f":{self.choices.one(LABELS)}" if self.choices.chance(10) else ""
+            name = self.choices.pick(known)
+            labels = f":{self.choices.pick(LABELS)}" if self.choices.chance(10) else ""
             return f"({name}{labels})"
         name = "" if self.choices.chance(25) else self.names.fresh("n")
         labels = ""
@@ -73,9 +73,9 @@ class Patterns:
         return f"({name}{labels}{inside})"
 
     def _predicates(self, name: str, scope: Scope, kind: str) -> str:
-        """A property map or an inline WHERE, now and then."""
+        """An optional property map or inline WHERE."""
         if self.choices.chance(4):
-            key = self.choices.one(KEYS[:4])
+            key = self.choices.pick(KEYS[:4])
             return f" {{{key}: {self.expressions.of(KEY_KINDS[key], scope, 0)}}}"
         if name and self.choices.chance(4):
             where = self.expressions.of("boolean", scope.with_(**{name: kind}), 1)
@@ -87,8 +87,8 @@ class Patterns:
         if form == "any":
             return ""
         if form == "two":
-            return f":{self.choices.one(TYPES)}|{self.choices.one(TYPES)}"
-        return f":{'!' if form == 'not' else ''}{self.choices.one(TYPES)}"
+            return f":{self.choices.pick(TYPES)}|{self.choices.pick(TYPES)}"
+        return f":{'!' if form == 'not' else ''}{self.choices.pick(TYPES)}"
 
     def _arrow(self, inside: str) -> str:
         bracket = f"[{inside}]" if inside else ""
@@ -98,7 +98,7 @@ class Patterns:
     def relationship(self, scope: Scope, fixed: set[str]) -> str:
         known = [name for name in scope.of("relationship") if name in fixed]
         if known and self.choices.chance(12):
-            name = self.choices.one(known)
+            name = self.choices.pick(known)
             fixed.discard(name)
             return self._arrow(name)
         name = self.names.fresh("r") if self.choices.chance(60) else ""
@@ -107,11 +107,11 @@ class Patterns:
             scope.kinds = {**scope.kinds, name: "relationship"}
         return self._arrow(inside)
 
-    def many(self, scope: Scope) -> str:
+    def variable_length(self, scope: Scope) -> str:
         """Variable length, bounded low enough to be enumerated."""
         low = self.choices.weighted((60, "1"), (20, "0"), (20, "2"))
         high = self.choices.weighted((45, "2"), (35, "3"), (10, "1"), (10, "0"))
-        length = self.choices.one((f"*{low}..{high}", f"*..{high}", f"*{low}"))
+        length = self.choices.pick((f"*{low}..{high}", f"*..{high}", f"*{low}"))
         name = self.names.fresh("v") if self.choices.chance(35) else ""
         properties = ""
         if self.choices.chance(12):
@@ -121,8 +121,8 @@ class Patterns:
         return self._arrow(f"{name}{self._types()}{length}{properties}")
 
     def quantified(self, scope: Scope) -> str:
-        low, high = self.choices.one(((1, 2), (0, 1), (2, 2), (0, 2), (1, 1)))
-        bounds = self.choices.one((f"{{{low},{high}}}", f"{{{high}}}", f"{{,{high}}}"))
+        low, high = self.choices.pick(((1, 2), (0, 1), (2, 2), (0, 2), (1, 1)))
+        bounds = self.choices.pick((f"{{{low},{high}}}", f"{{{high}}}", f"{{,{high}}}"))
         if self.choices.chance(50):
             return self._arrow(self._types().strip()) + bounds
         a, r, b = (self.names.fresh(prefix) for prefix in ("g", "h", "g"))

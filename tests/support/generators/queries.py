@@ -1,8 +1,7 @@
-"""Reading queries: chains of MATCH, OPTIONAL MATCH, UNWIND, WITH, CALL { }, and a RETURN, joined by UNION now and then.
+"""Generates read queries: MATCH, OPTIONAL MATCH, UNWIND, WITH, CALL { } and RETURN, sometimes joined by UNION.
 
-A query is generated from what is in scope and from the schema, never from the data. It has one answer: rows are a
-multiset unless they are sorted, SKIP and LIMIT stand only behind an order that leaves nothing open, and a list of open
-order is a bag (``scope``).
+Generation uses the scope and the schema, never the data. Results are deterministic: rows are a multiset unless
+sorted, SKIP and LIMIT only follow a total order, and a list in unspecified order is a bag (see ``scope``).
 """
 
 from __future__ import annotations
@@ -32,13 +31,13 @@ _VALUE_KINDS = (
     "localtime",
     "time",
 )
-#: Kinds that DISTINCT and grouping can tell apart.
+#: Kinds that DISTINCT and grouping can distinguish.
 _GROUPED = (*_VALUE_KINDS, "node", "relationship")
 
 
 @dataclass
 class Query:
-    """``bags``: columns that hold lists of open order. ``ordered``: columns by which the rows are sorted, in order."""
+    """``bags`` are the columns with unordered lists. ``ordered`` are the sort keys."""
 
     clauses: list[str]
     columns: dict[str, str] = field(default_factory=dict)
@@ -62,7 +61,7 @@ class Queries:
         self.expressions.queries = self
         self.patterns = Patterns(choices, self.names, self.expressions)
         self.risky = risky
-        #: How deep subqueries stand in each other.
+        #: The subquery nesting depth.
         self.depth = 0
 
     # --------------------------------------------------------------------------------------------------- queries
@@ -78,9 +77,9 @@ class Queries:
         return Query([*clauses, text], columns, ordered, risky=self.risky)
 
     def union(self) -> Query:
-        kinds = [self.choices.one(_VALUE_KINDS) for _ in range(self.choices.between(1, 2))]
+        kinds = [self.choices.pick(_VALUE_KINDS) for _ in range(self.choices.between(1, 2))]
         names = [self.names.fresh("c") for _ in kinds]
-        word = self.choices.one(("UNION ALL", "UNION"))
+        word = self.choices.pick(("UNION ALL", "UNION"))
         parts: list[str] = []
         for number in range(self.choices.between(2, 3)):
             clauses, scope = self.clauses(Scope(), self.choices.between(0, 2))
@@ -115,16 +114,16 @@ class Queries:
         if self.choices.chance(8) and scope.of("node"):
             return f"\nWHERE {self.pattern_predicate(scope)}"
         if self.choices.chance(20) and scope.of("node"):
-            return f"\nWHERE {self.expressions.sought(scope)}"
+            return f"\nWHERE {self.expressions.seekable(scope)}"
         return f"\nWHERE {self.expressions.of('boolean', scope, 3)}"
 
     def pattern_predicate(self, scope: Scope) -> str:
-        """A bare pattern where a predicate stands; it brings no variables."""
-        first = self.choices.one(scope.of("node"))
-        ends = ["()", f"({self.choices.one(scope.of('node'))})", "(:A)", "(:B)"]
-        arrow = self.choices.one(("-->", "<--", "--", "-[:R]->", "-[:S|T]-", "-[*1..2]->"))
-        pattern = f"({first}){arrow}{self.choices.one(ends)}"
-        form = self.choices.one(("{}", "NOT {}", "({} OR {})", "({} AND {})"))
+        """A pattern used as a predicate. It binds no variables."""
+        first = self.choices.pick(scope.of("node"))
+        ends = ["()", f"({self.choices.pick(scope.of('node'))})", "(:A)", "(:B)"]
+        arrow = self.choices.pick(("-->", "<--", "--", "-[:R]->", "-[:S|T]-", "-[*1..2]->"))
+        pattern = f"({first}){arrow}{self.choices.pick(ends)}"
+        form = self.choices.pick(("{}", "NOT {}", "({} OR {})", "({} AND {})"))
         other = self.expressions.of("boolean", scope, 1)
         return form.replace("{}", pattern, 1).replace("{}", other, 1)
 
@@ -140,19 +139,19 @@ class Queries:
         name = self.names.fresh("x")
         lists, paths = scope.lists(), scope.of("path")
         if paths and self.choices.chance(40):
-            # What a path is made of, as entities of their own.
-            function, kind = self.choices.one(
+            # The nodes or relationships of a path.
+            function, kind = self.choices.pick(
                 (("nodes", "node"), ("relationships", "relationship"))
             )
             name = self.names.fresh(kind[0])
-            source = f"{function}({self.choices.one(paths)})"
+            source = f"{function}({self.choices.pick(paths)})"
             return f"UNWIND {source} AS {name}", scope.with_(**{name: kind})
         if lists and self.choices.chance(50):
-            source = self.choices.one(lists)
+            source = self.choices.pick(lists)
             return f"UNWIND {source} AS {name}", scope.with_(
                 **{name: element_kind(scope.kinds[source])}
             )
-        kind = self.choices.one(("integer", "string", "any"))
+        kind = self.choices.pick(("integer", "string", "any"))
         source = self.expressions.of(f"list of {kind}", scope)
         if source == "null":
             source = "[null]"
@@ -166,19 +165,19 @@ class Queries:
         return text + self.where(after, 15), after
 
     def shortest(self, scope: Scope) -> tuple[str, Scope]:
-        """Shortest paths between two nodes: which of several is taken is open, so only lengths go on."""
+        """Shortest paths between two nodes. Ties are broken arbitrarily, so only lengths are projected."""
         before, after = "", scope
         nodes = scope.of("node")
         if len(nodes) < 2 or self.choices.chance(30):
             a, b = self.names.fresh("n"), self.names.fresh("n")
             before, after = f"MATCH ({a}), ({b})\n", scope.with_(**{a: "node", b: "node"})
         else:
-            a, b = self.choices.one(nodes), self.choices.one(nodes)
+            a, b = self.choices.pick(nodes), self.choices.pick(nodes)
         path, length = self.names.fresh("p"), self.names.fresh("k")
-        arrow = self.choices.one(
+        arrow = self.choices.pick(
             ("-[:R*..3]->", "-[*..3]-", "<-[:S|T*1..2]-", "-[*0..2]->", "-[*]->")
         )
-        hops = self.choices.one(("-[:R]->{1,3}", "--{1,2}", "<-[:S|T]-{1,2}", "-->{0,2}"))
+        hops = self.choices.pick(("-[:R]->{1,3}", "--{1,2}", "<-[:S|T]-{1,2}", "-->{0,2}"))
         all_alike = (
             f"shortestPath(({a}){arrow}({b}))",
             f"allShortestPaths(({a}){arrow}({b}))",
@@ -186,32 +185,32 @@ class Queries:
             f"SHORTEST 2 GROUPS ({a}){hops}({b})",
         )
         some = (f"ANY SHORTEST ({a}){hops}({b})", f"SHORTEST 2 ({a}){hops}({b})")
-        form, where = self.choices.one((*all_alike, *some)), f"WHERE {a} <> {b}"
+        form, where = self.choices.pick((*all_alike, *some)), f"WHERE {a} <> {b}"
         if form in all_alike and self.choices.chance(25):
-            # Of some paths of many it would decide by luck.
+            # The result would depend on which paths were selected.
             more = (f"length({path}) > 1", f"all(r IN relationships({path}) WHERE r.i IS NULL)")
-            where += f" AND {self.choices.one(more)}"
+            where += f" AND {self.choices.pick(more)}"
         text = f"{before}MATCH {path} = {form} {where}\nWITH *, length({path}) AS {length}"
         return text, after.with_(**{length: "integer"})
 
     def sorted_list(self, scope: Scope) -> tuple[str, Scope]:
-        """What is collected right behind ORDER BY is in that order (TCK WithOrderBy1): a list, not a bag."""
-        kind = self.choices.one(("integer", "string", "boolean", "date"))
+        """collect() directly after ORDER BY preserves the order (TCK WithOrderBy1), so it yields a list, not a bag."""
+        kind = self.choices.pick(("integer", "string", "boolean", "date"))
         item, found = self.names.fresh("c"), self.names.fresh("c")
         expression = self.expressions.of(kind, scope)
-        descending = self.choices.one(("", " DESC"))
-        limit = self.choices.one(("", f"\nLIMIT {self.choices.between(0, 4)}"))
+        descending = self.choices.pick(("", " DESC"))
+        limit = self.choices.pick(("", f"\nLIMIT {self.choices.between(0, 4)}"))
         text = f"WITH {expression} AS {item} ORDER BY {item}{descending}{limit}\nWITH collect({item}) AS {found}"
         return text, Scope({found: f"list of {kind}"})
 
     def call(self, scope: Scope) -> tuple[str, Scope]:
-        """A returning subquery: it sees what it imports."""
-        imports = self.choices.some(list(scope.kinds), 3)
+        """A returning subquery, which sees only imported variables."""
+        imports = self.choices.subset(list(scope.kinds), 3)
         inner = Scope({name: scope.kinds[name] for name in imports})
         self.depth += 1
         body, scope_inside = self.clauses(inner, self.choices.between(1, 2))
         self.depth -= 1
-        kinds = [self.choices.one(_VALUE_KINDS) for _ in range(self.choices.between(1, 2))]
+        kinds = [self.choices.pick(_VALUE_KINDS) for _ in range(self.choices.between(1, 2))]
         new = {self.names.fresh("c"): kind for kind in kinds}
         if self.choices.chance(30):
             items = [self.aggregate(scope_inside) for _ in new]
@@ -237,13 +236,13 @@ class Queries:
         distinct = "DISTINCT " if not grouped and self.choices.chance(20) else ""
         closed = grouped or distinct
         items: list[tuple[str, str, str]] = []  # name, kind, text
-        for name in self.choices.some(list(scope.kinds), 4):
+        for name in self.choices.subset(list(scope.kinds), 4):
             if not (closed and scope.kinds[name] not in _GROUPED):
                 items.append((name, scope.kinds[name], name))
         for _ in range(self.choices.between(0 if items or grouped else 1, 2)):
-            kind = self.choices.one(_VALUE_KINDS)
+            kind = self.choices.pick(_VALUE_KINDS)
             if not closed and self.choices.chance(10):
-                kind = f"bag of {self.choices.one(('integer', 'string', 'any'))}"
+                kind = f"bag of {self.choices.pick(('integer', 'string', 'any'))}"
             items.append((self.names.fresh("c"), kind, self.expressions.of(kind, scope)))
         if grouped:
             for _ in range(self.choices.between(1, 2)):
@@ -256,11 +255,11 @@ class Queries:
         return text + order, columns, ordered
 
     def order(self, columns: dict[str, str]) -> tuple[str, bool]:
-        """ORDER BY; with SKIP and LIMIT only if rows that the order leaves equal are equal."""
+        """ORDER BY, with SKIP and LIMIT only if tied rows are identical."""
         sortable = [name for name, kind in columns.items() if kind in COMPARABLE]
         if not sortable or not self.choices.chance(25):
             return "", False
-        items = [name + self.choices.one(("", " DESC", " ASC")) for name in sortable]
+        items = [name + self.choices.pick(("", " DESC", " ASC")) for name in sortable]
         text = f"\nORDER BY {', '.join(items)}"
         if len(sortable) < len(columns):
             return text, False
@@ -271,7 +270,7 @@ class Queries:
         return text, True
 
     def aggregate(self, scope: Scope) -> tuple[str, str]:
-        """(kind, text)."""
+        """Return the kind and text of an aggregation."""
         form = self.choices.weighted(
             (25, "count(*)"),
             (15, "count"),
@@ -287,33 +286,33 @@ class Queries:
         if form == "count(*)":
             return "integer", "count(*)"
         if form == "count":
-            kind = self.choices.one(("any", "node", "integer", "relationship"))
+            kind = self.choices.pick(("any", "node", "integer", "relationship"))
             return "integer", f"count({distinct}{self.expressions.of(kind, scope, 1)})"
         if form == "sum":
             return "integer", f"sum({distinct}{self.expressions.of('integer', scope, 1)})"
         if form == "min":
-            kind = self.choices.one(
+            kind = self.choices.pick(
                 ("integer", "string", "date", "any", "float", "list of integer")
             )
-            name = self.choices.one(("min", "max"))
+            name = self.choices.pick(("min", "max"))
             return kind, f"{name}({distinct}{self.expressions.of(kind, scope, 1)})"
         if form == "collect":
-            kind = self.choices.one(("integer", "string", "any"))
+            kind = self.choices.pick(("integer", "string", "any"))
             nodes = scope.of("node")
             if nodes and self.choices.chance(30):
-                return "bag of node", f"collect({distinct}{self.choices.one(nodes)})"
+                return "bag of node", f"collect({distinct}{self.choices.pick(nodes)})"
             return f"bag of {kind}", f"collect({distinct}{self.expressions.of(kind, scope, 1)})"
         if form == "avg":
             return "inexact", f"avg({self.expressions.of('integer', scope, 1)})"
         if form == "percentile":
-            kind, name = self.choices.one(
+            kind, name = self.choices.pick(
                 (("number", "percentileDisc"), ("inexact", "percentileCont"))
             )
-            share = self.choices.one(("0.5", "0", "1", "0.9"))
+            share = self.choices.pick(("0.5", "0", "1", "0.9"))
             found = "integer" if kind == "number" else kind
             return found, f"{name}({self.expressions.of('integer', scope, 1)}, {share})"
         if form == "stdev":
-            name = self.choices.one(("stDev", "stDevP"))
+            name = self.choices.pick(("stDev", "stDevP"))
             return "inexact", f"{name}({self.expressions.of('integer', scope, 1)})"
         inner = self.expressions.of("integer", scope, 1)
         forms = (
@@ -321,7 +320,7 @@ class Queries:
             f"size(collect({inner})) * 2",
             f"max({inner}) > count(*)",
         )
-        text = self.choices.one(forms)
+        text = self.choices.pick(forms)
         return ("boolean" if ">" in text else "integer"), text
 
     # -------------------------------------------------------------------------------------------------- subqueries
@@ -340,7 +339,7 @@ class Queries:
         self.depth += 1
         clauses, inner = self.clauses(scope, self.choices.between(1, 2))
         self.depth -= 1
-        distinct = self.choices.one(("", "DISTINCT "))
+        distinct = self.choices.pick(("", "DISTINCT "))
         returned = self.expressions.of("integer", inner, 1)
         return " ".join([*clauses, f"RETURN {distinct}{returned} AS {self.names.fresh('c')}"])
 

@@ -1,8 +1,8 @@
-"""Makes a case that fails small enough to be read: takes things away from the graph and the query while it still fails.
+"""Minimizes a failing case by removing parts of the graph and the query while it still fails.
 
 A graph loses nodes, relationships, labels and properties. A query loses clauses, items, predicates and parts of
-patterns, and its expressions are replaced by parts of themselves or by literals. What makes no sense any more does not
-fail in the same way, and so is not kept.
+patterns, and its expressions are replaced by parts of themselves or by literals. An invalid candidate fails
+differently and is discarded.
 """
 
 from __future__ import annotations
@@ -36,31 +36,31 @@ def _smaller_graphs(graph: GraphSpec) -> Iterator[GraphSpec]:
         rest = graph.relationships[:at] + graph.relationships[at + 1 :]
         yield GraphSpec(graph.nodes, rest)
     for at, node in enumerate(graph.nodes):
-        for lesser in _lesser_nodes(node):
+        for simpler in _simpler_nodes(node):
             yield GraphSpec(
-                [*graph.nodes[:at], lesser, *graph.nodes[at + 1 :]], graph.relationships
+                [*graph.nodes[:at], simpler, *graph.nodes[at + 1 :]], graph.relationships
             )
     for at, r in enumerate(graph.relationships):
         for key in r.properties:
             rest = {k: v for k, v in r.properties.items() if k != key}
-            lesser = RelationshipSpec(r.type, r.start, r.end, rest)
-            before, behind = graph.relationships[:at], graph.relationships[at + 1 :]
-            yield GraphSpec(graph.nodes, [*before, lesser, *behind])
+            simpler = RelationshipSpec(r.type, r.start, r.end, rest)
+            before, after = graph.relationships[:at], graph.relationships[at + 1 :]
+            yield GraphSpec(graph.nodes, [*before, simpler, *after])
 
 
 def _without_node(graph: GraphSpec, gone: int) -> GraphSpec:
-    def place(at: int) -> int:
+    def new_index(at: int) -> int:
         return at - (at > gone)
 
     rest = [
-        RelationshipSpec(r.type, place(r.start), place(r.end), r.properties)
+        RelationshipSpec(r.type, new_index(r.start), new_index(r.end), r.properties)
         for r in graph.relationships
         if gone not in (r.start, r.end)
     ]
     return GraphSpec(graph.nodes[:gone] + graph.nodes[gone + 1 :], rest)
 
 
-def _lesser_nodes(node: NodeSpec) -> Iterator[NodeSpec]:
+def _simpler_nodes(node: NodeSpec) -> Iterator[NodeSpec]:
     for label in node.labels:
         yield NodeSpec([other for other in node.labels if other != label], node.properties)
     for key in node.properties:
@@ -71,7 +71,7 @@ def _lesser_nodes(node: NodeSpec) -> Iterator[NodeSpec]:
 
 
 def reduce_query(text: str, still_fails: Callable[[str], bool], *, tries: int = 4_000) -> str:
-    """The shortest text found; the text itself if it cannot be parsed."""
+    """Return the shortest failing query found, or the original if it cannot be parsed."""
     try:
         tree = parse(text)
     except CypherError:
@@ -98,7 +98,7 @@ def reduce_query(text: str, still_fails: Callable[[str], bool], *, tries: int = 
 
 
 def _smaller(node: Any) -> Iterator[Any]:
-    """Copies of a tree in which one thing is missing or simpler, great things first."""
+    """Yield copies of a tree with one part removed or simplified, largest parts first."""
     if isinstance(node, ast.Node):
         yield from _simpler_node(node)
         for field in dataclasses.fields(node):
@@ -120,7 +120,7 @@ def _smaller(node: Any) -> Iterator[Any]:
                     yield (*node[:at], smaller, *node[at + 1 :])
 
 
-#: Nodes whose lists belong together; items go from all of them at once.
+#: Nodes with parallel lists, from which items must be removed together.
 _PAIRED: dict[type, tuple[str, str]] = {
     ast.MapLiteral: ("keys", "values"),
     ast.Case: ("whens", "thens"),
@@ -151,12 +151,12 @@ def _smaller_list(items: list[Any]) -> Iterator[list[Any]]:
 
 
 def _with(node: ast.Node, name: str, value: Any) -> ast.Node:
-    twin = dataclasses.replace(node)
-    setattr(twin, name, value)
-    return twin
+    clone = dataclasses.replace(node)
+    setattr(clone, name, value)
+    return clone
 
 
-#: Fields that may be left out, with what stands there then.
+#: Optional fields and their defaults.
 _OPTIONAL = {
     "where": None,
     "labels": None,

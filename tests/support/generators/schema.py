@@ -1,7 +1,7 @@
-"""What generated graphs and queries are made of: labels, types, property keys and the kinds of their values.
+"""The labels, relationship types and property keys of generated graphs and queries.
 
-Queries are generated from this alone, never from the graph that was generated, so that they also ask for what is not
-there. A key has one kind of value, but for ``m``, which has all.
+Queries depend only on this schema, not on the generated graph, so they also look for missing data. Each key has one
+kind of value, except ``m``, which is mixed.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ KEY_KINDS = {
 }
 KEYS = tuple(KEY_KINDS)
 
-#: Kind to literals, the simplest first. They are few, so that generated values meet.
+#: Literals by kind, simplest first. The sets are small, so that generated values collide.
 VALUES: dict[str, tuple[str, ...]] = {
     "integer": ("1", "0", "2", "3", "-1", "7"),
     "string": ("'a'", "''", "'b'", "'ab'", "'B'", "'10'", "'é😀'", "'1.5'"),
@@ -60,7 +60,7 @@ VALUES["any"] = tuple(
     literal
     for kind in _MIXED
     for literal in VALUES[kind][:3]
-    # No number twice, as integer and as float: which of the two DISTINCT keeps is open.
+    # No number appears as both integer and float, because DISTINCT may keep either.
     if literal not in ("1.0", "0.0")
 )
 

@@ -1,8 +1,8 @@
-"""Variables in scope and what they hold, for a generator that writes only what makes sense.
+"""Tracks the variables in scope and their kinds, so that generated queries are valid.
 
-A kind is one word: ``node``, ``relationship``, ``path``, ``integer``, ``list of string``, ... Two are special. ``any``:
-the value may be of any type. ``bag of X``: a list whose order the language leaves open, as collect() makes it; a bag
-may be measured and searched, but not compared, sorted, or taken apart by place.
+A kind is one word: ``node``, ``relationship``, ``path``, ``integer``, ``list of string``, ... Two are special.
+``any``: the value may be of any type. ``bag of X``: a list in unspecified order, as from collect(); a bag may be
+measured and searched, but not compared, sorted, or indexed.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 
 __all__ = ["COMPARABLE", "Names", "Scope", "element_kind"]
 
-#: Kinds by which rows can be sorted, such that rows that are equal in all of them are equal.
+#: Kinds with a total order: values that tie in a sort are equal.
 COMPARABLE = ("integer", "string", "boolean", "date", "localdatetime")
 
 

@@ -1,6 +1,6 @@
-"""A syntax tree as text again, such that ``parse(unparse(tree))`` is the tree, places aside.
+"""Converts a syntax tree back to Cypher, such that ``parse(unparse(tree))`` equals the tree except for spans.
 
-Everything compound stands in parentheses, so that no rule of precedence is repeated here.
+Every compound expression is parenthesized, so no precedence rules are needed here.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from samyama._cypher import ast
 __all__ = ["unparse", "unparse_expression"]
 
 _IDENTIFIER = re.compile(r"[^\W\d]\w*\Z")
-#: Words that begin something else where a name may stand.
+#: Keywords that must be quoted when used as names.
 _KEYWORDS = frozenset(
     """
     WHERE IS AND OR XOR NOT IN CASE WHEN THEN ELSE END NULL TRUE FALSE EXISTS COUNT COLLECT ALL ANY NONE SINGLE REDUCE
@@ -59,7 +59,7 @@ def unparse_expression(node: ast.Expr) -> str:
 
 
 def _inner(node: ast.Expr) -> str:
-    """As an operand: in parentheses unless it is one word or closed in itself."""
+    """Format an operand, in parentheses unless it is atomic or self-delimiting."""
     text = unparse_expression(node)
     closed = isinstance(
         node,
@@ -101,7 +101,7 @@ def _comparison(node: ast.Comparison) -> str:
     return " ".join(pieces)
 
 
-#: The functions whose last argument is a word without quotes, with the numbers of their arguments.
+#: Functions whose last argument is a bare keyword, with their arity.
 _ENDS_WITH_WORD = {"vector": 3, "vector_distance": 3, "vector_norm": 2}
 
 
@@ -110,18 +110,18 @@ def _call(node: ast.Call) -> str:
         return f"({' || '.join(map(_inner, node.arguments))})"
     if node.name == "is ::":
         value, kind = node.arguments
-        assert isinstance(kind, ast.Literal), "a type is a text"
+        assert isinstance(kind, ast.Literal), "expected a type as a string"
         return f"{_inner(value)} IS :: {kind.value}"
     if node.name == "is normalized":
         value, form = node.arguments
-        assert isinstance(form, ast.Literal), "a normal form is a name"
+        assert isinstance(form, ast.Literal), "expected the name of a normal form"
         return f"{_inner(value)} IS {form.value} NORMALIZED"
     function = ".".join(name(part) for part in node.name.split("."))
     if node.star:
         return f"{function}(*)"
     if len(node.arguments) == _ENDS_WITH_WORD.get(node.name.lower()):
         *values, word = node.arguments
-        assert isinstance(word, ast.Literal), "a type of coordinates or a metric is a name"
+        assert isinstance(word, ast.Literal), "expected the name of a coordinate type or metric"
         return f"{function}({_list(values)}, {word.value})"
     return f"{function}({'DISTINCT ' if node.distinct else ''}{_list(node.arguments)})"
 
@@ -142,7 +142,7 @@ def _list_comprehension(node: ast.ListComprehension) -> str:
 
 
 def _guarded(node: ast.Expr) -> str:
-    """A predicate before a bar that must not be taken for one between labels. A bare pattern takes no parentheses."""
+    """Format a predicate so that a following ``|`` is not parsed as a label operator. Patterns stay bare."""
     return unparse_expression(node) if isinstance(node, ast.PatternPredicate) else _inner(node)
 
 
@@ -235,7 +235,7 @@ def labels(node: ast.LabelExpr) -> str:
             return "&".join(map(_label, node.operands))
         case ast.LabelOr():
             return "|".join(map(_label, node.operands))
-    raise AssertionError(f"no label expression: {node}")
+    raise AssertionError(f"not a label expression: {node}")
 
 
 def _label(node: ast.LabelExpr) -> str:
@@ -329,7 +329,7 @@ def _search(node: ast.Search) -> str:
     def condition(one: ast.SearchCondition) -> str:
         subject = f"{name(node.variable)}.{name(one.key)}"
         if one.operator == "isNull":
-            assert isinstance(one.operand, ast.Literal), "it is true or false"
+            assert isinstance(one.operand, ast.Literal), "expected a boolean"
             return f"{subject} IS {'' if one.operand.value else 'NOT '}NULL"
         return f"{subject} {_SEARCH_OPERATORS[one.operator]} {_inner(one.operand)}"
 
@@ -370,7 +370,7 @@ def _projection(node: ast.Projection) -> str:
 
 
 def _pair(node: ast.SetProperties) -> tuple[str, str] | None:
-    """Key and value of what was written as ``n[key] = value``."""
+    """Return the key and value of ``n[key] = value``."""
     value = node.value
     if not (isinstance(value, ast.Call) and value.name == "map from pairs"):
         return None
@@ -482,7 +482,7 @@ def _use(node: ast.Use) -> str:
 
 
 def _clauses(clauses: list[ast.Clause]) -> Iterator[str]:
-    """The parser makes two clauses of WHEN: one that chooses the branch by CASE, and one with the branches."""
+    """The parser splits WHEN into two clauses: one that chooses the branch by CASE, and one with the branches."""
     rest = iter(clauses)
     for one in rest:
         match one:
@@ -511,7 +511,7 @@ def query(node: ast.Query, joint: str = " ") -> str:
 
 
 def unparse(statement: ast.Statement) -> str:
-    """A query, a clause a line. Commands have no text here."""
-    assert isinstance(statement.body, ast.Query), "only queries are written again"
+    """Format a query with one clause per line. Commands are not supported."""
+    assert isinstance(statement.body, ast.Query), "only queries can be unparsed"
     mode = "" if statement.mode == "run" else statement.mode.upper() + " "
     return mode + query(statement.body, "\n")

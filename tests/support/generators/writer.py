@@ -1,4 +1,4 @@
-"""What all expressions share: a kind is wanted, a production is chosen, and at depth 0 a leaf is written."""
+"""The base of the expression generators: picks a production for the requested kind, or a leaf at depth 0."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ if TYPE_CHECKING:
 __all__ = ["Production", "Writer"]
 
 _KEYS_OF = {kind: [key for key in KEYS if KEY_KINDS[key] == kind] for kind in KEY_KINDS.values()}
-#: Writes an expression for a scope and a depth, or None if the scope has not what it needs.
+#: Generates an expression for a scope and depth, or returns None if the scope lacks a required variable.
 Production = Callable[[Any, Scope, int], str | None]
 
 
 class Writer:
     def __init__(self, choices: Choices, names: Names, *, risky: bool = False) -> None:
         self.choices, self.names, self.risky = choices, names, risky
-        #: Writes subqueries and patterns; the query generator puts itself in.
+        #: Generates subqueries and patterns. Set by the query generator.
         self.queries: Queries | None = None
 
     def of(self, kind: str, scope: Scope, depth: int = 2) -> str:
@@ -31,37 +31,37 @@ class Writer:
             return self.bag(element_kind(kind), scope, depth)
         if depth > 0:
             for _ in range(3):
-                production = self.choices.one(self.productions(kind))
+                production = self.choices.pick(self.productions(kind))
                 text = production(self, scope, depth - 1)
                 if text is not None:
                     return text
         return self.leaf(kind, scope)
 
     def productions(self, kind: str) -> Sequence[Production]:
-        """How an expression of the kind may be written; a table that is filled where all ways are known."""
-        raise AssertionError(f"no productions are known here, not of {kind} either")
+        """Return the productions for a kind. Implemented by a subclass."""
+        raise AssertionError(f"a subclass must provide the productions for {kind}")
 
     def bag(self, kind: str, scope: Scope, depth: int) -> str:
-        raise AssertionError(f"what makes bags brings this, for {kind} in {scope} at {depth}")
+        raise AssertionError(f"a subclass must generate bags for {kind} in {scope} at {depth}")
 
     def leaf(self, kind: str, scope: Scope) -> str:
         """A variable, a property or a literal."""
         options: list[str] = []
         variables = scope.of(kind)
         if variables:
-            options.append(self.choices.one(variables))
+            options.append(self.choices.pick(variables))
         entities = scope.of("node", "relationship")
         keys = _KEYS_OF.get(kind)
         if keys and entities:
-            options.append(f"{self.choices.one(entities)}.{self.choices.one(keys)}")
+            options.append(f"{self.choices.pick(entities)}.{self.choices.pick(keys)}")
             options.append(options[-1])
         if kind in ("node", "relationship", "path"):
             return options[0] if options else "null"
         literals = VALUES.get(kind) or self._list_literals(kind)
-        options.append(self.choices.one(literals))
+        options.append(self.choices.pick(literals))
         if self.choices.chance(3):
             return "null"
-        return self.choices.one(options)
+        return self.choices.pick(options)
 
     def _list_literals(self, kind: str) -> tuple[str, ...]:
         inner = VALUES.get(element_kind(kind), ("1",))
@@ -80,8 +80,8 @@ class Writer:
 
     def element(self, kind: str, scope: Scope, depth: int) -> str:
         items = self.of(f"list of {kind}", scope, depth)
-        place = self.choices.one(("0", "1", "-1", "9"))
-        return self.choices.one((f"head({items})", f"last({items})", f"({items})[{place}]"))
+        place = self.choices.pick(("0", "1", "-1", "9"))
+        return self.choices.pick((f"head({items})", f"last({items})", f"({items})[{place}]"))
 
     def parenthesised(self, kind: str, scope: Scope, depth: int) -> str:
         return f"({self.of(kind, scope, depth)})"

@@ -1,7 +1,7 @@
-"""Queries that write, such that their effect does not depend on the order of rows, which the language leaves open.
+"""Generates write queries whose effect does not depend on the unspecified row order.
 
 A property is set to the same value wherever the query sets it, or from the node itself where every node has one row.
-Expressions of writing clauses hold no subqueries, which could see what the clause did for other rows.
+Write clauses contain no subqueries, which could see what the clause did for other rows.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ class Writes:
     def __init__(self, choices: Choices) -> None:
         self.choices = choices
         self.queries = Queries(choices)
-        #: Key to the one value that this query gives it.
-        self.values = {key: choices.one(VALUES[KEY_KINDS[key]]) for key in KEYS}
+        #: The single value that this query assigns to each key.
+        self.values = {key: choices.pick(VALUES[KEY_KINDS[key]]) for key in KEYS}
 
     def query(self) -> Query:
         scope = Scope()
@@ -29,7 +29,9 @@ class Writes:
             clauses, scope = self.queries.clauses(scope, self.choices.between(1, 2))
         elif source == "unwind":
             name = self.queries.names.fresh("x")
-            items = [self.choices.one(VALUES["integer"]) for _ in range(self.choices.between(1, 3))]
+            items = [
+                self.choices.pick(VALUES["integer"]) for _ in range(self.choices.between(1, 3))
+            ]
             clauses, scope = [f"UNWIND [{', '.join(items)}] AS {name}"], Scope({name: "integer"})
         elif source == "each":
             text, scope = self.each_node()
@@ -47,26 +49,26 @@ class Writes:
     # -------------------------------------------------------------------------------------------------- sources
 
     def each_node(self) -> tuple[str, Scope]:
-        """Every node once, changed by what it holds itself."""
+        """Update each node once, based on its own properties."""
         name = self.queries.names.fresh("n")
         scope = Scope({name: "node"})
-        label = f":{self.choices.one(LABELS)}" if self.choices.chance(40) else ""
+        label = f":{self.choices.pick(LABELS)}" if self.choices.chance(40) else ""
         text = f"MATCH ({name}{label}){self.queries.where(scope, 30)}"
         if self.choices.chance(50):
             # All values see the node as it was before the first is set.
-            keys = self.choices.some(KEYS, 3) or [self.choices.one(KEYS)]
+            keys = self.choices.subset(KEYS, 3) or [self.choices.pick(KEYS)]
             items = (f"{name}.{key} = {self.plain(KEY_KINDS[key], scope)}" for key in keys)
             text += f"\nSET {', '.join(items)}"
         return text, scope
 
     def plain(self, kind: str, scope: Scope) -> str:
-        """An expression without subqueries; what may be stored."""
+        """A storable expression without subqueries."""
         expressions = self.queries.expressions
         expressions.queries = None
         text = expressions.of("integer" if kind == "any" else kind, scope, 1)
         expressions.queries = self.queries
         # A list with null in it cannot be stored.
-        return self.choices.one(VALUES[kind]) if kind.startswith("list") else text
+        return self.choices.pick(VALUES[kind]) if kind.startswith("list") else text
 
     # -------------------------------------------------------------------------------------------------- updates
 
@@ -86,22 +88,22 @@ class Writes:
         return form(scope)
 
     def assignments(self, name: str) -> str:
-        keys = self.choices.some(KEYS, 2) or [KEYS[0]]
+        keys = self.choices.subset(KEYS, 2) or [KEYS[0]]
         return ", ".join(f"{name}.{key} = {self.values[key]}" for key in keys)
 
     def map_of(self, scope: Scope, most: int = 2) -> str:
-        keys = self.choices.some(KEYS[:4], most)
+        keys = self.choices.subset(KEYS[:4], most)
         pairs = []
         for key in keys:
             ready = scope.of(KEY_KINDS[key])
             value = (
-                self.choices.one(ready) if ready and self.choices.chance(40) else self.values[key]
+                self.choices.pick(ready) if ready and self.choices.chance(40) else self.values[key]
             )
             pairs.append(f"{key}: {value}")
         return f" {{{', '.join(pairs)}}}" if pairs else ""
 
     def new_node(self, scope: Scope) -> str:
-        labels = "".join(f":{label}" for label in self.choices.some(LABELS, 2))
+        labels = "".join(f":{label}" for label in self.choices.subset(LABELS, 2))
         return f"({{name}}{labels}{self.map_of(scope)})"
 
     def create(self, scope: Scope) -> tuple[str, Scope]:
@@ -110,12 +112,12 @@ class Writes:
         pieces = []
         for number in range(self.choices.between(1, 3)):
             if number:
-                arrow = self.choices.one(("-[{}:{}{}]->", "<-[{}:{}{}]-"))
+                arrow = self.choices.pick(("-[{}:{}{}]->", "<-[{}:{}{}]-"))
                 name = self.queries.names.fresh("r")
                 after.kinds[name] = "relationship"
-                pieces.append(arrow.format(name, self.choices.one(TYPES), self.map_of(scope)))
+                pieces.append(arrow.format(name, self.choices.pick(TYPES), self.map_of(scope)))
             if nodes and number and self.choices.chance(40):
-                # Optional nodes may be null, and from null no relationship can lead: new ones are safe.
+                # Optional nodes may be null, which is not a valid endpoint. New nodes are safe.
                 pieces.append(f"({self.queries.names.fresh('n')})")
             else:
                 name = self.queries.names.fresh("n")
@@ -125,8 +127,8 @@ class Writes:
 
     def merge_node(self, scope: Scope) -> tuple[str, Scope]:
         name = self.queries.names.fresh("n")
-        label = self.choices.one(("", f":{self.choices.one(LABELS)}"))
-        key = self.choices.one(("i", "s"))
+        label = self.choices.pick(("", f":{self.choices.pick(LABELS)}"))
+        key = self.choices.pick(("i", "s"))
         given = scope.of("integer") if key == "i" else []
         value = self.values[key]
         if given and given[0].startswith("x") and self.choices.chance(60):
@@ -144,31 +146,31 @@ class Writes:
         return text
 
     def merge_relationship(self, scope: Scope) -> tuple[str, Scope]:
-        """Between nodes that are there: the first clause sees to it that they are not null."""
+        """MERGE between existing nodes. The first clause ensures that they are not null."""
         nodes = scope.of("node")
         if not nodes:
             return self.merge_node(scope)
-        a, b = self.choices.one(nodes), self.choices.one(nodes)
+        a, b = self.choices.pick(nodes), self.choices.pick(nodes)
         arrows = [("-", "->"), ("<-", "-")]
         if a == b:
-            # Between two nodes the first row that needs it decides which way it points, and the order of rows is open.
+            # The first row determines the direction of a merged relationship, and row order is unspecified.
             arrows.append(("-", "-"))
-        left, right = self.choices.one(arrows)
+        left, right = self.choices.pick(arrows)
         name = self.queries.names.fresh("r")
-        text = f"MERGE ({a}){left}[{name}:{self.choices.one(TYPES)}]{right}({b})"
+        text = f"MERGE ({a}){left}[{name}:{self.choices.pick(TYPES)}]{right}({b})"
         guard = f"WITH * WHERE {a} IS NOT NULL AND {b} IS NOT NULL\n"
         return guard + text + self.actions(name).replace(f", {name}:C", ""), scope.with_(
             **{name: "relationship"}
         )
 
     def set_items(self, scope: Scope) -> tuple[str, Scope]:
-        name = self.choices.one(scope.of("node", "relationship"))
+        name = self.choices.pick(scope.of("node", "relationship"))
         is_node = scope.kinds[name] == "node"
         form = self.choices.below(5)
         if form == 0:
             return f"SET {self.assignments(name)}", scope
         if form == 1 and is_node:
-            one, other = self.choices.one(LABELS), self.choices.one(LABELS)
+            one, other = self.choices.pick(LABELS), self.choices.pick(LABELS)
             if self.choices.chance(20):
                 return f"SET {name}:$(['{one}', '{other}'])", scope
             return f"SET {name}:{one}:{other}", scope
@@ -176,20 +178,20 @@ class Writes:
             return f"SET {name} += {{i: {self.values['i']}, s: null}}", scope
         if form == 3:
             return f"SET {name} = {{i: {self.values['i']}, f: {self.values['f']}}}", scope
-        return f"SET {name}['{self.choices.one(KEYS[:3])}'] = null", scope
+        return f"SET {name}['{self.choices.pick(KEYS[:3])}'] = null", scope
 
     def remove(self, scope: Scope) -> tuple[str, Scope]:
-        name = self.choices.one(scope.of("node", "relationship"))
+        name = self.choices.pick(scope.of("node", "relationship"))
         if scope.kinds[name] == "node" and self.choices.chance(40):
-            label = self.choices.one(LABELS)
+            label = self.choices.pick(LABELS)
             return f"REMOVE {name}:" + (
                 f"$('{label}')" if self.choices.chance(20) else label
             ), scope
-        return f"REMOVE {name}.{self.choices.one(KEYS)}", scope
+        return f"REMOVE {name}.{self.choices.pick(KEYS)}", scope
 
     def delete(self, scope: Scope) -> tuple[str, Scope]:
-        """What was deleted is out of scope behind it, and so is whatever may be the same entity."""
-        name = self.choices.one(scope.of("node", "relationship"))
+        """The deleted variable and its possible aliases go out of scope."""
+        name = self.choices.pick(scope.of("node", "relationship"))
         kinds = {n: k for n, k in scope.kinds.items() if k in ("integer", "string", "boolean")}
         word = "DETACH DELETE" if self.choices.chance(70) else "DELETE"
         keep = ", ".join(kinds) or "1 AS one"
@@ -198,9 +200,9 @@ class Writes:
 
     def foreach(self, scope: Scope) -> tuple[str, Scope]:
         name = self.queries.names.fresh("e")
-        source = self.choices.one(("[1, 2]", "range(0, 2)", "[]", "[3]"))
-        inner = self.choices.one(("CREATE", "MERGE"))
-        label = self.choices.one(LABELS)
+        source = self.choices.pick(("[1, 2]", "range(0, 2)", "[]", "[3]"))
+        inner = self.choices.pick(("CREATE", "MERGE"))
+        label = self.choices.pick(LABELS)
         return f"FOREACH ({name} IN {source} | {inner} (:{label} {{i: {name}}}))", scope
 
     def call(self, scope: Scope) -> tuple[str, Scope]:

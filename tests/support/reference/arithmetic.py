@@ -1,6 +1,6 @@
 """Arithmetic (openCypher 9, section 3.4 "Mathematical operators"; CIP2016-06-14; TCK expressions/mathematical).
 
-Integers have 64 bits and never wrap: what does not fit is an error. Floats are IEEE 754 doubles.
+Integers have 64 bits and never wrap: overflow is an error. Floats are IEEE 754 doubles.
 """
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ def negate(value: Any) -> Any:
 
 
 def _text(value: Any) -> str | None:
-    """As a part of a text: whatever has a text."""
+    """Convert an operand for string concatenation."""
     from tests.support.reference.functions.conversion import to_string
 
     return None if isinstance(value, dict | Node | Relationship | Path) else to_string(value)
@@ -105,7 +105,7 @@ def multiply(a: Any, b: Any) -> Any:
 
 
 def divide(a: Any, b: Any) -> Any:
-    """Of integers: toward zero, and not by zero."""
+    """Integer division truncates toward zero and fails on a zero divisor."""
     if (a is None or type(a) is int) and type(b) is int and b == 0:
         fail("ArithmeticError", "DivisionByZero", "/ by zero")
     if a is None or b is None:
@@ -131,7 +131,7 @@ def _divide_floats(a: float, b: float) -> float:
 
 
 def modulo(a: Any, b: Any) -> Any:
-    """With the sign of the dividend."""
+    """The result has the sign of the dividend."""
     if a is None or b is None:
         return None
     if type(a) is type(b) is int:

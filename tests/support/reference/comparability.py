@@ -1,9 +1,9 @@
 """Comparability, as in ``<``, ``<=``, ``>``, ``>=`` (CIP2016-06-14, "Comparability"; TCK Comparison2).
 
-Values of different types cannot be compared (null), but integers with floats. NaN compares false with every number.
-Lists compare element by element; a missing element is less than any. As in Neo4j, maps compare by size, keys and
-values, and entities by id. Durations and points have no order: the result is null, except that a value is at
-most itself.
+Values of different types cannot be compared (null), except integers with floats. NaN compares false with every
+number. Lists compare element by element; a missing element is less than any. As in Neo4j, maps compare by size, keys
+and values, and entities by id. Durations and points have no order: the result is null, except that a value is ``<=``
+itself.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from tests.support.reference.kinds import is_number, kind
 from tests.support.reference.order import compare
 from tests.support.reference.truth import Truth
 
-__all__ = ["at_most", "less"]
+__all__ = ["less_or_equal", "less"]
 
 
 def less(left: Any, right: Any) -> Truth:
@@ -26,7 +26,7 @@ def less(left: Any, right: Any) -> Truth:
     return None if order is None else order < 0
 
 
-def at_most(left: Any, right: Any) -> Truth:
+def less_or_equal(left: Any, right: Any) -> Truth:
     if is_number(left) and is_number(right):
         return bool(left <= right)
     order = _compare(left, right)

@@ -1,4 +1,4 @@
-"""What a statement is evaluated in: the graph, parameters, the clock, procedures."""
+"""The evaluation context of a statement: graph, parameters, clock and procedures."""
 
 from __future__ import annotations
 
@@ -10,23 +10,23 @@ from typing import Any
 
 from tests.support.reference.graph import Graph
 
-__all__ = ["Context", "Counters", "Procedure", "TooSlow"]
+__all__ = ["Context", "Counters", "Procedure", "StepLimitExceeded"]
 
 #: Variable to value.
 Env = dict[str, Any]
 
 
-#: Enumeration grows fast: after so many steps the reference gives up.
+#: Enumeration grows quickly, so the reference interpreter aborts after this many steps.
 STEPS_MAX = 2_000_000
 
 
-class TooSlow(Exception):
-    """The reference will not find the answer in reasonable time. That is no error of the query."""
+class StepLimitExceeded(Exception):
+    """The query is too expensive for the reference interpreter. This is not a query error."""
 
 
 @dataclass
 class Counters:
-    """What a statement did, counted as Neo4j's summary does: assignments, labels on nodes, entities."""
+    """Update statistics, counted as in Neo4j's result summary."""
 
     nodes_created: int = 0
     nodes_deleted: int = 0
@@ -37,14 +37,14 @@ class Counters:
     labels_removed: int = 0
 
     def by_name(self) -> dict[str, int]:
-        """Those that are not zero, named as in Bolt."""
+        """Return the nonzero counters under their Bolt names."""
         named = {name.replace("_", "-"): count for name, count in vars(self).items()}
         return {name: count for name, count in named.items() if count}
 
 
 @dataclass
 class Procedure:
-    """``inputs`` and ``outputs``: (name, type). ``rows``: of inputs, then outputs."""
+    """``inputs`` and ``outputs`` are (name, type) pairs. Each row lists the inputs, then the outputs."""
 
     name: str
     inputs: list[tuple[str, str]]
@@ -60,13 +60,13 @@ class Context:
     procedures: Mapping[str, Procedure] = field(default_factory=dict)
     counters: Counters = field(default_factory=Counters)
     random: random.Random = field(default_factory=random.Random)
-    #: Nanoseconds since 1970, drawn once for the statement.
+    #: Nanoseconds since 1970, sampled once per statement.
     now_ns: int = field(default_factory=time.time_ns)
     steps_left: int = STEPS_MAX
-    #: Runs a query of a subquery for one row; the interpreter puts it in.
+    #: Runs a subquery for one row. Set by the interpreter.
     run_query: Callable[..., Any] = field(default=lambda *_: None)
 
     def step(self) -> None:
         self.steps_left -= 1
         if self.steps_left < 0:
-            raise TooSlow
+            raise StepLimitExceeded

@@ -1,6 +1,6 @@
 """Equality, as in ``=``, ``<>``, IN and property maps of patterns (CIP2016-06-14, "Equality"; TCK Comparison1, List1).
 
-Ternary and recursive: unequal types are unequal, null makes it unknown, unless the rest decides already.
+Three-valued and recursive. Different types are unequal; null gives null unless other elements differ.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ def equals(left: Any, right: Any) -> Truth:
     if left is None or right is None:
         return None
     if is_number(left) and is_number(right):
-        # Exact also between integer and float, as Python compares; NaN equals nothing.
+        # Python compares integers with floats exactly. NaN equals nothing.
         return bool(left == right)
     if kind(left) != kind(right):
         return False

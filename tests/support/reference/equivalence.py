@@ -20,7 +20,7 @@ def equivalence_key(value: Any) -> Hashable:
         case bool():
             return ("boolean", value)
         case int() | float():
-            # Python's 1 and 1.0 are equal and have one hash.
+            # Python's 1 and 1.0 are equal and have the same hash.
             return ("number", value)
         case list():
             return ("list", *(equivalence_key(item) for item in value))

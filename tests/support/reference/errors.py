@@ -1,4 +1,4 @@
-"""Failures of a query, in the words of the openCypher TCK (its README, "Error details"): type, phase, detail."""
+"""Query errors in the terms of the openCypher TCK (its README, "Error details"): type, phase and detail."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ __all__ = ["CypherFailure", "fail", "fail_static"]
 
 
 class CypherFailure(Exception):
-    """A query that is wrong (``compile time``) or goes wrong (``runtime``)."""
+    """A query error, raised at ``compile time`` or at ``runtime``."""
 
     def __init__(self, error_type: str, phase: str, detail: str, message: str = "") -> None:
         super().__init__(f"{error_type} at {phase}: {detail}. {message}".rstrip(" ."))

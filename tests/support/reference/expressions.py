@@ -1,6 +1,6 @@
-"""Expressions: a value of a tree, for one row (openCypher 9, chapter 3; CIP2021-08-10 for what a form means).
+"""Evaluates an expression for one row (openCypher 9, chapter 3; semantics from CIP2021-08-10).
 
-Everything is evaluated as it is written, left to right, without short cuts; null goes through nearly everything.
+Evaluation is left to right, without short-circuiting. Almost every operator propagates null.
 """
 
 from __future__ import annotations
@@ -11,11 +11,11 @@ from typing import Any
 
 from tests.support.reference import labels
 from tests.support.reference.arithmetic import OPERATORS, negate
-from tests.support.reference.comparability import at_most, less
+from tests.support.reference.comparability import less, less_or_equal
 from tests.support.reference.context import Context, Env
 from tests.support.reference.equality import equals
 from tests.support.reference.errors import fail
-from tests.support.reference.functions.lists import alive, as_list
+from tests.support.reference.functions.lists import as_list, require_live
 from tests.support.reference.functions.registry import call
 from tests.support.reference.graph import Node, Relationship
 from tests.support.reference.kinds import cut, is_integer, kind
@@ -48,7 +48,7 @@ _TEMPORAL = (Date, LocalTime, Time, LocalDateTime, DateTime, Duration)
 
 
 def evaluate(context: Context, node: ast.Expr | None, env: Env) -> Any:
-    """The value of an expression; of none: null."""
+    """Return the value of an expression, or null if there is none."""
     if node is None:
         return None
     context.step()
@@ -56,7 +56,7 @@ def evaluate(context: Context, node: ast.Expr | None, env: Env) -> Any:
 
 
 def holds(context: Context, node: ast.Expr | None, env: Env) -> bool:
-    """Does a predicate keep the row? Unknown does not."""
+    """Return whether a predicate is true. Null counts as false."""
     return node is None or truth(evaluate(context, node, env)) is True
 
 
@@ -65,7 +65,7 @@ def property_of(value: Any, key: str) -> Any:
         case None:
             return None
         case Node() | Relationship():
-            return alive(value).properties.get(key)
+            return require_live(value).properties.get(key)
         case dict():
             return value.get(key)
         case Point():
@@ -127,7 +127,7 @@ def _slice(context: Context, node: ast.Slice, env: Env) -> Any:
     first, last = cut(first), cut(last)
     if not (is_integer(first) and is_integer(last)):
         fail("TypeError", "InvalidArgumentType", f"list[{kind(first)}..{kind(last)}]")
-    # Places before the beginning are the beginning, as Python has it.
+    # Indexes before the start are clamped, as in Python.
     return items[first:last]
 
 
@@ -151,7 +151,7 @@ def _unary(context: Context, node: ast.Unary, env: Env) -> Any:
             return value is not None
         case "-":
             return negate(value)
-    # `+` changes nothing, whatever it stands before (Neo4j 5).
+    # Unary `+` is the identity for every type (Neo4j 5).
     return value
 
 
@@ -161,14 +161,14 @@ def _contains(item: Any, items: Any) -> Truth:
     return any_of(equals(item, other) for other in as_list(items))
 
 
-def _regular(text: Any, pattern: Any) -> Truth:
-    """The whole text matches."""
+def _regex_match(text: Any, pattern: Any) -> Truth:
+    """The whole string must match."""
     if not isinstance(text, str) or pattern is None:
         return None
     if not isinstance(pattern, str):
         fail("TypeError", "InvalidArgumentType", f"=~ {kind(pattern)}")
     try:
-        # Java's classes are of ASCII.
+        # Java's character classes are ASCII-only.
         return re.fullmatch(pattern, text, re.ASCII) is not None
     except re.error as error:
         fail("SemanticError", "InvalidRegex", str(error))
@@ -179,7 +179,7 @@ _LOGIC: dict[str, Callable[[Truth, Truth], Truth]] = {
     "OR": disjunction,
     "XOR": exclusive,
 }
-_TEXT: dict[str, Callable[[str, str], bool]] = {
+_STRING_OPERATORS: dict[str, Callable[[str, str], bool]] = {
     "STARTS WITH": str.startswith,
     "ENDS WITH": str.endswith,
     "CONTAINS": lambda text, part: part in text,
@@ -191,13 +191,13 @@ def _binary(context: Context, node: ast.Binary, env: Env) -> Any:
     operator = node.operator
     if operator in _LOGIC:
         return _LOGIC[operator](truth(left), truth(right))
-    if operator in _TEXT:
+    if operator in _STRING_OPERATORS:
         both = isinstance(left, str) and isinstance(right, str)
-        return _TEXT[operator](left, right) if both else None
+        return _STRING_OPERATORS[operator](left, right) if both else None
     if operator == "IN":
         return _contains(left, right)
     if operator == "=~":
-        return _regular(left, right)
+        return _regex_match(left, right)
     return OPERATORS[operator](left, right)
 
 
@@ -205,9 +205,9 @@ _COMPARISONS: dict[str, Callable[[Any, Any], Truth]] = {
     "=": equals,
     "<>": lambda a, b: negation(equals(a, b)),
     "<": less,
-    "<=": at_most,
+    "<=": less_or_equal,
     ">": lambda a, b: less(b, a),
-    ">=": lambda a, b: at_most(b, a),
+    ">=": lambda a, b: less_or_equal(b, a),
 }
 
 
@@ -227,7 +227,7 @@ def _has_labels(context: Context, node: ast.HasLabels, env: Env) -> Truth:
         case None:
             return None
         case Node():
-            alive(entity)
+            require_live(entity)
             return labels.matches(node.labels, entity.labels, give)
         case Relationship():
             return labels.matches(node.labels, {entity.type}, give)
@@ -236,15 +236,15 @@ def _has_labels(context: Context, node: ast.HasLabels, env: Env) -> Truth:
 
 def _call(context: Context, node: ast.Call, env: Env) -> Any:
     name = node.name
-    if name.lower() == "range" and any(map(_is_written_float, node.arguments)):
+    if name.lower() == "range" and any(map(_is_float_literal, node.arguments)):
         name = "range of integers"
     return call(context, name, [evaluate(context, one, env) for one in node.arguments])
 
 
-def _is_written_float(node: ast.Expr) -> bool:
-    """The TCK refuses those in range(), which takes floats that come with the data."""
+def _is_float_literal(node: ast.Expr) -> bool:
+    """The TCK rejects float literals in range(), although floats from data are accepted."""
     if isinstance(node, ast.Unary):
-        return _is_written_float(node.operand)
+        return _is_float_literal(node.operand)
     return isinstance(node, ast.Literal) and isinstance(node.value, float)
 
 
@@ -289,7 +289,7 @@ def _quantifier(context: Context, node: ast.Quantifier, env: Env) -> Truth:
             return any_of(found)
         case "none":
             return negation(any_of(found))
-    # single: two that hold decide, whatever the rest is.
+    # single: two matches decide the result regardless of nulls.
     count = found.count(True)
     if count > 1:
         return False
@@ -342,7 +342,9 @@ def _map_projection(context: Context, node: ast.MapProjection, env: Env) -> Any:
         if value is not None:
             result[key] = evaluate(context, value, env)
         elif key == "*":
-            result = (subject if isinstance(subject, dict) else alive(subject).properties) | result
+            result = (
+                subject if isinstance(subject, dict) else require_live(subject).properties
+            ) | result
         else:
             result[key] = property_of(subject, key)
     return result

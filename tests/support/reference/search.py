@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from tests.support.reference.comparability import at_most, less
+from tests.support.reference.comparability import less, less_or_equal
 from tests.support.reference.context import Context, Env
 from tests.support.reference.equality import equals
 from tests.support.reference.expressions import evaluate, holds
@@ -25,9 +25,9 @@ _OPERATORS: dict[str, Callable[[Any, Any], bool | None]] = {
     "eq": equals,
     "ne": lambda value, operand: equals(value, operand) is False,
     "lt": less,
-    "lte": at_most,
+    "lte": less_or_equal,
     "gt": lambda value, operand: less(operand, value),
-    "gte": lambda value, operand: at_most(operand, value),
+    "gte": lambda value, operand: less_or_equal(operand, value),
     "in": lambda value, operand: any(equals(value, one) for one in operand or ()),
     "isNull": lambda value, operand: (value is None) == operand,
 }

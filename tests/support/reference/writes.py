@@ -16,7 +16,7 @@ from tests.support.reference import labels
 from tests.support.reference.context import Context, Env
 from tests.support.reference.errors import fail
 from tests.support.reference.expressions import evaluate
-from tests.support.reference.functions.lists import alive
+from tests.support.reference.functions.lists import require_live
 from tests.support.reference.graph import Node, Path, Relationship
 from tests.support.reference.kinds import kind
 from tests.support.reference.types import is_storable
@@ -141,7 +141,7 @@ def _entity(context: Context, node: ast.Expr, env: Env) -> Node | Relationship |
         return None
     if not isinstance(value, Node | Relationship):
         fail("TypeError", "InvalidArgumentType", f"SET on a {kind(value)}")
-    return alive(value)
+    return require_live(value)
 
 
 def _set(context: Context, entity: Node | Relationship | None, changes: dict[str, Any]) -> None:
@@ -163,7 +163,7 @@ def _set_properties(context: Context, item: ast.SetProperties, env: Env) -> None
     if entity is None:
         return
     if isinstance(value, Node | Relationship):
-        value = dict(alive(value).properties)
+        value = dict(require_live(value).properties)
     if value is None:
         # As an empty map: `= null` clears, `+= null` does nothing.
         value = {}

@@ -141,12 +141,12 @@ def _token(choices: Choices) -> str:
     pool = choices.weighted(
         (40, _WORDS), (35, _SIGNS), (10, _NUMBERS), (8, _STRINGS), (7, _UNICODE)
     )
-    return choices.one(pool)
+    return choices.pick(pool)
 
 
 def mutated(choices: Choices) -> str:
     """A text with pieces taken out, doubled, swapped, replaced, or from another text."""
-    text = choices.one(corpus())
+    text = choices.pick(corpus())
     for _ in range(choices.between(1, 4)):
         at = choices.below(len(text) + 1)
         end = min(len(text), at + choices.between(0, 12))
@@ -160,7 +160,7 @@ def mutated(choices: Choices) -> str:
         elif form == 3:
             text = text[:end] + text[at:]
         elif form == 4:
-            other = choices.one(corpus())
+            other = choices.pick(corpus())
             cut = choices.below(len(other) + 1)
             text = text[:at] + other[cut : cut + 40] + text[at:]
         elif form == 5:
@@ -269,7 +269,7 @@ def grammar(choices: Choices) -> str:
         options = _RULES[symbol]
         if depth <= 0:
             options = options[:1] if symbol != "expr" else options[:2]
-        chosen = choices.one(options)
+        chosen = choices.pick(options)
         pieces = re.split(r"(\{\{|\}\}|\{[a-z]+\})", chosen)
         text = ""
         for piece in pieces:
@@ -329,19 +329,19 @@ _STATEMENTS = (
 
 def nested(choices: Choices) -> str:
     """Something within itself, closed or not, as deep as a parser would rather not go."""
-    depth = choices.one((3, 30, 119, 121, 130, 400, 3_000))
+    depth = choices.pick((3, 30, 119, 121, 130, 400, 3_000))
     if choices.chance(30):
-        opening, closing, core = choices.one(_STATEMENTS)
+        opening, closing, core = choices.pick(_STATEMENTS)
         return opening * depth + core + closing * (depth - choices.below(2))
-    opening, closing, core = choices.one(_OPENINGS)
+    opening, closing, core = choices.pick(_OPENINGS)
     inner = opening * depth + core + closing * (depth - choices.below(2))
-    return choices.one(_AROUND).replace("{}", inner)
+    return choices.pick(_AROUND).replace("{}", inner)
 
 
 def long(choices: Choices) -> str:
     """Something many times in a row."""
-    count = choices.one((10, 1_000, 20_000))
-    piece = choices.one(
+    count = choices.pick((10, 1_000, 20_000))
+    piece = choices.pick(
         (
             "1 + ",
             "true AND ",
@@ -362,7 +362,7 @@ def long(choices: Choices) -> str:
         )
     )
     return (
-        choices.one(("RETURN ", "MATCH (n", "", "RETURN x"))
+        choices.pick(("RETURN ", "MATCH (n", "", "RETURN x"))
         + piece * count
-        + choices.one(("1", ")", ""))
+        + choices.pick(("1", ")", ""))
     )

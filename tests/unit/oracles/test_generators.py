@@ -7,7 +7,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from tests.support.generators.choices import Choices, Recorded, Seeded, shrink
 from tests.support.generators.graphs import GraphSpec, generate_graph
-from tests.support.generators.hypothesis_source import Drawn
+from tests.support.generators.hypothesis_source import HypothesisSource
 from tests.support.generators.queries import generate_query
 from tests.support.generators.reduce import reduce_graph, reduce_query
 from tests.support.generators.unparse import unparse
@@ -35,7 +35,7 @@ def test_a_case_is_told_again_from_its_decisions() -> None:
 @settings(max_examples=40, deadline=None, derandomize=True, suppress_health_check=list(HealthCheck))
 @given(st.data())
 def test_what_is_generated_parses_and_comes_back_from_its_tree(data: st.DataObject) -> None:
-    choices = Choices(Drawn(data))
+    choices = Choices(HypothesisSource(data))
     text = generate_query(choices).text if choices.chance(60) else generate_write(choices).text
     tree = parse(text)
     assert _unnamed(parse(unparse(tree))) == _unnamed(tree)

@@ -46,5 +46,5 @@ def test_results_are_replaced_and_the_rest_stays(tmp_path: Path) -> None:
 def test_a_block_without_an_end_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "page.md"
     path.write_text(PAGE + "```sum\n", "utf-8")
-    with pytest.raises(ValueError, match=r"page.md:17: the block does not end"):
+    with pytest.raises(ValueError, match=r"page.md:17: unterminated block"):
         read(path)

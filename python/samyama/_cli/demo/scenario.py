@@ -248,7 +248,7 @@ def return_of_the_dead(demo: Demo) -> None:
     began = time.monotonic()
     dead.start()
     dead.wait_ready()
-    statuses = demo.cluster.wait_equal()
+    statuses = demo.cluster.wait_converged()
     took_ms = 1000 * (time.monotonic() - began)
     status = statuses[dead.id]
     demo.say(f"Node {dead.id} replayed its log, caught up, and is at index {status.applied_index}.")
@@ -289,7 +289,7 @@ def partition(demo: Demo) -> None:
     check(isinstance(refused, str), "the minority acknowledged a write")
     check(isinstance(unread, str), "the minority answered a linearizable read")
     cluster.heal()
-    cluster.wait_equal()
+    cluster.wait_converged()
     texts = [record["text"] for record in demo.run("MATCH (n:Note) RETURN n.text AS text")]
     check(texts == ["written by the majority"], f"after healing there are {texts}")
     demo.say("Healed: all three are equal again, and only the majority's note is there.")
@@ -317,7 +317,7 @@ def query_node(
 
 def last_look(demo: Demo) -> None:
     """Check that every acknowledged write is on every node, and stop the nodes."""
-    demo.cluster.wait_equal()
+    demo.cluster.wait_converged()
     compare(demo)
     for node in reversed(demo.cluster.nodes):
         check(node.stop() == 0, f"node {node.id} did not shut down cleanly")

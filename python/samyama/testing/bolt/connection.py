@@ -50,13 +50,13 @@ class ConnectionLost(Exception):
     """The connection was refused, reset, closed, or silent for too long.
 
     Args:
-        why: A description of the cause.
-        asked: True if a request was sent and not answered, so that its outcome is unknown.
+        reason: A description of the cause.
+        in_flight: True if a request was sent without a response, so that its outcome is unknown.
     """
 
-    def __init__(self, why: str, *, asked: bool) -> None:
-        super().__init__(why)
-        self.asked = asked
+    def __init__(self, reason: str, *, in_flight: bool) -> None:
+        super().__init__(reason)
+        self.in_flight = in_flight
 
 
 @dataclass(slots=True)
@@ -82,7 +82,7 @@ class Reply:
     @property
     def value(self) -> Any:
         """The first value of the only row."""
-        assert len(self.rows) == 1, f"one row was due, there are {len(self.rows)}"
+        assert len(self.rows) == 1, f"expected one row, got {len(self.rows)}"
         return self.rows[0][0]
 
     @property
@@ -100,18 +100,18 @@ class Reply:
 
 
 class BoltConnection:
-    """Connects to a server, negotiates the version, and logs on.
+    """Connects to a server, negotiates the version, and logs in.
 
     Args:
         address: host:port.
         timeout_s: The read timeout, in seconds. After that the connection counts as lost.
         version: The only version that is offered to the server.
-        log_on: False connects the socket and does nothing else.
+        login: False connects the socket and does nothing else.
         auth: What LOGON sends, such as ``{"scheme": "basic", "principal": .., "credentials": ..}``.
         source: The local IP address to connect from. If empty, the OS chooses.
 
     Raises:
-        ConnectionLost: No server answers, or it does not support the version.
+        ConnectionLost: No server responds, or it does not support the version.
         BoltFailure: The server rejects the credentials.
 
     Examples:
@@ -142,29 +142,29 @@ class BoltConnection:
         *,
         timeout_s: float = 60.0,
         version: tuple[int, int] = (5, 8),
-        log_on: bool = True,
+        login: bool = True,
         auth: Mapping[str, str] | None = None,
         source: str = "",
     ) -> None:
         host, _, port = address.rpartition(":")
         self.address = address
         #: Requests in flight. If the connection is lost, their outcome is unknown.
-        self._unanswered = 0
+        self._pending = 0
         try:
             self._socket = socket.create_connection(
                 (host, int(port)), timeout_s, (source, 0) if source else None
             )
         except OSError as error:
-            raise ConnectionLost(f"{address}: {error}", asked=False) from None
+            raise ConnectionLost(f"{address}: {error}", in_flight=False) from None
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._incoming = bytearray()
         try:
-            if log_on:
-                self._shake_hands(version)
-                self._introduce(auth or {"scheme": "none"})
+            if login:
+                self._handshake(version)
+                self._authenticate(auth or {"scheme": "none"})
         except ConnectionLost as error:
             self._socket.close()
-            raise ConnectionLost(str(error), asked=False) from None
+            raise ConnectionLost(str(error), in_flight=False) from None
         except BaseException:
             self._socket.close()
             raise
@@ -241,7 +241,7 @@ class BoltConnection:
         self.summary()
 
     def commit(self) -> str | None:
-        """Send COMMIT. After an error, :func:`samyama.testing.told_by` says whether the outcome is known.
+        """Send COMMIT. After an error, :func:`samyama.testing.classify_error` says whether the outcome is known.
 
         Returns:
             The bookmark, if the server sent one.
@@ -283,7 +283,7 @@ class BoltConnection:
         Raises:
             ConnectionLost: The connection broke or timed out.
         """
-        self._unanswered += len(messages)
+        self._pending += len(messages)
         self.send_raw(encode_messages(*messages))
 
     def send_raw(self, data: bytes) -> None:
@@ -316,10 +316,10 @@ class BoltConnection:
         while True:
             message = self.receive()
             if message.tag == RECORD:
-                assert rows is not None, "a record where none was asked for"
+                assert rows is not None, "unexpected RECORD message"
                 rows.append(message.fields[0])
             elif message.tag == SUCCESS:
-                self._unanswered -= 1
+                self._pending -= 1
                 return dict(message.fields[0])
             else:
                 metadata = dict(message.fields[0]) if message.fields else {"message": "ignored"}
@@ -329,10 +329,10 @@ class BoltConnection:
                 raise BoltFailure(metadata)
 
     def _expect_reset(self) -> None:
-        """Read up to the answer to RESET, which is the first SUCCESS after any number of IGNORED and FAILURE."""
+        """Read up to the response to RESET, which is the first SUCCESS after any number of IGNORED and FAILURE."""
         while (message := self.receive()).tag != SUCCESS:
-            assert message.tag in (IGNORED, FAILURE, RECORD), f"{message} in answer to RESET"
-        self._unanswered = 0
+            assert message.tag in (IGNORED, FAILURE, RECORD), f"{message} in response to RESET"
+        self._pending = 0
 
     def receive(self) -> Structure:
         """Return the next message; NOOPs are skipped.
@@ -347,7 +347,7 @@ class BoltConnection:
                 body += self.receive_raw(size)
             elif body:
                 message = unpack(body)
-                assert isinstance(message, Structure), f"{message!r} is no message"
+                assert isinstance(message, Structure), f"expected a message, got {message!r}"
                 return message
 
     def receive_raw(self, size: int) -> bytes:
@@ -371,21 +371,21 @@ class BoltConnection:
         del self._incoming[:size]
         return data
 
-    def _lost(self, why: str) -> ConnectionLost:
-        return ConnectionLost(f"{self.address}: {why}", asked=self._unanswered > 0)
+    def _lost(self, reason: str) -> ConnectionLost:
+        return ConnectionLost(f"{self.address}: {reason}", in_flight=self._pending > 0)
 
     # --------------------------------------------------------------------------------------------- handshake
 
-    def _shake_hands(self, version: tuple[int, int]) -> None:
+    def _handshake(self, version: tuple[int, int]) -> None:
         major, minor = version
         self.send_raw(MAGIC + bytes((0, 0, minor, major)) + bytes(12))
         answer = self.receive_raw(4)
         if answer != bytes((0, 0, minor, major)):
             raise ConnectionLost(
-                f"{self.address}: does not speak Bolt {major}.{minor}", asked=False
+                f"{self.address}: does not support Bolt {major}.{minor}", in_flight=False
             )
 
-    def _introduce(self, auth: Mapping[str, str]) -> None:
+    def _authenticate(self, auth: Mapping[str, str]) -> None:
         agent = {"product": "samyama-testing", "platform": "", "language": "Python"}
         self.send((HELLO, {"user_agent": "samyama-testing/1", "bolt_agent": agent}))
         self.summary()

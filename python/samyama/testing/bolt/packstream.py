@@ -46,7 +46,7 @@ def pack(value: Any) -> bytes:
         The value in PackStream.
 
     Raises:
-        TypeError: PackStream has no form for the type.
+        TypeError: PackStream cannot encode the type.
         OverflowError: An integer does not fit into 64 bits.
 
     Examples:
@@ -92,7 +92,7 @@ def _pack(out: bytearray, value: Any) -> None:
             for item in fields:
                 _pack(out, item)
         case _:
-            raise TypeError(f"no PackStream form for {type(value).__name__}")
+            raise TypeError(f"PackStream cannot encode {type(value).__name__}")
 
 
 def _integer(value: int) -> bytes:
@@ -139,35 +139,35 @@ def unpack(data: bytes | bytearray) -> Any:
     try:
         value = reader.value()
     except (IndexError, struct.error, UnicodeDecodeError) as error:
-        raise Malformed(f"at byte {reader.at}: {error}") from error
-    if reader.at != len(data):
-        raise Malformed(f"{len(data) - reader.at} bytes behind the end")
+        raise Malformed(f"at byte {reader.offset}: {error}") from error
+    if reader.offset != len(data):
+        raise Malformed(f"{len(data) - reader.offset} trailing bytes")
     return value
 
 
 class _PackStreamReader:
-    __slots__ = ("at", "data")
+    __slots__ = ("data", "offset")
 
     def __init__(self, data: bytes | bytearray) -> None:
-        self.data, self.at = data, 0
+        self.data, self.offset = data, 0
 
     def value(self) -> Any:
-        marker = self.data[self.at]
-        self.at += 1
+        marker = self.data[self.offset]
+        self.offset += 1
         if marker < 0x80:
             return marker
         if marker >= 0xF0:
             return marker - 0x100
         high, low = marker & 0xF0, marker & 0x0F
         if high == 0x80:
-            return self._text(low)
+            return self._string(low)
         if high == 0x90:
             return [self.value() for _ in range(low)]
         if high == 0xA0:
             return self._map(low)
         if high == 0xB0:
-            tag = self.data[self.at]
-            self.at += 1
+            tag = self.data[self.offset]
+            self.offset += 1
             return Structure(tag, [self.value() for _ in range(low)])
         return self._marked(marker)
 
@@ -192,7 +192,7 @@ class _PackStreamReader:
             case 0xCC | 0xCD | 0xCE:
                 return bytes(self._take(self._length(marker - 0xCC)))
             case 0xD0 | 0xD1 | 0xD2:
-                return self._text(self._length(marker - 0xD0))
+                return self._string(self._length(marker - 0xD0))
             case 0xD4 | 0xD5 | 0xD6:
                 return [self.value() for _ in range(self._length(marker - 0xD4))]
             case 0xD8 | 0xD9 | 0xDA:
@@ -200,7 +200,7 @@ class _PackStreamReader:
             case 0xE0:
                 return UUID(bytes=bytes(self._take(16)))
             case _:
-                raise Malformed(f"at byte {self.at - 1}: no value begins with {marker:#04x}")
+                raise Malformed(f"at byte {self.offset - 1}: unknown marker {marker:#04x}")
 
     def _number(self, code: str, size: int) -> Any:
         return struct.unpack(code, self._take(size))[0]
@@ -209,13 +209,13 @@ class _PackStreamReader:
         return int(self._number((">B", ">H", ">I")[step], 1 << step))
 
     def _take(self, size: int) -> bytes | bytearray:
-        piece = self.data[self.at : self.at + size]
-        if len(piece) != size:
-            raise Malformed(f"at byte {self.at}: {size} bytes are due, {len(piece)} are left")
-        self.at += size
-        return piece
+        chunk = self.data[self.offset : self.offset + size]
+        if len(chunk) != size:
+            raise Malformed(f"at byte {self.offset}: expected {size} bytes, got {len(chunk)}")
+        self.offset += size
+        return chunk
 
-    def _text(self, size: int) -> str:
+    def _string(self, size: int) -> str:
         return self._take(size).decode("utf-8")
 
     def _map(self, size: int) -> dict[str, Any]:
@@ -223,6 +223,6 @@ class _PackStreamReader:
         for _ in range(size):
             key = self.value()
             if not isinstance(key, str) or key in result:
-                raise Malformed(f"{key!r} is no key, or stands twice")
+                raise Malformed(f"invalid or duplicate map key {key!r}")
             result[key] = self.value()
         return result

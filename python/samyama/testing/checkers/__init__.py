@@ -13,9 +13,9 @@ from samyama.testing.checkers.models import Counter, Model, Operation, Register
 from samyama.testing.checkers.serials import SerialsReport, check_serials
 from samyama.testing.checkers.sessions import (
     BookmarkRead,
-    Sight,
+    Observation,
     check_bookmarks,
-    check_never_back,
+    check_monotonic_reads,
 )
 
 __all__ = [
@@ -26,7 +26,7 @@ __all__ = [
     "Operation",
     "Register",
     "SerialsReport",
-    "Sight",
+    "Observation",
     "Transaction",
     "Undecided",
     "Violation",
@@ -34,7 +34,7 @@ __all__ = [
     "check_counter",
     "check_linearizable",
     "check_list_append",
-    "check_never_back",
+    "check_monotonic_reads",
     "check_register",
     "check_serials",
 ]

@@ -30,7 +30,7 @@ __all__ = ["Anomaly", "Graph", "find_cycles"]
 
 @dataclass(frozen=True, slots=True)
 class Anomaly:
-    """One anomaly that :func:`check_list_append` has found.
+    """An anomaly found by :func:`check_list_append`.
 
     Attributes:
         kind: A class of cycles, or the name of a simpler anomaly.
@@ -90,20 +90,20 @@ CLASSES: tuple[tuple[str, frozenset[str], bool], ...] = (
 
 
 def find_cycles(graph: Graph) -> list[Anomaly]:
-    """Return one cycle for each strongly connected component (``knot``), with the first of ``CLASSES`` that fits."""
+    """Return one cycle for each strongly connected component (SCC), with the first of ``CLASSES`` that fits."""
     everything = ALL | TIME
-    knots = _components(graph.edges, lambda node: graph.targets(node, everything))
-    return [_classify(graph, set(knot)) for knot in knots]
+    sccs = _components(graph.edges, lambda node: graph.targets(node, everything))
+    return [_classify(graph, set(scc)) for scc in sccs]
 
 
-def _classify(graph: Graph, knot: set[int]) -> Anomaly:
+def _classify(graph: Graph, scc: set[int]) -> Anomaly:
     for name, allowed, one_rw in CLASSES:
         cycle = (
-            _cycle_through_one_rw(graph, knot, allowed) if one_rw else _cycle(graph, knot, allowed)
+            _cycle_through_one_rw(graph, scc, allowed) if one_rw else _cycle(graph, scc, allowed)
         )
         if cycle:
             return Anomaly(name, _describe(graph, cycle), tuple(cycle))
-    raise AssertionError("a knot has a cycle of some class: the last one allows every edge")
+    raise AssertionError("unreachable: the last class matches any cycle")
 
 
 def _describe(graph: Graph, cycle: list[int]) -> str:
@@ -113,39 +113,35 @@ def _describe(graph: Graph, cycle: list[int]) -> str:
     )
 
 
-def _within(
-    graph: Graph, knot: set[int], allowed: frozenset[str]
-) -> Callable[[int], Iterator[int]]:
-    return lambda node: (target for target in graph.targets(node, allowed) if target in knot)
+def _within(graph: Graph, scc: set[int], allowed: frozenset[str]) -> Callable[[int], Iterator[int]]:
+    return lambda node: (target for target in graph.targets(node, allowed) if target in scc)
 
 
-def _cycle(graph: Graph, knot: set[int], allowed: frozenset[str]) -> list[int] | None:
+def _cycle(graph: Graph, scc: set[int], allowed: frozenset[str]) -> list[int] | None:
     """Return a short cycle that uses only ``allowed`` edges, if there is one."""
-    targets = _within(graph, knot, allowed)
-    smaller = _components(knot, targets)
+    targets = _within(graph, scc, allowed)
+    smaller = _components(scc, targets)
     if not smaller:
         return None
     smallest: list[int] = min(smaller, key=len)
     members = set(smallest)
     inside = _within(graph, members, allowed)
-    cycles = (_round_trip(inside, start) for start in sorted(members)[:STARTS_MAX])
+    cycles = (_shortest_cycle(inside, start) for start in sorted(members)[:STARTS_MAX])
     return min(cycles, key=len)
 
 
-def _round_trip(targets: Callable[[int], Iterator[int]], start: int) -> list[int]:
+def _shortest_cycle(targets: Callable[[int], Iterator[int]], start: int) -> list[int]:
     """Return the shortest cycle through ``start``, which must lie on a cycle."""
     paths = (_path(targets, first, start) for first in targets(start))
     back = min((path for path in paths if path is not None), key=len)
     return [start, *back[:-1]]
 
 
-def _cycle_through_one_rw(
-    graph: Graph, knot: set[int], allowed: frozenset[str]
-) -> list[int] | None:
+def _cycle_through_one_rw(graph: Graph, scc: set[int], allowed: frozenset[str]) -> list[int] | None:
     """Return a cycle of one rw edge and a path of ``allowed`` edges from its end back to its start, if there is one."""
-    targets = _within(graph, knot, allowed)
-    for source in sorted(knot):
-        for target in _within(graph, knot, frozenset({"rw"}))(source):
+    targets = _within(graph, scc, allowed)
+    for source in sorted(scc):
+        for target in _within(graph, scc, frozenset({"rw"}))(source):
             path = _path(targets, target, source)
             if path is not None:
                 return path

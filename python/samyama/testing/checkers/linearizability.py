@@ -2,18 +2,16 @@
 
 The algorithm is the search of Wing and Gong with Lowe's memoization (G. Lowe, "Testing for linearizability", 2017).
 It walks through the calls and returns in time order, and linearizes the first call that the object's model accepts.
-If it reaches the return of an operation that is not linearized yet, it backtracks. It remembers each configuration
-(set of linearized operations, state), so that none is tried twice. The search is complete: if it finds no order,
-there is none. Each key is checked on its own, which is sufficient because linearizability is local (Herlihy and Wing,
-1990).
+If it reaches the return of an operation that is not linearized yet, it backtracks. It caches each configuration (set
+of linearized operations, state), so that none is tried twice. The search is complete: if it finds no order, there is
+none. Each key is checked on its own, which is sufficient because linearizability is local (Herlihy and Wing, 1990).
 
-An operation of unknown outcome has ``returned = None``: it may take effect at any moment after its
-call, or never. The history must not contain reads that failed, or writes that certainly did
-nothing. If the value of such a write is read nevertheless, it fits nowhere, and the check reports a
-violation.
+An operation of unknown outcome has ``returned = None``: it may take effect at any time after its call, or never. The
+history must not contain reads that failed, or writes that certainly did nothing. If the value of such a write is
+read nevertheless, it fits nowhere, and the check reports a violation.
 
 Search time is exponential in the number of overlapping operations of unknown outcome. After ``STEPS_MAX`` steps it
-gives up, which counts as a failed run. So use few such operations per key, and change keys often.
+aborts, which counts as a failed run. So use few such operations per key, and change keys often.
 """
 
 from __future__ import annotations
@@ -60,7 +58,7 @@ class Violation:
         tail = "\n".join(f"    {_describe(op)}" for op in self.prefix[-8:])
         return (
             f"key {self.key!r} is not linearizable. The longest order found has {len(self.prefix)} operations, "
-            f"of which the last are\n{tail}\n  and nowhere behind them fits\n    {_describe(self.stuck)}"
+            f"ending with\n{tail}\n  and cannot be extended with\n    {_describe(self.stuck)}"
         )
 
 
@@ -174,9 +172,9 @@ def _check_key(operations: Sequence[Operation], model: Model) -> Violation | Non
             # effect.
             return None
         if stuck is None or len(trail) > len(deepest):
-            deepest, stuck = [place for place, _ in trail], ops[number]
+            deepest, stuck = [position for position, _ in trail], ops[number]
         if not trail:
-            return Violation(stuck.key, stuck, tuple(ops[place] for place in deepest))
+            return Violation(stuck.key, stuck, tuple(ops[position] for position in deepest))
         number, state = trail.pop()
         done &= ~(1 << number)
         events.unlift(number)
@@ -198,15 +196,15 @@ class _Events:
             assert op.called <= returned, f"{op} returned before it was called"
             events += [(op.called, 0, number), (returned, 1, number)]
         events.sort()
-        self._what: list[tuple[int, bool]] = [(number, kind == 0) for _, kind, number in events]
+        self._events: list[tuple[int, bool]] = [(number, kind == 0) for _, kind, number in events]
         self._returned = {number: when for when, kind, number in events if kind == 1}
-        # One more place than there are events: it comes before the first event and after the last.
+        # The extra slot is a sentinel, before the first event and after the last.
         size = self._head = len(events)
         self._next: list[int] = [*range(1, size + 1), 0]
         self._previous: list[int] = [size, *range(size)]
-        self._places: dict[int, list[int]] = defaultdict(list)
-        for place, (number, _) in enumerate(self._what):
-            self._places[number].append(place)
+        self._positions: dict[int, list[int]] = defaultdict(list)
+        for position, (number, _) in enumerate(self._events):
+            self._positions[number].append(position)
 
     def empty(self) -> bool:
         return self._next[self._head] == self._head
@@ -214,24 +212,24 @@ class _Events:
     def first(self) -> int:
         return self._next[self._head]
 
-    def next(self, place: int) -> int:
-        return self._next[place]
+    def next(self, position: int) -> int:
+        return self._next[position]
 
-    def at(self, place: int) -> tuple[int, bool]:
-        return self._what[place]
+    def at(self, position: int) -> tuple[int, bool]:
+        return self._events[position]
 
     def call_of(self, number: int) -> int:
-        return self._places[number][0]
+        return self._positions[number][0]
 
     def returned_at(self, number: int) -> float:
         return self._returned[number]
 
     def lift(self, number: int) -> None:
-        for place in self._places[number]:
-            self._next[self._previous[place]] = self._next[place]
-            self._previous[self._next[place]] = self._previous[place]
+        for position in self._positions[number]:
+            self._next[self._previous[position]] = self._next[position]
+            self._previous[self._next[position]] = self._previous[position]
 
     def unlift(self, number: int) -> None:
-        for place in reversed(self._places[number]):
-            self._next[self._previous[place]] = place
-            self._previous[self._next[place]] = place
+        for position in reversed(self._positions[number]):
+            self._next[self._previous[position]] = position
+            self._previous[self._next[position]] = position

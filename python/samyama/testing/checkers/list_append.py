@@ -48,8 +48,8 @@ class Transaction:
         number: A unique number, from 1.
         operations: Each is ``("append", key, value)`` or ``("read", key, [values])``.
         began: When the client began the transaction.
-        ended: When the client got the last answer.
-        outcome: What the client was told.
+        ended: When the client got the last response.
+        outcome: The outcome reported to the client.
 
     Examples:
         >>> write = Transaction(1, (("append", "x", 1),), 0.0, 1.0, "committed")
@@ -85,8 +85,8 @@ def check_list_append(
         >>> [anomaly.kind for anomaly in check_list_append([a, b], {"x": [1]})]
         ['G-single-realtime']
     """
-    judge = _Judge(list(history), final)
-    return [*judge.simple_anomalies(), *find_cycles(judge.dependencies())]
+    checker = _Checker(list(history), final)
+    return [*checker.simple_anomalies(), *find_cycles(checker.dependencies())]
 
 
 def _appends(txn: Transaction) -> dict[Any, list[Any]]:
@@ -98,13 +98,13 @@ def _appends(txn: Transaction) -> dict[Any, list[Any]]:
     return result
 
 
-class _Judge:
+class _Checker:
     def __init__(
         self, transactions: list[Transaction], final: Mapping[Any, Sequence[Any]] | None
     ) -> None:
         self.transactions = transactions
         self.by_number = {txn.number: txn for txn in transactions}
-        assert len(self.by_number) == len(transactions), "every transaction has its own number"
+        assert len(self.by_number) == len(transactions), "transaction numbers must be unique"
         assert FINAL not in self.by_number, f"transaction {FINAL} is the final read"
         self.final = final
         self.appends = {txn.number: _appends(txn) for txn in transactions}
@@ -154,10 +154,10 @@ class _Judge:
         found = [anomaly for txn in self.transactions for anomaly in _internal(txn)]
         for key, seen in self.reads.items():
             for number, values in seen:
-                found += self._judge_list(key, number, values)
-        return found + self._missing_at_the_end()
+                found += self._check_list(key, number, values)
+        return found + self._lost_appends()
 
-    def _judge_list(self, key: Any, number: int, values: list[Any]) -> list[Anomaly]:
+    def _check_list(self, key: Any, number: int, values: list[Any]) -> list[Anomaly]:
         found = []
 
         def add(kind: str, description: str, *others: int) -> None:
@@ -167,11 +167,11 @@ class _Judge:
             add("duplicate", f"read as {values}")
         order = self.orders[key]
         if order[: len(values)] != values:
-            add("incompatible-order", f"{values} is no beginning of {order}")
+            add("incompatible-order", f"{values} is not a prefix of {order}")
         for value in values:
             source = self.writer.get((key, value))
             if source is None:
-                add("phantom", f"nobody appended {value!r}")
+                add("phantom", f"{value!r} was never appended")
             elif source.outcome == "aborted":
                 add("G1a", f"{value!r} was not committed", source.number)
         source = self.writer.get((key, values[-1])) if values else None
@@ -180,19 +180,19 @@ class _Judge:
             if values[-1] != whole[-1]:
                 add(
                     "G1b",
-                    f"read up to {values[-1]!r}, of {whole} that belong together",
+                    f"read up to {values[-1]!r}, only part of the atomic appends {whole}",
                     source.number,
                 )
         return found
 
-    def _missing_at_the_end(self) -> list[Anomaly]:
+    def _lost_appends(self) -> list[Anomaly]:
         if self.final is None:
             return []
         final_values = {key: set(values) for key, values in self.final.items()}
         return [
             Anomaly(
                 "lost-append" if txn.outcome == "committed" else "torn",
-                f"key {key!r}: {value!r} is gone",
+                f"key {key!r}: {value!r} was lost",
                 (txn.number,),
             )
             for txn in self.alive
@@ -273,7 +273,7 @@ def _internal(txn: Transaction) -> list[Anomaly]:
             expected = known.get(key, ["...", *own])
             return [
                 Anomaly(
-                    "internal", f"key {key!r}: read {value} where {expected} was due", (txn.number,)
+                    "internal", f"key {key!r}: expected {expected}, read {value}", (txn.number,)
                 )
             ]
         known[key] = list(value)

@@ -26,7 +26,7 @@ class Operation:
         kind: ``read``, ``write``, ``cas`` or ``add``.
         value: The argument and the result, as described above.
         called: When the client sent the request, in seconds.
-        returned: When the client got the answer, in seconds.
+        returned: When the client got the response, in seconds.
 
     Examples:
         >>> check_register([Operation("k", "cas", (None, 1, True), called=0.0, returned=0.2)])
@@ -53,8 +53,8 @@ class Model(Protocol):
     """A deterministic object: the same operation on the same state always gives the same new state.
 
     Examples:
-        >>> unanswered = Operation("k", "write", "new", 0.0, None)
-        >>> Register().step("old", unanswered), Register().relevant([unanswered])
+        >>> pending = Operation("k", "write", "new", 0.0, None)
+        >>> Register().step("old", pending), Register().relevant([pending])
         ('new', [])
     """
 
@@ -89,8 +89,8 @@ class Register:
         initial: The value of each key before the first operation.
 
     Examples:
-        >>> unanswered = Operation("k", "write", "new", 0.0, None)
-        >>> Register().step("old", unanswered), Register().relevant([unanswered])
+        >>> pending = Operation("k", "write", "new", 0.0, None)
+        >>> Register().step("old", pending), Register().relevant([pending])
         ('new', [])
     """
 
@@ -119,7 +119,7 @@ class Register:
                     return IMPOSSIBLE
                 return new if done else state
             case _:
-                raise ValueError(f"a register knows no `{operation.kind}`")
+                raise ValueError(f"a register does not support `{operation.kind}`")
 
     def relevant(self, operations: Sequence[Operation]) -> Sequence[Operation]:
         """Return the operations without writes of unknown outcome whose value nobody read.
@@ -173,7 +173,7 @@ class Counter:
                 amount, result = operation.value
                 return state + amount if result in (None, state + amount) else IMPOSSIBLE
             case _:
-                raise ValueError(f"a counter knows no `{operation.kind}`")
+                raise ValueError(f"a counter does not support `{operation.kind}`")
 
     def relevant(self, operations: Sequence[Operation]) -> Sequence[Operation]:
         """Return all operations: an addition counts even if nobody saw its result.

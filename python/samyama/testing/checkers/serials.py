@@ -1,7 +1,7 @@
 """Checks writes of unique numbers: each number is written by one client only, and at the end all numbers are counted.
 
-The reported outcome determines how often a number may appear. *Acknowledged*: exactly once. *Refused* (definitely not
-applied): never. *Unknown*: at most once. Anything else is a database bug.
+The reported outcome determines how often a number may appear. *Acknowledged*: exactly once. *Rejected* (definitely
+not applied): never. *Unknown*: at most once. Anything else is a database bug.
 """
 
 from __future__ import annotations
@@ -19,30 +19,30 @@ class SerialsReport:
 
     Attributes:
         lost: Numbers that were acknowledged, but are missing.
-        doubled: Numbers that are present more than once.
-        undead: Numbers that were refused, but are present.
+        duplicated: Numbers that are present more than once.
+        resurrected: Numbers that were rejected, but are present.
         phantom: Numbers that are present, but that no client wrote.
         acknowledged: How many writes were acknowledged.
         unknown: How many writes had an unknown outcome.
-        unknown_done: How many of those are present.
+        unknown_applied: How many of those are present.
 
     Examples:
-        >>> check_serials([1], acknowledged=[1, 2], unknown=[], refused=[]).lost
+        >>> check_serials([1], acknowledged=[1, 2], unknown=[], rejected=[]).lost
         [2]
     """
 
     lost: list[int]
-    doubled: list[int]
-    undead: list[int]
+    duplicated: list[int]
+    resurrected: list[int]
     phantom: list[int]
     acknowledged: int
     unknown: int
-    unknown_done: int
+    unknown_applied: int
 
     @property
-    def kept(self) -> bool:
+    def passed(self) -> bool:
         """True if the check passed."""
-        return not (self.lost or self.doubled or self.undead or self.phantom)
+        return not (self.lost or self.duplicated or self.resurrected or self.phantom)
 
 
 def check_serials(
@@ -50,15 +50,15 @@ def check_serials(
     *,
     acknowledged: Iterable[int],
     unknown: Iterable[int],
-    refused: Iterable[int],
+    rejected: Iterable[int],
 ) -> SerialsReport:
-    """Compare the numbers that were found with what the clients were told.
+    """Compare the numbers that were found with the outcomes reported to the clients.
 
     Args:
         found: The numbers in the database at the end, including repetitions.
         acknowledged: The numbers whose writes were acknowledged.
         unknown: The numbers whose writes had an unknown outcome.
-        refused: The numbers whose writes were definitely not applied.
+        rejected: The numbers whose writes were definitely not applied.
 
     Returns:
         The numbers that are wrongly missing or present.
@@ -67,22 +67,22 @@ def check_serials(
         AssertionError: A number has more than one outcome.
 
     Examples:
-        >>> report = check_serials([1, 2, 2, 4], acknowledged=[1, 2, 3], unknown=[4], refused=[5])
-        >>> report.lost, report.doubled, report.unknown_done, report.kept
+        >>> report = check_serials([1, 2, 2, 4], acknowledged=[1, 2, 3], unknown=[4], rejected=[5])
+        >>> report.lost, report.duplicated, report.unknown_applied, report.passed
         ([3], [2], 1, False)
     """
     counts = Counter(found)
-    acked, in_doubt, rejected = set(acknowledged), set(unknown), set(refused)
-    attempted = acked | in_doubt | rejected
-    assert len(attempted) == len(acked) + len(in_doubt) + len(rejected), (
+    acked, in_doubt, failed = set(acknowledged), set(unknown), set(rejected)
+    attempted = acked | in_doubt | failed
+    assert len(attempted) == len(acked) + len(in_doubt) + len(failed), (
         "a serial was used twice: the writers are broken, not the database"
     )
     return SerialsReport(
         lost=sorted(acked - counts.keys()),
-        doubled=sorted(serial for serial, count in counts.items() if count > 1),
-        undead=sorted(rejected & counts.keys()),
+        duplicated=sorted(serial for serial, count in counts.items() if count > 1),
+        resurrected=sorted(failed & counts.keys()),
         phantom=sorted(counts.keys() - attempted),
         acknowledged=len(acked),
         unknown=len(in_doubt),
-        unknown_done=len(in_doubt & counts.keys()),
+        unknown_applied=len(in_doubt & counts.keys()),
     )

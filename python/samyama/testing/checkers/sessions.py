@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass
 
-__all__ = ["BookmarkRead", "Sight", "check_bookmarks", "check_never_back"]
+__all__ = ["BookmarkRead", "Observation", "check_bookmarks", "check_monotonic_reads"]
 
 
 @dataclass(frozen=True, slots=True)
-class Sight:
+class Observation:
     """The value that an observer, for example one connection to one node, read at one time.
 
     The reads of one observer must not overlap, so that ``called`` gives their order.
@@ -23,7 +23,7 @@ class Sight:
         called: The start of the read, in seconds on the monotonic clock.
 
     Examples:
-        >>> check_never_back([Sight("a", value=1, called=0.0), Sight("a", value=2, called=1.0)])
+        >>> check_monotonic_reads([Observation("a", value=1, called=0.0), Observation("a", value=2, called=1.0)])
         []
     """
 
@@ -39,7 +39,7 @@ class BookmarkRead:
     Attributes:
         at_least: The number at the bookmark.
         value: The number that was read.
-        node: The id of the node that answered.
+        node: The id of the node that served the read.
         called: The start of the read, in seconds on the monotonic clock.
 
     Examples:
@@ -53,25 +53,27 @@ class BookmarkRead:
     called: float
 
 
-def check_never_back(sights: Iterable[Sight]) -> list[tuple[Sight, Sight]]:
+def check_monotonic_reads(
+    observations: Iterable[Observation],
+) -> list[tuple[Observation, Observation]]:
     """Return pairs of successive reads of one observer of which the later one saw a smaller value.
 
     Args:
-        sights: The reads of all observers, in any order.
+        observations: The reads of all observers, in any order.
 
     Examples:
-        >>> back = check_never_back([Sight("a", 5, 0.0), Sight("b", 3, 1.0), Sight("a", 4, 2.0)])
-        >>> [(earlier.value, later.value) for earlier, later in back]
+        >>> reads = [Observation("a", 5, 0.0), Observation("b", 3, 1.0), Observation("a", 4, 2.0)]
+        >>> [(earlier.value, later.value) for earlier, later in check_monotonic_reads(reads)]
         [(5, 4)]
     """
-    latest: dict[Hashable, Sight] = {}
+    latest: dict[Hashable, Observation] = {}
     regressions = []
-    for sight in sorted(sights, key=lambda sight: sight.called):
-        before = latest.get(sight.observer)
-        if before is not None and sight.value < before.value:
-            regressions.append((before, sight))
+    for observation in sorted(observations, key=lambda observation: observation.called):
+        before = latest.get(observation.observer)
+        if before is not None and observation.value < before.value:
+            regressions.append((before, observation))
         else:
-            latest[sight.observer] = sight
+            latest[observation.observer] = observation
     return regressions
 
 

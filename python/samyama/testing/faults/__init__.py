@@ -1,7 +1,7 @@
 """Fault injection for test clusters. Each fault is started, ended, and then verified to have taken effect."""
 
-from samyama.testing.faults.fault import Fault, Together
-from samyama.testing.faults.nemesis import DRAWERS, Done, Nemesis, Void
+from samyama.testing.faults.fault import CombinedFault, Fault
+from samyama.testing.faults.nemesis import FAULT_FACTORIES, FaultRecord, IneffectiveFault, Nemesis
 from samyama.testing.faults.network import (
     Bridge,
     CutOneWay,
@@ -12,13 +12,13 @@ from samyama.testing.faults.network import (
     Ring,
     Slow,
 )
-from samyama.testing.faults.processes import Kill, Pause, Stop, a_follower, everyone, the_leader
+from samyama.testing.faults.processes import Kill, Pause, Stop, pick_all, pick_follower, pick_leader
 
 __all__ = [
-    "DRAWERS",
+    "FAULT_FACTORIES",
     "Bridge",
     "CutOneWay",
-    "Done",
+    "FaultRecord",
     "Fault",
     "Halves",
     "Isolate",
@@ -30,9 +30,9 @@ __all__ = [
     "Ring",
     "Slow",
     "Stop",
-    "Together",
-    "Void",
-    "a_follower",
-    "everyone",
-    "the_leader",
+    "CombinedFault",
+    "IneffectiveFault",
+    "pick_follower",
+    "pick_all",
+    "pick_leader",
 ]

@@ -2,7 +2,7 @@
 
 :class:`FailingDisk` uses a library that is loaded into the node (``LD_PRELOAD``) and makes calls fail; building it
 needs a C compiler. :class:`SmallDisk` mounts a small file system in memory, which needs root. :func:`has_compiler`
-and :func:`may_mount` tell whether they can be used here.
+and :func:`can_mount` tell whether they can be used here.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pathlib import Path
 
 from samyama.testing.node import Node
 
-__all__ = ["FailingDisk", "SmallDisk", "has_compiler", "may_mount"]
+__all__ = ["FailingDisk", "SmallDisk", "has_compiler", "can_mount"]
 
 _SOURCE = Path(__file__).with_name("failing_disk.c")
 _COMPILERS = ("cc", "gcc", "clang")
@@ -33,7 +33,7 @@ def has_compiler() -> bool:
 
 
 @functools.cache
-def may_mount() -> bool:
+def can_mount() -> bool:
     """Return True if :class:`SmallDisk` can be used. Tries a mount at the first call."""
     with tempfile.TemporaryDirectory(prefix="samyama-disk-") as mount_point:
         mounted = subprocess.run(
@@ -55,7 +55,7 @@ class FailingDisk:
         node.start()
         disk.fail("fdatasync")      # from now on, as on a dead disk
         ...
-        disk.mend()
+        disk.heal()
         disk.remove()               # the node starts without it
     """
 
@@ -70,31 +70,31 @@ class FailingDisk:
             [compiler, "-shared", "-fPIC", "-O1", "-o", str(library), str(_SOURCE), "-ldl"],
             check=True,
         )
-        self._orders, self._report = self._directory / "orders", self._directory / "report"
+        self._control_file, self._report = self._directory / "orders", self._directory / "report"
         self._environment = {
             "LD_PRELOAD": str(library),
             "FAILING_DISK_BELOW": str((node.directory / "data").resolve()) + "/",
-            "FAILING_DISK_ORDERS": str(self._orders),
+            "FAILING_DISK_ORDERS": str(self._control_file),
             "FAILING_DISK_REPORT": str(self._report),
         }
         node.environment |= self._environment
 
     def fail(self, call: str, error: int = errno.EIO) -> None:
         """Make every call of this kind fail from now on: ``fdatasync``, ``fsync`` or ``pwrite``."""
-        self._order(f"{call} {error}")
+        self._write_control(f"{call} {error}")
 
     def delay(self, call: str, delay_ms: int) -> None:
-        """Make every call of this kind take ``delay_ms`` longer from now on. :meth:`mend` ends a delay at once."""
-        self._order(f"{call} {-delay_ms}")
+        """Make every call of this kind take ``delay_ms`` longer from now on. :meth:`heal` ends a delay immediately."""
+        self._write_control(f"{call} {-delay_ms}")
 
-    def _order(self, text: str) -> None:
+    def _write_control(self, text: str) -> None:
         prepared = self._directory / "orders.new"
         prepared.write_text(text, "ascii")
-        os.replace(prepared, self._orders)
+        os.replace(prepared, self._control_file)
 
-    def mend(self) -> None:
+    def heal(self) -> None:
         """Let all calls succeed again."""
-        self._orders.unlink(missing_ok=True)
+        self._control_file.unlink(missing_ok=True)
 
     def failures(self) -> list[tuple[str, int]]:
         """Return the calls that failed, in order, each as its name and its file descriptor."""
@@ -103,7 +103,7 @@ class FailingDisk:
 
     def remove(self) -> None:
         """Stop preloading the library, from the node's next start."""
-        self.mend()
+        self.heal()
         for name in self._environment:
             self._node.environment.pop(name, None)
 
@@ -119,7 +119,7 @@ class SmallDisk:
         self._node = node
         self.directory = node.directory / "data"
         self.directory.mkdir(exist_ok=True)
-        assert not any(self.directory.iterdir()), "the node has run already"
+        assert not any(self.directory.iterdir()), "the node has already been started"
         options = f"size={megabytes}m"
         subprocess.run(
             ["mount", "-t", "tmpfs", "-o", options, "samyama", str(self.directory)], check=True

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from samyama.testing.cluster import Cluster
 
-__all__ = ["Fault", "Together"]
+__all__ = ["Fault", "CombinedFault"]
 
 
 class Fault(ABC):
@@ -19,7 +19,7 @@ class Fault(ABC):
 
     Examples:
         >>> from random import Random
-        >>> fault = Kill(a_follower)
+        >>> fault = Kill(pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> fault.end()
         >>> bool(fault.evidence())
@@ -29,7 +29,7 @@ class Fault(ABC):
     #: The name that reports show.
     name: str
     #: True if a majority of the nodes can still work together during the fault.
-    spares_majority: bool = True
+    preserves_quorum: bool = True
 
     @abstractmethod
     def begin(self, cluster: Cluster, random: random.Random) -> None:
@@ -49,24 +49,24 @@ class Fault(ABC):
         """Return evidence that the fault had an effect, or an empty string. Call it after :meth:`end`."""
 
 
-class Together(Fault):
+class CombinedFault(Fault):
     """Several faults at the same time.
 
     Args:
         *faults: The faults. They begin in this order, and end in the reverse order.
-        spares_majority: True if a majority of the nodes can still work together.
+        preserves_quorum: True if a majority of the nodes can still work together.
 
     Examples:
         >>> from random import Random
-        >>> fault = Together(Slow(), Lossy())
+        >>> fault = CombinedFault(Slow(), Lossy())
         >>> fault.begin(cluster, Random(1))
         >>> fault.end()
     """
 
-    def __init__(self, *faults: Fault, spares_majority: bool = False) -> None:
+    def __init__(self, *faults: Fault, preserves_quorum: bool = False) -> None:
         self.faults: Sequence[Fault] = faults
         self.name = " + ".join(fault.name for fault in faults)
-        self.spares_majority = spares_majority
+        self.preserves_quorum = preserves_quorum
 
     def begin(self, cluster: Cluster, random: random.Random) -> None:
         for fault in self.faults:

@@ -19,50 +19,50 @@ from samyama.testing.faults.network import (
     Ring,
     Slow,
 )
-from samyama.testing.faults.processes import Kill, Pause, Stop, a_follower, everyone, the_leader
+from samyama.testing.faults.processes import Kill, Pause, Stop, pick_all, pick_follower, pick_leader
 
-__all__ = ["DRAWERS", "Done", "Nemesis", "Void"]
+__all__ = ["FAULT_FACTORIES", "FaultRecord", "Nemesis", "IneffectiveFault"]
 
 #: Fault factories by category.
-DRAWERS: dict[str, Sequence[Callable[[], Fault]]] = {
+FAULT_FACTORIES: dict[str, Sequence[Callable[[], Fault]]] = {
     "kills": (
-        lambda: Kill(the_leader),
-        lambda: Kill(a_follower),
-        lambda: Kill(everyone),
-        lambda: Stop(the_leader),
+        lambda: Kill(pick_leader),
+        lambda: Kill(pick_follower),
+        lambda: Kill(pick_all),
+        lambda: Stop(pick_leader),
     ),
     "pauses": (
-        lambda: Pause(the_leader),
-        lambda: Pause(a_follower),
-        lambda: Pause(everyone),
+        lambda: Pause(pick_leader),
+        lambda: Pause(pick_follower),
+        lambda: Pause(pick_all),
     ),
     "partitions": (
-        lambda: Isolate(the_leader),
-        lambda: Isolate(a_follower),
-        lambda: CutOneWay("mute", the_leader),
-        lambda: CutOneWay("deaf", the_leader),
-        lambda: CutOneWay("mute", a_follower),
-        lambda: CutOneWay("deaf", a_follower),
+        lambda: Isolate(pick_leader),
+        lambda: Isolate(pick_follower),
+        lambda: CutOneWay("mute", pick_leader),
+        lambda: CutOneWay("deaf", pick_leader),
+        lambda: CutOneWay("mute", pick_follower),
+        lambda: CutOneWay("deaf", pick_follower),
         lambda: Halves(),
         lambda: Bridge(),
         lambda: Ring(),
     ),
     "links": (
         lambda: Slow(),
-        lambda: Slow(choice=the_leader),
+        lambda: Slow(choice=pick_leader),
         lambda: Lossy(),
-        lambda: Reset(the_leader),
-        lambda: Reset(a_follower),
+        lambda: Reset(pick_leader),
+        lambda: Reset(pick_follower),
     ),
 }
 
 
-class Void(AssertionError):
+class IneffectiveFault(AssertionError):
     """A fault had no effect, so the test proves nothing."""
 
 
 @dataclass(frozen=True, slots=True)
-class Done:
+class FaultRecord:
     """One fault that was applied: its times on the monotonic clock, and the evidence of its effect.
 
     Attributes:
@@ -72,7 +72,7 @@ class Done:
         evidence: What shows that it had an effect.
 
     Examples:
-        >>> done = Nemesis(cluster, seed=1).do(Pause(a_follower), duration_s=0.1)
+        >>> done = Nemesis(cluster, seed=1).inject(Pause(pick_follower), duration_s=0.1)
         >>> done.ended - done.began >= 0.1
         True
     """
@@ -94,18 +94,18 @@ class Nemesis:
 
     Examples:
         >>> nemesis = Nemesis(cluster, seed=7)
-        >>> nemesis.disturb(["pauses"], count=1)
+        >>> nemesis.run(["pauses"], count=1)
         >>> nemesis.settle()
-        >>> len(nemesis.done)
+        >>> len(nemesis.history)
         1
     """
 
     def __init__(self, cluster: Cluster, seed: int) -> None:
         self._cluster = cluster
         self._random, self._seed = random.Random(seed), seed
-        self.done: list[Done] = []
+        self.history: list[FaultRecord] = []
 
-    def disturb(
+    def run(
         self,
         classes: Sequence[str],
         count: int = 1,
@@ -123,11 +123,11 @@ class Nemesis:
 
         Raises:
             KeyError: A class is unknown.
-            Void: A fault had no effect.
+            IneffectiveFault: A fault had no effect.
         """
         for fault in self.draw(classes, count):
             time.sleep(self._random.uniform(*pause_s))
-            self.do(fault, self._random.uniform(*duration_s))
+            self.inject(fault, self._random.uniform(*duration_s))
 
     def draw(self, classes: Sequence[str], count: int) -> list[Fault]:
         """Return the next ``count`` faults. Their order is the same for every seed; the seed decides where to begin.
@@ -145,17 +145,17 @@ class Nemesis:
             >>> len(Nemesis(cluster, seed=7).draw(["kills", "partitions"], 3))
             3
         """
-        makers = [
-            maker
+        factories = [
+            factory
             for name in classes
-            for maker in DRAWERS[name]
-            if len(self._cluster.nodes) >= 5 or not isinstance(maker(), Ring)
+            for factory in FAULT_FACTORIES[name]
+            if len(self._cluster.nodes) >= 5 or not isinstance(factory(), Ring)
         ]
-        random.Random(0).shuffle(makers)
+        random.Random(0).shuffle(factories)
         first = self._seed * count
-        return [makers[(first + place) % len(makers)]() for place in range(count)]
+        return [factories[(first + place) % len(factories)]() for place in range(count)]
 
-    def do(self, fault: Fault, duration_s: float) -> Done:
+    def inject(self, fault: Fault, duration_s: float) -> FaultRecord:
         """Apply one fault, wait, and undo it.
 
         Args:
@@ -166,10 +166,10 @@ class Nemesis:
             The times of the fault, and the evidence of its effect.
 
         Raises:
-            Void: A fault had no effect.
+            IneffectiveFault: A fault had no effect.
 
         Examples:
-            >>> done = Nemesis(cluster, seed=1).do(Pause(a_follower), duration_s=0.1)
+            >>> done = Nemesis(cluster, seed=1).inject(Pause(pick_follower), duration_s=0.1)
             >>> done.ended - done.began >= 0.1
             True
         """
@@ -180,12 +180,10 @@ class Nemesis:
             time.sleep(duration_s)
         finally:
             fault.end()
-        done = Done(fault.name, began, time.monotonic(), fault.evidence())
+        done = FaultRecord(fault.name, began, time.monotonic(), fault.evidence())
         if not done.evidence:
-            raise Void(
-                f"{fault.name} was to last {duration_s:.1f} s, and nothing shows that it happened"
-            )
-        self.done.append(done)
+            raise IneffectiveFault(f"{fault.name} had no observable effect in {duration_s:.1f} s")
+        self.history.append(done)
         return done
 
     def settle(self, timeout_s: float = 60.0) -> None:
@@ -206,6 +204,6 @@ class Nemesis:
                 node.start()
         for node in self._cluster:
             node.wait_ready(timeout_s)
-        self._cluster.wait_equal(timeout_s)
+        self._cluster.wait_converged(timeout_s)
         panics = self._cluster.panics()
         assert not panics, f"a node panicked: {panics}"

@@ -14,7 +14,7 @@ from typing import Literal
 
 from samyama.testing.cluster import Cluster
 from samyama.testing.faults.fault import Fault
-from samyama.testing.faults.processes import Choice, a_follower, the_leader
+from samyama.testing.faults.processes import Choice, pick_follower, pick_leader
 from samyama.testing.links import Links, WireCounts
 
 __all__ = ["Bridge", "CutOneWay", "Halves", "Isolate", "Lossy", "Reset", "Ring", "Slow"]
@@ -24,7 +24,7 @@ Wire = tuple[int, int]
 EFFECT_WAIT_S_MAX = 10.0
 
 
-class _OfWires(Fault):
+class _WireFault(Fault):
     """Base class of wire faults. ``counter`` names the counter that must increase on an affected wire."""
 
     counter: Literal["held", "delayed", "dropped", "reset"] = "held"
@@ -35,7 +35,7 @@ class _OfWires(Fault):
         self._links = cluster.links
         self._before = self._links.counts()
         for wire in self.wires:
-            self._disturb(self._links, wire)
+            self._inject(self._links, wire)
 
     def end(self) -> None:
         # On a slow machine, nothing may have been sent yet. The fault lasts until it has had an effect.
@@ -43,7 +43,7 @@ class _OfWires(Fault):
         while self._affected(self._links.counts()) == 0 and time.monotonic() < until:
             time.sleep(0.01)
         for wire in self.wires:
-            self._mend(self._links, wire)
+            self._heal(self._links, wire)
         self._after = self._links.counts()
 
     def evidence(self) -> str:
@@ -51,7 +51,7 @@ class _OfWires(Fault):
         return f"{affected} {self.counter} on wires {self.wires}" if affected > 0 else ""
 
     def _affected(self, counts: dict[Wire, WireCounts]) -> int:
-        """Returns by how much the counter has grown since the fault began."""
+        """Return the counter's increase since the fault began."""
 
         def total(counts: dict[Wire, WireCounts]) -> int:
             return sum(int(getattr(counts[wire], self.counter)) for wire in self.wires)
@@ -61,10 +61,10 @@ class _OfWires(Fault):
     @abstractmethod
     def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]: ...
 
-    def _disturb(self, links: Links, wire: Wire) -> None:
+    def _inject(self, links: Links, wire: Wire) -> None:
         links.cut(*wire)
 
-    def _mend(self, links: Links, wire: Wire) -> None:
+    def _heal(self, links: Links, wire: Wire) -> None:
         links.heal(*wire)
 
 
@@ -72,59 +72,59 @@ def _ids(cluster: Cluster) -> list[int]:
     return [node.id for node in cluster]
 
 
-class _OfOneNode(_OfWires):
+class _NodeWireFault(_WireFault):
     """Base class of faults that affect all wires of one node, which ``choice`` selects."""
 
     def __init__(self, name: str, choice: Choice) -> None:
         self._choice = choice
-        self.name = f"{name} {choice.__name__.replace('_', ' ')}"
+        self.name = f"{name} {choice.__name__.removeprefix('pick_')}"
 
     def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
         self.node = self._choice(cluster, random)[0]
         return [wire for wire in cluster.links.wires if self.node.id in wire]
 
 
-class Isolate(_OfOneNode):
+class Isolate(_NodeWireFault):
     """Cuts one node off from all others, in both directions.
 
     Args:
-        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+        choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
-        >>> fault = Isolate(a_follower)
+        >>> fault = Isolate(pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> fault.end()
     """
 
-    def __init__(self, choice: Choice = the_leader) -> None:
+    def __init__(self, choice: Choice = pick_leader) -> None:
         super().__init__("isolate", choice)
 
 
-class CutOneWay(_OfOneNode):
+class CutOneWay(_NodeWireFault):
     """Cuts one direction of one node: the others do not hear it (``mute``), or it does not hear them (``deaf``).
 
     Args:
-        way: ``mute`` cuts what the node sends, and ``deaf`` what it receives.
-        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+        direction: ``mute`` cuts what the node sends, and ``deaf`` what it receives.
+        choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
-        >>> fault = CutOneWay("deaf", a_follower)
+        >>> fault = CutOneWay("deaf", pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> fault.end()
     """
 
-    def __init__(self, way: Literal["mute", "deaf"], choice: Choice = the_leader) -> None:
-        super().__init__(way, choice)
-        self._end = 0 if way == "mute" else 1
+    def __init__(self, direction: Literal["mute", "deaf"], choice: Choice = pick_leader) -> None:
+        super().__init__(direction, choice)
+        self._end = 0 if direction == "mute" else 1
 
     def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
         wires = super()._choose(cluster, random)
         return [wire for wire in wires if wire[self._end] == self.node.id]
 
 
-class Halves(_OfWires):
+class Halves(_WireFault):
     """Divides the nodes into a majority and a minority that cannot reach each other. The leader may be in either.
 
     Examples:
@@ -137,7 +137,7 @@ class Halves(_OfWires):
     name = "halves"
 
     def _choose(self, cluster: Cluster, random: random.Random) -> Iterable[Wire]:
-        self.majority = set(random.sample(_ids(cluster), cluster.voters_needed()))
+        self.majority = set(random.sample(_ids(cluster), cluster.quorum_size()))
         return [
             (source, target)
             for source, target in cluster.links.wires
@@ -145,7 +145,7 @@ class Halves(_OfWires):
         ]
 
 
-class Bridge(_OfWires):
+class Bridge(_WireFault):
     """Divides the nodes into two halves that cannot reach each other, and one node that reaches both.
 
     With five nodes, the old leader can be in a half without a majority while the node between the
@@ -175,7 +175,7 @@ class Bridge(_OfWires):
         ]
 
 
-class Ring(_OfWires):
+class Ring(_WireFault):
     """Lets every node reach only two neighbours. With five nodes, each sees a different majority.
 
     Examples:
@@ -203,13 +203,13 @@ class Ring(_OfWires):
         ]
 
 
-class Slow(_OfOneNode):
+class Slow(_NodeWireFault):
     """Delays everything that one node sends and receives.
 
     Args:
         delay_ms: The fixed delay in each direction, in milliseconds.
         jitter_ms: The maximum additional delay, in milliseconds.
-        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+        choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
@@ -221,19 +221,19 @@ class Slow(_OfOneNode):
     counter = "delayed"
 
     def __init__(
-        self, delay_ms: float = 40.0, jitter_ms: float = 20.0, choice: Choice = a_follower
+        self, delay_ms: float = 40.0, jitter_ms: float = 20.0, choice: Choice = pick_follower
     ) -> None:
         super().__init__("slow links of", choice)
         self._delay_ms, self._jitter_ms = delay_ms, jitter_ms
 
-    def _disturb(self, links: Links, wire: Wire) -> None:
+    def _inject(self, links: Links, wire: Wire) -> None:
         links.delay(*wire, self._delay_ms, self._jitter_ms)
 
-    def _mend(self, links: Links, wire: Wire) -> None:
+    def _heal(self, links: Links, wire: Wire) -> None:
         links.delay(*wire, 0.0)
 
 
-class Lossy(_OfWires):
+class Lossy(_WireFault):
     """Drops each chunk on any wire with the given probability, which also breaks its connection.
 
     Args:
@@ -255,33 +255,33 @@ class Lossy(_OfWires):
     def _choose(self, cluster: Cluster, _: random.Random) -> Iterable[Wire]:
         return list(cluster.links.wires)
 
-    def _disturb(self, links: Links, wire: Wire) -> None:
+    def _inject(self, links: Links, wire: Wire) -> None:
         links.drop(*wire, self._probability)
 
-    def _mend(self, links: Links, wire: Wire) -> None:
+    def _heal(self, links: Links, wire: Wire) -> None:
         links.drop(*wire, 0.0)
 
 
-class Reset(_OfOneNode):
+class Reset(_NodeWireFault):
     """Closes all connections of one node, once at the beginning and once at the end.
 
     Args:
-        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+        choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
-        >>> fault = Reset(a_follower)
+        >>> fault = Reset(pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> fault.end()
     """
 
     counter = "reset"
 
-    def __init__(self, choice: Choice = the_leader) -> None:
+    def __init__(self, choice: Choice = pick_leader) -> None:
         super().__init__("reset connections of", choice)
 
-    def _disturb(self, links: Links, wire: Wire) -> None:
+    def _inject(self, links: Links, wire: Wire) -> None:
         links.reset(*wire)
 
-    def _mend(self, links: Links, wire: Wire) -> None:
+    def _heal(self, links: Links, wire: Wire) -> None:
         links.reset(*wire)

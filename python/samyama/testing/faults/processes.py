@@ -10,13 +10,13 @@ from samyama.testing.cluster import Cluster
 from samyama.testing.faults.fault import Fault
 from samyama.testing.node import Node
 
-__all__ = ["Choice", "Kill", "Pause", "Stop", "a_follower", "everyone", "the_leader"]
+__all__ = ["Choice", "Kill", "Pause", "Stop", "pick_follower", "pick_all", "pick_leader"]
 
 #: A function that selects the nodes for a fault.
 Choice = Callable[[Cluster, random.Random], list[Node]]
 
 
-def the_leader(cluster: Cluster, _: random.Random) -> list[Node]:
+def pick_leader(cluster: Cluster, _: random.Random) -> list[Node]:
     """Select the current leader.
 
     Args:
@@ -27,13 +27,13 @@ def the_leader(cluster: Cluster, _: random.Random) -> list[Node]:
 
     Examples:
         >>> from random import Random
-        >>> the_leader(cluster, Random(1))
+        >>> pick_leader(cluster, Random(1))
         [<Node ...>]
     """
     return [cluster.leader()]
 
 
-def a_follower(cluster: Cluster, random: random.Random) -> list[Node]:
+def pick_follower(cluster: Cluster, random: random.Random) -> list[Node]:
     """Select a random running node other than the leader.
 
     Args:
@@ -45,14 +45,14 @@ def a_follower(cluster: Cluster, random: random.Random) -> list[Node]:
 
     Examples:
         >>> from random import Random
-        >>> a_follower(cluster, Random(1))
+        >>> pick_follower(cluster, Random(1))
         [<Node ...>]
     """
     leader = cluster.leader()
     return [random.choice([node for node in cluster if node.alive and node is not leader])]
 
 
-def everyone(cluster: Cluster, _: random.Random) -> list[Node]:
+def pick_all(cluster: Cluster, _: random.Random) -> list[Node]:
     """Select all running nodes.
 
     Args:
@@ -63,31 +63,31 @@ def everyone(cluster: Cluster, _: random.Random) -> list[Node]:
 
     Examples:
         >>> from random import Random
-        >>> [node.id for node in everyone(cluster, Random(1))]
+        >>> [node.id for node in pick_all(cluster, Random(1))]
         [1, 2, 3]
     """
     return [node for node in cluster if node.alive]
 
 
-class _OfProcesses(Fault):
+class _ProcessFault(Fault):
     verb: str
 
-    def __init__(self, choice: Choice = the_leader) -> None:
+    def __init__(self, choice: Choice = pick_leader) -> None:
         self._choice = choice
         self.nodes: list[Node] = []
-        self.name = f"{self.verb} {choice.__name__.replace('_', ' ')}"
-        self.spares_majority = choice is not everyone
+        self.name = f"{self.verb} {choice.__name__.removeprefix('pick_')}"
+        self.preserves_quorum = choice is not pick_all
 
 
-class Kill(_OfProcesses):
+class Kill(_ProcessFault):
     """Kills processes with ``kill -9``, and restarts them at the end.
 
     Args:
-        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+        choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
-        >>> fault = Kill(a_follower)
+        >>> fault = Kill(pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> sum(node.alive for node in cluster)
         2
@@ -115,15 +115,15 @@ class Kill(_OfProcesses):
         return f"processes {self._pids} ended by SIGKILL" if killed and fresh else ""
 
 
-class Stop(_OfProcesses):
+class Stop(_ProcessFault):
     """Stops processes with SIGTERM, as for an upgrade, and restarts them at the end.
 
     Args:
-        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+        choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
-        >>> fault = Stop(a_follower)
+        >>> fault = Stop(pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> sum(node.alive for node in cluster)
         2
@@ -141,18 +141,18 @@ class Stop(_OfProcesses):
             node.start()
 
     def evidence(self) -> str:
-        return f"ended in order: {self._codes}" if self.nodes and not any(self._codes) else ""
+        return f"stopped gracefully: {self._codes}" if self.nodes and not any(self._codes) else ""
 
 
-class Pause(_OfProcesses):
+class Pause(_ProcessFault):
     """Pauses processes with SIGSTOP, so that they hang with open sockets, and resumes them with SIGCONT.
 
     Args:
-        choice: The function that selects the nodes, such as :func:`the_leader` or :func:`a_follower`.
+        choice: The function that selects the nodes, such as :func:`pick_leader` or :func:`pick_follower`.
 
     Examples:
         >>> from random import Random
-        >>> fault = Pause(a_follower)
+        >>> fault = Pause(pick_follower)
         >>> fault.begin(cluster, Random(1))
         >>> sum(node.paused for node in cluster)
         1
@@ -164,13 +164,13 @@ class Pause(_OfProcesses):
     def begin(self, cluster: Cluster, random: random.Random) -> None:
         self.nodes = self._choice(cluster, random)
         for node in self.nodes:
-            node.pause()  # returns when every thread stands still
+            node.pause()  # returns once every thread is suspended
 
     def end(self) -> None:
-        self._stood_still = [node.alive and node.stands_still() for node in self.nodes]
+        self._suspended = [node.alive and node.is_suspended() for node in self.nodes]
         for node in self.nodes:
             node.resume()
 
     def evidence(self) -> str:
-        still = self.nodes and all(self._stood_still)
-        return f"nodes {[node.id for node in self.nodes]} stood still" if still else ""
+        suspended = self.nodes and all(self._suspended)
+        return f"nodes {[node.id for node in self.nodes]} were suspended" if suspended else ""

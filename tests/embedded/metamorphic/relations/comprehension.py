@@ -33,7 +33,7 @@ class Comprehension:
     def make(self, choices: Choices) -> Query:
         queries = Queries(choices)
         clauses, scope = queries.clauses(Scope(), choices.between(0, 1))
-        kind = choices.one(("integer", "string", "any"))
+        kind = choices.pick(("integer", "string", "any"))
         text = queries.expressions.list_comprehension(kind, scope, 2)
         return Query([*clauses, f"RETURN {text} AS c"], {"c": f"list of {kind}"})
 

@@ -43,4 +43,4 @@ class Distinct:
             f"{plain}\nUNION\n{plain}" if len(tree.parts) == 1 else base,
             f"CALL () {{ {plain} }}\nWITH DISTINCT {columns}\nRETURN DISTINCT {columns}",
         )
-        return same(bench, Query([base], query.columns), [choices.one(forms)])
+        return same(bench, Query([base], query.columns), [choices.pick(forms)])

@@ -74,8 +74,8 @@ class Expressions:
         places = [node for node in _replaceable(tree) if not isinstance(node, ast.Literal)]
         if not places:
             raise NoVerdict
-        place = choices.one(places)
-        other = choices.one(_in_other_words(place))
+        place = choices.pick(places)
+        other = choices.pick(_in_other_words(place))
         changed = replace_node(tree, place, other)
         assert isinstance(changed, ast.Query), "a query stays a query"
         return same(bench, query, [written(changed, "\n")])

@@ -26,23 +26,23 @@ class Indexed:
         queries = Queries(choices)
         if choices.chance(25):
             scope = Scope({"a": "node", "r": "relationship", "b": "node"})
-            pattern = f"(a)-[r:{choices.one(TYPES)}]-(b)"
+            pattern = f"(a)-[r:{choices.pick(TYPES)}]-(b)"
             name, keys = "r", KEYS[:4]
         else:
             scope = Scope({"n": "node"})
-            pattern, name, keys = f"(n:{choices.one(LABELS)})", "n", KEYS
+            pattern, name, keys = f"(n:{choices.pick(LABELS)})", "n", KEYS
         conditions = [
             self._condition(choices, queries, name, keys) for _ in range(choices.between(1, 2))
         ]
-        joint = choices.one((" AND ", " AND ", " OR "))
+        joint = choices.pick((" AND ", " AND ", " OR "))
         return finished(queries, [f"MATCH {pattern} WHERE {joint.join(conditions)}"], scope)
 
     def _condition(
         self, choices: Choices, queries: Queries, name: str, keys: tuple[str, ...]
     ) -> str:
-        key = choices.one(keys)
-        operator = choices.one(_OPERATORS)
-        kind = KEY_KINDS[key] if choices.chance(85) else choices.one(tuple(KEY_KINDS.values()))
+        key = choices.pick(keys)
+        operator = choices.pick(_OPERATORS)
+        kind = KEY_KINDS[key] if choices.chance(85) else choices.pick(tuple(KEY_KINDS.values()))
         if operator in _ON_TEXTS:
             key, kind = "s", "string"
         values = queries.expressions.of(kind, Scope(), choices.below(2))

@@ -43,12 +43,12 @@ class InsertedClauses:
 
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
         tree = tree_of(query)
-        part = choices.one(tree.parts)
+        part = choices.pick(tree.parts)
         places = [at for at in range(1, len(part.clauses)) if _binds(part.clauses[at - 1])]
         if not places:
             raise NoVerdict
-        at = choices.one(places)
-        form = choices.one(_FORMS).format(name=fresh_name(tree, "u"))
+        at = choices.pick(places)
+        form = choices.pick(_FORMS).format(name=fresh_name(tree, "u"))
         body = parse(f"WITH 1 AS one {form} RETURN 1").body
         assert isinstance(body, ast.Query), "it is a query"
         part.clauses = [*part.clauses[:at], body.parts[0].clauses[1], *part.clauses[at:]]

@@ -27,7 +27,7 @@ class Optional:
 
     def make(self, choices: Choices) -> Query:
         queries = Queries(choices)
-        text, scope = choices.one((queries.match, queries.unwind))(Scope())
+        text, scope = choices.pick((queries.match, queries.unwind))(Scope())
         if not scope.kinds:
             text, scope = "UNWIND [1, 2] AS x", Scope({"x": "integer"})
         more, after = queries.optional_match(scope)

@@ -73,7 +73,7 @@ class PlanCache:
     ) -> tuple[str, dict[str, Any]]:
         parameters: dict[str, Any] = {}
         # In an item beside an aggregate a parameter is as good as a literal, but ORDER BY knows it by its words.
-        chosen = choices.some(literals, 3) or literals[:1]
+        chosen = choices.subset(literals, 3) or literals[:1]
         changed: ast.Node = tree
         for number, literal in enumerate(chosen):
             name = f"p{number}"

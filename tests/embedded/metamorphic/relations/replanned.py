@@ -135,21 +135,21 @@ ARROWS = (("-", "->"), ("<-", "-"), ("-", "-"))
 
 
 def shaped(choices: Choices) -> Query:
-    match, result = choices.one(SHAPES)
-    before, after = choices.one(ARROWS)
-    key, other = choices.one(KEYS), choices.one(KEYS)
+    match, result = choices.pick(SHAPES)
+    before, after = choices.pick(ARROWS)
+    key, other = choices.pick(KEYS), choices.pick(KEYS)
     names = {
         "$E2": "-" if before == "-" else "<-",
         "$B2": "-" if after == "-" else "->",
-        "$L": choices.one(LABELS),
-        "$M": choices.one(LABELS),
-        "$T": choices.one(TYPES),
-        "$U": choices.one(TYPES),
+        "$L": choices.pick(LABELS),
+        "$M": choices.pick(LABELS),
+        "$T": choices.pick(TYPES),
+        "$U": choices.pick(TYPES),
         "$K": key,
         "$P": other,
-        "$V": choices.one(VALUES[KEY_KINDS[key]]),
-        "$W": choices.one(VALUES[KEY_KINDS[other]]),
-        "$O": choices.one(("i", "s", "b", "d")),
+        "$V": choices.pick(VALUES[KEY_KINDS[key]]),
+        "$W": choices.pick(VALUES[KEY_KINDS[other]]),
+        "$O": choices.pick(("i", "s", "b", "d")),
         "$N": str(choices.below(2)),
         "$B": before,
         "$E": after,

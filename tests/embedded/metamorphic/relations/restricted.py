@@ -102,12 +102,12 @@ class Rules:
 
 
 def _rule(choices: Choices, *, denies: bool) -> Rule:
-    entity, known = choices.one((("NODES", LABELS), ("RELATIONSHIPS", TYPES)))
-    names = (ALL,) if choices.chance(30) else tuple(choices.some(known, 2)) or (ALL,)
-    action = choices.one(("TRAVERSE", "READ", "MATCH"))
+    entity, known = choices.pick((("NODES", LABELS), ("RELATIONSHIPS", TYPES)))
+    names = (ALL,) if choices.chance(30) else tuple(choices.subset(known, 2)) or (ALL,)
+    action = choices.pick(("TRAVERSE", "READ", "MATCH"))
     if action == "TRAVERSE":
         return Rule(denies, action, entity, names)
-    keys = (ALL,) if choices.chance(40) else tuple(choices.some(KEYS, 3)) or (ALL,)
+    keys = (ALL,) if choices.chance(40) else tuple(choices.subset(KEYS, 3)) or (ALL,)
     return Rule(denies, action, entity, names, keys)
 
 

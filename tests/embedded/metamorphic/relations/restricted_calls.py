@@ -64,14 +64,14 @@ def _columns(returned: str) -> dict[str, str]:
 
 
 def _search(choices: Choices) -> Query:
-    entity = choices.one(("node", "relationship"))
+    entity = choices.pick(("node", "relationship"))
     procedure = "queryNodes" if entity == "node" else "queryRelationships"
     if choices.chance(60):
         index = "texts" if entity == "node" else "links"
-        call = f"db.index.fulltext.{procedure}('{index}', '{choices.one(_WORDS)}')"
+        call = f"db.index.fulltext.{procedure}('{index}', '{choices.pick(_WORDS)}')"
     else:
         index = "vectors" if entity == "node" else "arrows"
-        vector = choices.one(("[1, 2]", "[2.0, 1.0]", "[-1, 0.5]"))
+        vector = choices.pick(("[1, 2]", "[2.0, 1.0]", "[-1, 0.5]"))
         call = f"db.index.vector.{procedure}('{index}', {_ALL}, {vector})"
     return Query(
         [f"CALL {call} YIELD {entity}, score", f"RETURN {entity}, score"], _columns("x, score")
@@ -79,9 +79,9 @@ def _search(choices: Choices) -> Query:
 
 
 def _walk(choices: Choices) -> Query:
-    start = f"MATCH (start:{choices.one(LABELS)})"
-    level, label, kind = choices.between(1, 3), choices.one(LABELS), choices.one(TYPES)
-    options = f"{{maxLevel: {level}, labelFilter: '{choices.one(('', '-', '>', '/'))}{label}'}}"
+    start = f"MATCH (start:{choices.pick(LABELS)})"
+    level, label, kind = choices.between(1, 3), choices.pick(LABELS), choices.pick(TYPES)
+    options = f"{{maxLevel: {level}, labelFilter: '{choices.pick(('', '-', '>', '/'))}{label}'}}"
     last = "YIELD path WITH start, last(nodes(path)) AS node"
     calls = (
         f"apoc.path.subgraphNodes(start, {{maxLevel: {level}}}) YIELD node",
@@ -90,7 +90,7 @@ def _walk(choices: Choices) -> Query:
         f"apoc.neighbors.tohop(start, '{kind}', {level}) YIELD node",
         "apoc.nodes.get(start) YIELD node",
     )
-    call = f"CALL {choices.one(calls)}"
+    call = f"CALL {choices.pick(calls)}"
     return Query([start, call, "RETURN start, node"], {"start": "node", "node": "node"})
 
 
@@ -104,7 +104,7 @@ def _run(choices: Choices) -> Query:
 
 
 def _table(choices: Choices) -> Query:
-    call, returned = choices.one(_CALLS)
+    call, returned = choices.pick(_CALLS)
     yields = ", ".join(
         item.split(" AS ")[0].removeprefix("size(").rstrip(")") for item in returned.split(", ")
     )

@@ -23,7 +23,7 @@ class Runtimes:
 
     def run(self, bench: Bench, query: Query, choices: Choices) -> Fault | None:
         engine = bench.indexed if choices.chance(30) else bench.engine
-        names = (choices.one(("pipelined", "parallel")), "slotted")
+        names = (choices.pick(("pipelined", "parallel")), "slotted")
         # Both texts must be new. A plan that was cached for an earlier graph may return the rows in another order.
         texts = [f"CYPHER runtime={name} {query.text} /* {next(_NUMBERS)} */" for name in names]
         columns, rows = answers = [engine.ask(text) for text in texts]

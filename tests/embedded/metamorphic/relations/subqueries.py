@@ -48,11 +48,11 @@ class Subqueries:
     def make(self, choices: Choices) -> Query:
         """A subquery stands in the WHERE for certain."""
         queries = Queries(choices)
-        text, scope = choices.one((queries.match, queries.unwind))(Scope())
+        text, scope = choices.pick((queries.match, queries.unwind))(Scope())
         if not scope.kinds:
             text, scope = "UNWIND [1, 2] AS x", Scope({"x": "integer"})
         body = queries.subquery_body(scope, 1)
-        form = choices.one(("EXISTS {{ {} }}", "COUNT {{ {} }} > 1", "NOT EXISTS {{ {} }}"))
+        form = choices.pick(("EXISTS {{ {} }}", "COUNT {{ {} }} > 1", "NOT EXISTS {{ {} }}"))
         condition = form.format(body)
         if scope.of("node") and choices.chance(40):
             condition = queries.pattern_predicate(scope)

@@ -28,13 +28,13 @@ class Windows:
         queries = Queries(choices)
         clauses, scope = queries.clauses(Scope(), choices.between(1, 2))
         columns = {
-            queries.names.fresh("c"): choices.one(COMPARABLE) for _ in range(choices.between(1, 3))
+            queries.names.fresh("c"): choices.pick(COMPARABLE) for _ in range(choices.between(1, 3))
         }
         items = [
             f"{queries.expressions.of(kind, scope)} AS {name}" for name, kind in columns.items()
         ]
-        order = [name + choices.one(("", " DESC")) for name in columns]
-        distinct = choices.one(("", "DISTINCT "))
+        order = [name + choices.pick(("", " DESC")) for name in columns]
+        distinct = choices.pick(("", "DISTINCT "))
         returned = f"RETURN {distinct}{', '.join(items)}\nORDER BY {', '.join(order)}"
         return Query([*clauses, returned], columns, ordered=True)
 

@@ -30,4 +30,4 @@ class WrappedQuery:
         )
         # The order of a subquery's rows is not kept by promise.
         unordered = Query(query.clauses, query.columns)
-        return same(bench, unordered, [choices.one(forms)])
+        return same(bench, unordered, [choices.pick(forms)])

@@ -39,13 +39,13 @@ class WriteTwins:
     name, weight = "write_twins", 6
 
     def make(self, choices: Choices) -> Query:
-        pair = choices.one(_PAIRS)
+        pair = choices.pick(_PAIRS)
         filled = {
-            "l": choices.one(LABELS),
-            "m": choices.one(LABELS),
-            "t": choices.one(TYPES),
-            "i": choices.one(VALUES["integer"]),
-            "s": choices.one(VALUES["string"]),
+            "l": choices.pick(LABELS),
+            "m": choices.pick(LABELS),
+            "t": choices.pick(TYPES),
+            "i": choices.pick(VALUES["integer"]),
+            "s": choices.pick(VALUES["string"]),
         }
         return Query([text.format(**filled) for text in pair], writes=True)
 

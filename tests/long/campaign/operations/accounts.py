@@ -170,7 +170,7 @@ def suspend_user(run: Run) -> None:
 def change_password(run: Run) -> None:
     """The user does it, or else the administrator."""
     with _changing(run) as (user, _):
-        new, told = _password(run), "refused"
+        new, told = _password(run), "rejected"
         if run.pick([False, True]) and not run.has_fault:
             query = "ALTER CURRENT USER SET PASSWORD FROM $old TO $new"
             action = run.statement(query, {"old": user.password, "new": new}, db="system")
@@ -192,7 +192,7 @@ def change_home(run: Run) -> None:
     query, database = "ALTER USER $name SET HOME DATABASE $home", run.model.resolve(home)
     # The operator's node must not be one that is down.
     run.recover()
-    told = "refused"
+    told = "rejected"
     if database in run.model.writable() and run.model.may_write(user, database):
         write = new_batch(run, database, draw_batch(run, database), ("", {}))
         node = run.pick(run.cluster.nodes)
@@ -312,7 +312,7 @@ def give_a_command_as_a_user(run: Run) -> None:
     action = run.statement(query, {"role": role}, db="system")
     if not run.model.may(user, "create_role"):
         expect_refusal(run, user, "create a role", action)
-    elif run.send(action, user=user).told != "refused":
+    elif run.send(action, user=user).told != "rejected":
         _command(run, query, may_be_done=True, role=role)
         run.model.roles[role] = []
 

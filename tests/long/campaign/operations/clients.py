@@ -40,7 +40,7 @@ def fail_in_a_transaction(run: Run) -> None:
         connection.commit()
 
     run.expect_failure(FAILING[query], transaction)
-    write.note("refused")
+    write.note("rejected")
 
 
 @operation()
@@ -60,7 +60,7 @@ def leave_a_transaction(run: Run) -> None:
         run.statement(write.query, write.parameters)(connection)
 
     run.send(begin)
-    write.note("refused")
+    write.note("rejected")
 
 
 @operation()
@@ -104,7 +104,7 @@ def reset_behind_pipelined_writes(run: Run) -> None:
 
     told = run.send(send_and_reset).told
     for write in waiting:
-        write.note("refused" if told == "acknowledged" else told)
+        write.note("rejected" if told == "acknowledged" else told)
 
 
 def _terminate(run: Run, mark: int) -> None:

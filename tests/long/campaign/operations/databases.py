@@ -11,7 +11,7 @@ from tests.long.campaign.model import DEFAULT, Database
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run
 
-from samyama.testing import told_by
+from samyama.testing import classify_error
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 
@@ -105,11 +105,11 @@ def stop_database_during_a_write(run: Run) -> None:
         try:
             connection.commit()
         except (BoltFailure, ConnectionLost) as error:
-            return told_by(error)[0]
+            return classify_error(error)[0]
         return "acknowledged"
 
     run.recover()
-    write.note(run.send(action).value or "refused")
+    write.note(run.send(action).value or "rejected")
 
 
 @operation(5)
@@ -156,7 +156,7 @@ def write_where_it_is_refused(run: Run) -> None:
     write = draw_write(run, database)
     error = "DatabaseUnavailable" if database.is_stopped else "WriteOnReadOnlyAccessDatabase"
     run.expect_failure(error, run.statement(write.query, write.parameters, **write.extra))
-    write.note("refused")
+    write.note("rejected")
 
 
 @operation()

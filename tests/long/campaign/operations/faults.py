@@ -11,8 +11,8 @@ from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Finding, Run, Skip
 
 from samyama.testing import Node
-from samyama.testing.faults import DRAWERS, Fault
-from samyama.testing.faults.disk import FailingDisk, SmallDisk, has_compiler, may_mount
+from samyama.testing.faults import FAULT_FACTORIES, Fault
+from samyama.testing.faults.disk import FailingDisk, SmallDisk, can_mount, has_compiler
 
 #: The size of a disk that can be filled. It is in memory.
 DISK_MEGABYTES = 1_024
@@ -64,12 +64,12 @@ def stopped(run: Run, node: Node | None = None) -> Iterator[Node]:
 
 @operation(3)
 def kill_or_stop(run: Run) -> None:
-    disturb(run, run.pick(DRAWERS["kills"])())
+    disturb(run, run.pick(FAULT_FACTORIES["kills"])())
 
 
 @operation(2)
 def pause(run: Run) -> None:
-    disturb(run, run.pick(DRAWERS["pauses"])())
+    disturb(run, run.pick(FAULT_FACTORIES["pauses"])())
 
 
 @operation()
@@ -95,7 +95,7 @@ def fill_a_disk(run: Run) -> None:
     """The node moves to a small disk, which is then full for a while. It must not end."""
     segment_bytes = run.settings.get("storage.segment_bytes", 0)
     is_moved = any((node.directory / "data").is_mount() for node in run.cluster)
-    if is_moved or segment_bytes > (DISK_MEGABYTES << 20) // 16 or not may_mount():
+    if is_moved or segment_bytes > (DISK_MEGABYTES << 20) // 16 or not can_mount():
         raise Skip
     with stopped(run) as node:
         old = (node.directory / "data").rename(node.directory / "data-before")

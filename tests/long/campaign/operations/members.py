@@ -36,7 +36,7 @@ def _has_stopped(run: Run) -> bool:
 def _note_members(run: Run) -> None:
     """Stop the process of a node that was removed or not added, as an operator would."""
     before = list(run.cluster)
-    run.cluster.note_members()
+    run.cluster.refresh_members()
     for node in [*before, *run.cluster.spares]:
         if node.alive and node not in run.cluster:
             node.stop(run.timeout_s)

@@ -6,11 +6,11 @@ from tests.long.campaign.operations.faults import disturb
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip
 
-from samyama.testing.faults import DRAWERS
+from samyama.testing.faults import FAULT_FACTORIES
 
 
 def _disturb(run: Run, kind: str) -> None:
-    fault = run.pick(DRAWERS[kind])()
+    fault = run.pick(FAULT_FACTORIES[kind])()
     # In a ring of three nodes, each reaches all others.
     if not run.cluster.has_links or len(run.cluster.nodes) < (5 if fault.name == "ring" else 3):
         raise Skip

@@ -15,7 +15,7 @@ from tests.long.campaign.model import ADMIN, CONTENT, Batch, Write
 from tests.long.campaign.registry import operation
 from tests.long.campaign.run import Run, Skip
 
-from samyama.testing import told_by
+from samyama.testing import classify_error
 from samyama.testing.bolt import BoltConnection
 
 
@@ -59,7 +59,7 @@ def write_in_a_transaction(run: Run) -> None:
         transaction, kind=run.pick([BoltConnection, BoltConnection, QueryConnection])
     )
     for one in writes:
-        one.note(outcome.told if commits else "refused")
+        one.note(outcome.told if commits else "rejected")
 
 
 @operation(0.5)
@@ -166,7 +166,7 @@ def write_with_the_driver(run: Run) -> None:
             one.note("acknowledged")
         except (DriverError, Neo4jError) as error:
             run.trace(repr(error))
-            one.note(told_by(error)[0])
+            one.note(classify_error(error)[0])
 
 
 @operation()

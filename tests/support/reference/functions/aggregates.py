@@ -1,6 +1,6 @@
 """Aggregating functions (openCypher 9, "Aggregating functions"; Neo4j Cypher manual; TCK expressions/aggregation).
 
-Each takes the values of a group, nulls left out already.
+Each takes the non-null values of a group.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def _fraction(value: Any) -> float:
 
 
 def percentile_disc(values: list[Any], percentile: Any) -> Any:
-    """The first value that at least that share of the values does not exceed."""
+    """Return the smallest value with at least this fraction of the values at or below it."""
     ordered = sorted(_numbers("percentileDisc", values), key=sort_key)
     if not ordered:
         return None
@@ -88,7 +88,7 @@ def percentile_disc(values: list[Any], percentile: Any) -> Any:
 
 
 def percentile_cont(values: list[Any], percentile: Any) -> Any:
-    """Between the two nearest values, by distance."""
+    """Interpolate linearly between the two nearest values."""
     ordered = sorted(_numbers("percentileCont", values), key=sort_key)
     if not ordered:
         return None

@@ -28,7 +28,7 @@ _FLOAT = re.compile(r"\s*([+-]?(?:\d+\.?\d*|\.\d+)(?:[eE][+-]?\d+)?)[dDfF]?\s*$"
 _INTEGER = re.compile(r"[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?", re.ASCII)
 
 
-def _wrong(name: str, value: Any) -> NoReturn:
+def _type_error(name: str, value: Any) -> NoReturn:
     fail("TypeError", "InvalidArgumentValue", f"{name}({kind(value)})")
 
 
@@ -39,7 +39,7 @@ def to_boolean(value: Any) -> bool | None:
         return {"true": True, "false": False}.get(value.strip().lower())
     if is_integer(value):
         return bool(value != 0)
-    _wrong("toBoolean", value)
+    _type_error("toBoolean", value)
 
 
 def to_integer(value: Any) -> int | None:
@@ -52,7 +52,8 @@ def to_integer(value: Any) -> int | None:
     if isinstance(value, str):
         if _INTEGER.fullmatch(value) is None:
             return None
-        # By its digits: a float has not all integers. Exponents of four digits decide alone.
+        # Parse the digits, because a float cannot represent every integer. A four-digit exponent alone decides the
+        # result.
         mantissa, _, exponent = value.lower().partition("e")
         if abs(int(exponent or 0)) > 999 and Fraction(mantissa) != 0:
             value = "0" if int(exponent) < 0 else "1e999"
@@ -60,7 +61,7 @@ def to_integer(value: Any) -> int | None:
         if not -(2**63) <= number < 2**63:
             fail("TypeError", "InvalidArgumentValue", f"'{value}' does not fit into 64 bits")
         return number
-    _wrong("toInteger", value)
+    _type_error("toInteger", value)
 
 
 def to_float(value: Any) -> float | None:
@@ -69,7 +70,7 @@ def to_float(value: Any) -> float | None:
     if isinstance(value, str):
         found = _FLOAT.match(value)
         return None if found is None else float(found[1])
-    _wrong("toFloat", value)
+    _type_error("toFloat", value)
 
 
 def _coordinate(value: float) -> str:
@@ -92,7 +93,7 @@ def to_string(value: Any) -> str:
             axes = {"x": value.x, "y": value.y} | ({} if value.z is None else {"z": value.z})
             fields = ", ".join(f"{name}: {_coordinate(number)}" for name, number in axes.items())
             return f"point({{{fields}, crs: '{NAMES[value.srid]}'}})"
-    _wrong("toString", value)
+    _type_error("toString", value)
 
 
 def _or_null(function: Callable[[Any], Any]) -> Callable[[Any], Any]:
@@ -105,10 +106,10 @@ def _or_null(function: Callable[[Any], Any]) -> Callable[[Any], Any]:
     return apply
 
 
-def _of_list(name: str, function: Callable[[Any], Any]) -> Callable[[Any], Any]:
+def _elementwise(name: str, function: Callable[[Any], Any]) -> Callable[[Any], Any]:
     def apply(values: Any) -> list[Any]:
         if not isinstance(values, list):
-            _wrong(name, values)
+            _type_error(name, values)
         return [None if value is None else _or_null(function)(value) for value in values]
 
     return apply
@@ -121,9 +122,9 @@ _ALL = {
     "tostring": to_string,
 }
 
-#: All of them give null for null.
+#: All of these propagate null.
 FUNCTIONS: dict[str, Callable[..., Any]] = {
     **_ALL,
     **{f"{name}ornull": _or_null(function) for name, function in _ALL.items()},
-    **{f"{name}list": _of_list(f"{name}list", function) for name, function in _ALL.items()},
+    **{f"{name}list": _elementwise(f"{name}list", function) for name, function in _ALL.items()},
 }

@@ -13,22 +13,22 @@ from tests.support.reference.graph import Node, Path, Relationship
 from tests.support.reference.kinds import cut, is_integer, is_number, kind
 from tests.support.reference.types import value_type
 
-__all__ = ["FUNCTIONS", "NULLS_WELCOME", "alive", "as_list"]
+__all__ = ["FUNCTIONS", "NULL_AWARE", "require_live", "as_list"]
 
-#: The reference refuses to build longer lists: no generated query needs them.
+#: The reference does not build longer lists: no generated query needs them.
 LIST_MAX = 2_000_000
 
 
-def _wrong(name: str, value: Any) -> NoReturn:
+def _type_error(name: str, value: Any) -> NoReturn:
     fail("TypeError", "InvalidArgumentValue", f"{name}({kind(value)})")
 
 
-def _a(kind_: type | tuple[type, ...], name: str, value: Any) -> Any:
-    return value if isinstance(value, kind_) else _wrong(name, value)
+def _expect(kind_: type | tuple[type, ...], name: str, value: Any) -> Any:
+    return value if isinstance(value, kind_) else _type_error(name, value)
 
 
-def alive(entity: Node | Relationship) -> Node | Relationship:
-    """Properties and labels of what was deleted cannot be read (TCK Return2)."""
+def require_live(entity: Node | Relationship) -> Node | Relationship:
+    """Properties and labels of a deleted entity cannot be read (TCK Return2)."""
     if entity.deleted:
         fail("EntityNotFound", "DeletedEntityAccess", "it has been deleted in this statement")
     return entity
@@ -40,36 +40,36 @@ def keys(value: Any) -> list[str]:
 
 def properties(value: Any) -> dict[str, Any]:
     if isinstance(value, Node | Relationship):
-        return dict(alive(value).properties)
-    found: dict[str, Any] = _a(dict, "properties", value)
+        return dict(require_live(value).properties)
+    found: dict[str, Any] = _expect(dict, "properties", value)
     return found
 
 
 def labels(value: Any) -> list[str]:
-    node = _a(Node, "labels", value)
-    alive(node)
+    node = _expect(Node, "labels", value)
+    require_live(node)
     return sorted(node.labels)
 
 
 def size(value: Any) -> int:
-    return len(_a((list, str), "size", value))
+    return len(_expect((list, str), "size", value))
 
 
 def reverse(value: Any) -> Any:
-    return _a((list, str), "reverse", value)[::-1]
+    return _expect((list, str), "reverse", value)[::-1]
 
 
 def head(value: Any) -> Any:
-    return next(iter(_a(list, "head", value)), None)
+    return next(iter(_expect(list, "head", value)), None)
 
 
 def last(value: Any) -> Any:
-    items = _a(list, "last", value)
+    items = _expect(list, "last", value)
     return items[-1] if items else None
 
 
 def as_list(value: Any) -> list[Any]:
-    """Where a list is walked over, a single value is one of itself alone."""
+    """In iteration, a single value acts as a one-element list."""
     return value if isinstance(value, list) else [value]
 
 
@@ -78,7 +78,7 @@ def tail(value: Any) -> list[Any]:
 
 
 def is_empty(value: Any) -> bool:
-    return not _a((list, str, dict), "isEmpty", value)
+    return not _expect((list, str, dict), "isEmpty", value)
 
 
 def range_of(start: Any, end: Any, step: Any = 1) -> list[int]:
@@ -129,7 +129,7 @@ def _similarity(name: str, measure: Callable[[list[float], list[float]], float])
     def apply(a: Any, b: Any) -> float:
         for vector in (a, b):
             if not (isinstance(vector, list) and vector and all(map(is_number, vector))):
-                _wrong(name, vector)
+                _type_error(name, vector)
         if len(a) != len(b):
             fail("ArgumentError", "InvalidArgumentValue", "vectors of different lengths")
         return measure([float(x) for x in a], [float(x) for x in b])
@@ -137,8 +137,8 @@ def _similarity(name: str, measure: Callable[[list[float], list[float]], float])
     return apply
 
 
-#: They see their nulls; all others give null for null.
-NULLS_WELCOME: dict[str, Callable[..., Any]] = {
+#: These receive null arguments. All other functions propagate null.
+NULL_AWARE: dict[str, Callable[..., Any]] = {
     "coalesce": coalesce,
     "operator ||": concatenate,
     "nullif": null_if,
@@ -158,15 +158,15 @@ FUNCTIONS: dict[str, Callable[..., Any]] = {
     "isempty": is_empty,
     "range": range_of,
     "range of integers": range_of_integers,
-    # The type, the ends and the id of a deleted relationship are still known.
-    "type": lambda value: _a(Relationship, "type", value).type,
-    "startnode": lambda value: _a(Relationship, "startNode", value).start,
-    "endnode": lambda value: _a(Relationship, "endNode", value).end,
-    "id": lambda value: _a((Node, Relationship), "id", value).id,
-    "elementid": lambda value: str(_a((Node, Relationship), "elementId", value).id),
-    "nodes": lambda value: list(_a(Path, "nodes", value).nodes),
-    "relationships": lambda value: list(_a(Path, "relationships", value).relationships),
-    "length": lambda value: len(_a(Path, "length", value).relationships),
+    # The type, the endpoints and the id of a deleted relationship are still known.
+    "type": lambda value: _expect(Relationship, "type", value).type,
+    "startnode": lambda value: _expect(Relationship, "startNode", value).start,
+    "endnode": lambda value: _expect(Relationship, "endNode", value).end,
+    "id": lambda value: _expect((Node, Relationship), "id", value).id,
+    "elementid": lambda value: str(_expect((Node, Relationship), "elementId", value).id),
+    "nodes": lambda value: list(_expect(Path, "nodes", value).nodes),
+    "relationships": lambda value: list(_expect(Path, "relationships", value).relationships),
+    "length": lambda value: len(_expect(Path, "length", value).relationships),
     "vector.similarity.cosine": _similarity("vector.similarity.cosine", _cosine),
     "vector.similarity.euclidean": _similarity("vector.similarity.euclidean", _euclidean),
 }

@@ -32,7 +32,7 @@ def number(name: str, value: Any) -> int | float:
     return found
 
 
-def _of_float(name: str, function: Callable[[float], float]) -> Callable[[Any], float]:
+def _float_function(name: str, function: Callable[[float], float]) -> Callable[[Any], float]:
     """NaN outside the domain, infinity where it overflows."""
 
     def apply(value: Any) -> float:
@@ -52,7 +52,7 @@ def absolute(value: Any) -> int | float:
     return checked(abs(found)) if isinstance(found, int) else abs(found)
 
 
-def _whole(rounding: Callable[[float], int]) -> Callable[[float], float]:
+def _rounding_function(rounding: Callable[[float], int]) -> Callable[[float], float]:
     def apply(value: float) -> float:
         if not math.isfinite(value):
             return value
@@ -67,7 +67,7 @@ def sign(value: Any) -> int:
 
 
 def round_number(value: Any, precision: Any = ..., mode: Any = ...) -> float:
-    """Alone: ties go up. With a precision: by the mode, ties away from zero if there is none."""
+    """Without a precision, ties round up. With one, the mode applies, and ties default to away from zero."""
     found = float(number("round", value))
     if not math.isfinite(found):
         return found
@@ -110,18 +110,18 @@ def is_nan(value: Any) -> bool:
     return math.isnan(number("isNaN", value))
 
 
-_OF_ONE_FLOAT: dict[str, Callable[[float], float]] = {
+_UNARY_FLOAT: dict[str, Callable[[float], float]] = {
     "acos": math.acos,
     "asin": math.asin,
     "atan": math.atan,
-    "ceil": _whole(math.ceil),
+    "ceil": _rounding_function(math.ceil),
     "cos": math.cos,
     "cosh": math.cosh,
     "cot": _cot,
     "coth": _coth,
     "degrees": math.degrees,
     "exp": math.exp,
-    "floor": _whole(math.floor),
+    "floor": _rounding_function(math.floor),
     "haversin": _haversin,
     "log": _log,
     "log10": _log10,
@@ -133,9 +133,9 @@ _OF_ONE_FLOAT: dict[str, Callable[[float], float]] = {
     "tanh": math.tanh,
 }
 
-#: All of them give null for null.
+#: All of these propagate null.
 FUNCTIONS: dict[str, Callable[..., Any]] = {
-    **{name: _of_float(name, function) for name, function in _OF_ONE_FLOAT.items()},
+    **{name: _float_function(name, function) for name, function in _UNARY_FLOAT.items()},
     "abs": absolute,
     "atan2": atan2,
     "isnan": is_nan,

@@ -12,7 +12,7 @@ from tests.support.reference.functions.temporals import call_temporal, is_tempor
 from tests.support.reference.points import construct_point, distance, within_box
 from tests.support.reference.types import is_of_type
 
-__all__ = ["STRICT", "call", "known"]
+__all__ = ["STRICT", "call", "is_known"]
 
 STRICT = {
     **strings.FUNCTIONS,
@@ -23,24 +23,24 @@ STRICT = {
     "point.distance": distance,
     "point.withinbbox": within_box,
 }
-_OF_CONTEXT = {
+_CONTEXT_FUNCTIONS = {
     "rand": lambda context: context.random.random(),
     "randomuuid": lambda context: str(uuid.UUID(int=context.random.getrandbits(128), version=4)),
     "timestamp": lambda context: context.now_ns // 10**6,
 }
-#: What the parser makes of `IS ::` and of SET n[key] = value.
+#: The parser lowers `IS ::` and SET n[key] = value to these.
 _INTERNAL = {
     "is ::": is_of_type,
     "map from pairs": dict,
 }
 
 
-def known(name: str) -> bool:
+def is_known(name: str) -> bool:
     return (
         name in STRICT
-        or name in _OF_CONTEXT
+        or name in _CONTEXT_FUNCTIONS
         or name in _INTERNAL
-        or name in lists.NULLS_WELCOME
+        or name in lists.NULL_AWARE
         or is_temporal(name)
     )
 
@@ -49,10 +49,10 @@ def call(context: Context, name: str, arguments: list[Any]) -> Any:
     name = name.lower()
     if name in _INTERNAL:
         return _INTERNAL[name](*arguments)
-    if name in lists.NULLS_WELCOME:
-        return lists.NULLS_WELCOME[name](*arguments)
-    if name in _OF_CONTEXT:
-        return _OF_CONTEXT[name](context)
+    if name in lists.NULL_AWARE:
+        return lists.NULL_AWARE[name](*arguments)
+    if name in _CONTEXT_FUNCTIONS:
+        return _CONTEXT_FUNCTIONS[name](context)
     if is_temporal(name):
         return call_temporal(context, name, arguments)
     if name not in STRICT:

@@ -81,7 +81,7 @@ def _counts(name: str) -> tuple[int, float]:
         return (1, 1) if name == "duration" else (0, 0)
     if name in ("is ::", "is normalized", "map from pairs"):
         return 1, 2
-    function = {**registry.STRICT, **lists.NULLS_WELCOME}[name]
+    function = {**registry.STRICT, **lists.NULL_AWARE}[name]
     if function in (float, len):
         return 1, 1
     parameters = inspect.signature(function).parameters.values()
@@ -96,7 +96,7 @@ def result_of(call: ast.Call, arguments: list[Type]) -> Type:
     Raises: CypherFailure: no such function, or arguments that it cannot take.
     """
     name = call.name.lower()
-    if name not in AGGREGATES and not registry.known(name):
+    if name not in AGGREGATES and not registry.is_known(name):
         fail_static("UnknownFunction", call.name)
     least, most = _counts(name)
     if not call.star and not least <= len(arguments) <= most:

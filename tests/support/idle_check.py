@@ -1,7 +1,7 @@
-"""After every test, the nodes that it has used must be at rest. A test that fails prints their logs.
+"""Checks that nodes become idle after every test, and prints their logs if a test fails.
 
-This covers every ``Cluster``, however the test has made it. One that outlives the test is checked after it, and one
-that is closed earlier is checked just before. ``samyama.testing.rest`` says what is checked.
+This covers every ``Cluster``, however it was created. A cluster is checked after the test or just before it closes,
+whichever comes first. See ``samyama.testing.idle`` for the checks.
 """
 
 from __future__ import annotations
@@ -13,22 +13,22 @@ from typing import Any
 
 import pytest
 
-from samyama.testing import Cluster, wait_for_rest
+from samyama.testing import Cluster, wait_until_idle
 
-__all__ = ["AtRest"]
+__all__ = ["IdleCheck"]
 
 LOG_LINES = 40
 PANIC_LINES = 5
-#: A node that has not come to rest after this time never will, also on a slow machine.
+#: Long enough even for a slow machine.
 TIMEOUT_S = 90.0
 
 
-class AtRest:
-    """A plugin of pytest."""
+class IdleCheck:
+    """The pytest plugin."""
 
     def __init__(self) -> None:
         self._open: list[Cluster] = []
-        #: What is known of the clusters that the running test has closed. None between tests.
+        #: Results for the clusters that the current test has closed. None between tests.
         self._problems: list[str] | None = None
         self._logs: list[tuple[str, str]] = []
         self._may_panic = False
@@ -37,7 +37,7 @@ class AtRest:
         make, close = Cluster.__init__, Cluster.close
 
         @wraps(make)
-        def note_and_make(cluster: Cluster, *arguments: Any, **options: Any) -> None:
+        def init_and_track(cluster: Cluster, *arguments: Any, **options: Any) -> None:
             make(cluster, *arguments, **options)
             self._open.append(cluster)
 
@@ -49,7 +49,7 @@ class AtRest:
                 close(cluster)
 
         patch = pytest.MonkeyPatch()
-        patch.setattr(Cluster, "__init__", note_and_make)
+        patch.setattr(Cluster, "__init__", init_and_track)
         patch.setattr(Cluster, "close", check_and_close)
         config.add_cleanup(patch.undo)
 
@@ -58,25 +58,25 @@ class AtRest:
             self._open.remove(cluster)
             # A test that is failing may have left anything behind.
             if self._problems is not None and sys.exception() is None:
-                self._problems += self._unrest(cluster)
+                self._problems += self._find_problems(cluster)
             self._logs += _logs(cluster)
 
-    def _unrest(self, cluster: Cluster) -> list[str]:
+    def _find_problems(self, cluster: Cluster) -> list[str]:
         return [
             problem
             for node in cluster.all_nodes
-            for problem in wait_for_rest(node, TIMEOUT_S, may_have_panicked=self._may_panic)
+            for problem in wait_until_idle(node, TIMEOUT_S, allow_panics=self._may_panic)
         ]
 
     @pytest.fixture(autouse=True)
-    def _nodes_come_to_rest(self, request: pytest.FixtureRequest) -> Iterator[None]:
+    def _check_nodes_idle(self, request: pytest.FixtureRequest) -> Iterator[None]:
         self._problems, self._logs = [], []
         self._may_panic = request.node.get_closest_marker("panics") is not None
         yield
         problems, self._problems = self._problems, None
-        problems += [problem for cluster in self._open for problem in self._unrest(cluster)]
+        problems += [problem for cluster in self._open for problem in self._find_problems(cluster)]
         if problems:
-            pytest.fail("Not at rest after the test:\n" + "\n".join(problems), pytrace=False)
+            pytest.fail("Not idle after the test:\n" + "\n".join(problems), pytrace=False)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:

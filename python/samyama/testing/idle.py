@@ -14,7 +14,7 @@ from pathlib import Path
 
 from samyama.testing.node import Node
 
-__all__ = ["wait_for_rest"]
+__all__ = ["wait_until_idle"]
 
 #: These gauges are 0 on a node without clients. Locks need no gauge: each belongs to an open transaction.
 GAUGES = (
@@ -27,42 +27,42 @@ GAUGES = (
     "samyama_planner_queue_length",
 )
 #: Thread state samples to take before reading the gauges again.
-LOOKS = 50
+SAMPLE_COUNT = 50
 POLL_INTERVAL_S = 0.003
 
 
-def wait_for_rest(
-    node: Node, timeout_s: float = 60.0, *, may_have_panicked: bool = False
+def wait_until_idle(
+    node: Node, timeout_s: float = 60.0, *, allow_panics: bool = False
 ) -> list[str]:
     """Wait until the node is idle. For a paused or stopped node, only :meth:`Node.panics` is checked.
 
     Args:
         node: The node, whose clients have disconnected.
         timeout_s: The timeout, in seconds.
-        may_have_panicked: True accepts panics and crashes.
+        allow_panics: True accepts panics and crashes.
 
     Returns:
         An empty list, or one message per problem that remained after ``timeout_s``.
 
     Examples:
-        >>> wait_for_rest(cluster.node(1))
+        >>> wait_until_idle(cluster.node(1))
         []
     """
     deadline = time.monotonic() + timeout_s
     while True:
         is_running = node.alive and not node.paused
-        found = (_busy_threads(node) or _held(node)) if is_running else []
-        panics = [] if may_have_panicked else node.panics()
+        found = (_busy_threads(node) or _held_resources(node)) if is_running else []
+        panics = [] if allow_panics else node.panics()
         if panics or not found or time.monotonic() > deadline:
             return [f"node {node.id}: {problem}" for problem in panics or found]
         time.sleep(0.02)
 
 
-def _held(node: Node) -> list[str]:
+def _held_resources(node: Node) -> list[str]:
     try:
         lines = _metrics_page(node).splitlines()
     except (OSError, HTTPException) as error:
-        return [f"it does not answer: {error}"]
+        return [f"no response: {error}"]
     values = dict(line.split() for line in lines if line.partition(" ")[0] in GAUGES)
     return [f"{name} is {value}" for name, value in values.items() if float(value)]
 
@@ -78,7 +78,7 @@ def _metrics_page(node: Node) -> str:
         connection.request("GET", "/metrics")
         response = connection.getresponse()
         if response.status != 200:
-            raise HTTPException(f"/metrics has the status {response.status}")
+            raise HTTPException(f"/metrics returned status {response.status}")
         return response.read().decode()
 
 
@@ -90,7 +90,7 @@ def _busy_threads(node: Node) -> list[str]:
     """
     before: set[str] | None = None
     seen: set[str] = set()
-    for _ in range(LOOKS):
+    for _ in range(SAMPLE_COUNT):
         now = _runnable_threads(node)
         if not now and before == set():
             return []
