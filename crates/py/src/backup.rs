@@ -20,7 +20,7 @@ use crate::panics::detached;
 
 /// A graph in memory that belongs to no database. All methods raise `OSError` for a file that is damaged or cannot be used.
 #[pyclass(frozen, module = "samyama._core")]
-pub struct LoadedGraph(View);
+pub struct LoadedGraph(pub View);
 
 #[pymethods]
 impl LoadedGraph {

@@ -133,7 +133,13 @@ impl Connection {
         }
         self.unanswered += 1;
         self.sending = true;
-        self.client.flush().await?;
+        if let Err(error) = self.client.flush().await {
+            // A server rejects an oversized request and disconnects without reading the rest of it.
+            return Err(match self.client.response().await {
+                Ok(Response::Failure(failure)) => Failed::Server(failure),
+                _ => error.into(),
+            });
+        }
         self.sending = false;
         Ok(())
     }

@@ -16,6 +16,7 @@ use samyama_server::Node as ServerNode;
 use samyama_session::node::databases::DatabaseLookup;
 use samyama_session::run::ContainedSession;
 
+use crate::backup::LoadedGraph;
 use crate::convert::map_to_rust;
 use crate::frontend::PythonFrontend;
 use crate::panics::{converted, detached};
@@ -141,6 +142,15 @@ impl Node {
     fn members(&self) -> PyResult<Vec<u64>> {
         self.check_process()?;
         Ok(self.inner.node_context().system().raft.status().members.iter().map(|member| member.id).collect())
+    }
+
+    /// Returns the committed graph of the default database.
+    fn graph(&self) -> PyResult<LoadedGraph> {
+        self.check_process()?;
+        let DatabaseLookup::Open(database) = self.inner.node_context().database(DEFAULT_DATABASE) else {
+            return Err(PyRuntimeError::new_err("the default database is not open"));
+        };
+        Ok(LoadedGraph(database.published().view.clone()))
     }
 
     /// Opens a session without a socket.
