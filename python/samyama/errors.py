@@ -23,6 +23,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from samyama._base import codes
+
 __all__ = [
     "ClientError",
     "AuthError",
@@ -40,11 +42,6 @@ __all__ = [
     "TransientError",
     "from_failure",
 ]
-
-
-#: The only code for an unknown commit outcome.
-OUTCOME_UNKNOWN_CODE = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
-RATE_LIMIT_CODE = "Neo.ClientError.Security.AuthenticationRateLimit"
 
 
 class Position(NamedTuple):
@@ -87,7 +84,7 @@ class SamyamaError(Exception):
         Neo.ClientError.Statement.SyntaxError 11 False
     """
 
-    code = "Neo.DatabaseError.General.UnknownError"
+    code = codes.UNKNOWN_ERROR
     gql_status = "50N42"
 
     def __init__(
@@ -153,13 +150,13 @@ class ConstraintError(ClientError):
 class AuthError(ClientError):
     """The login was rejected. It is never retried, because repeated failures lock the user out."""
 
-    code, gql_status = "Neo.ClientError.Security.Unauthorized", "42NFF"
+    code, gql_status = codes.UNAUTHORIZED, "42NFF"
 
 
 class Rejected(ClientError):
     """An administrative operation, such as a restore or a membership change, was rejected."""
 
-    code = "Neo.ClientError.Request.Invalid"
+    code = codes.INVALID_REQUEST
 
 
 class TransientError(SamyamaError):
@@ -169,13 +166,13 @@ class TransientError(SamyamaError):
 class Unavailable(TransientError):
     """The server cannot serve the request right now, for example during an election."""
 
-    code, gql_status = "Neo.TransientError.General.DatabaseUnavailable", "08N09"
+    code, gql_status = codes.UNAVAILABLE, "08N09"
 
 
 class Unreachable(Unavailable, ConnectionError):
     """No server responds, or the connection was lost before a commit was requested."""
 
-    code, gql_status = "Neo.TransientError.Network.CommunicationError", "08006"
+    code, gql_status = codes.COMMUNICATION_ERROR, "08006"
 
 
 class DatabaseError(SamyamaError):
@@ -185,7 +182,7 @@ class DatabaseError(SamyamaError):
 class OutcomeUnknown(DatabaseError):
     """The write may have been committed. It is retried only if it has an idempotency key."""
 
-    code, gql_status = OUTCOME_UNKNOWN_CODE, "08007"
+    code, gql_status = codes.COMMIT_FAILED, "08007"
 
 
 class CheckFailed(SamyamaError):
@@ -217,21 +214,21 @@ def from_failure(
         QueryError('Invalid input')
     """
     kind: type[SamyamaError] = DatabaseError
-    if code == OUTCOME_UNKNOWN_CODE:
+    if code == codes.COMMIT_FAILED:
         kind = OutcomeUnknown
-    elif code in (AuthError.code, RATE_LIMIT_CODE):
+    elif code in (AuthError.code, codes.AUTHENTICATION_RATE_LIMIT):
         kind = AuthError
-    elif code in (Unavailable.code, "Neo.TransientError.Database.DatabaseUnavailable"):
+    elif code in (Unavailable.code, codes.DATABASE_UNAVAILABLE):
         kind = Unavailable
-    elif code.startswith("Neo.TransientError."):
+    elif code.startswith(codes.TRANSIENT_ERRORS):
         kind = TransientError
-    elif code == "Neo.ClientError.Schema.ConstraintValidationFailed":
+    elif code == codes.CONSTRAINT_VALIDATION_FAILED:
         kind = ConstraintError
-    elif code.startswith("Neo.DatabaseError.Schema."):
+    elif code.startswith(codes.SCHEMA_ERRORS):
         # Neo4j classifies these as database errors, although the statement or the data is at fault.
         kind = ClientError
-    elif code.startswith(("Neo.ClientError.Statement.", "Neo.ClientError.Procedure.")):
+    elif code.startswith((codes.STATEMENT_ERRORS, codes.PROCEDURE_ERRORS)):
         kind = QueryError
-    elif code.startswith("Neo.ClientError."):
+    elif code.startswith(codes.CLIENT_ERRORS):
         kind = ClientError
     return kind(message, code, gql_status, diagnostics)

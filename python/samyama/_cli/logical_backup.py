@@ -10,6 +10,7 @@ from pathlib import Path
 
 import click
 
+from samyama._base import codes
 from samyama._base.directory import (
     staged_file,
 )
@@ -84,7 +85,7 @@ def _restore_sink(
     try:
         sink = SessionSink(client.session(database=database))
     except ClientError as error:
-        is_missing = error.code.endswith(".DatabaseNotFound")
+        is_missing = error.code == codes.DATABASE_NOT_FOUND
         if database and is_missing and is_samyama(client.session(database=SYSTEM_DATABASE)):
             return NewDatabase(client, database, timeout_s)
         raise

@@ -13,11 +13,11 @@ from urllib.parse import quote
 
 import msgspec
 
+from samyama._base import codes
 from samyama._client.client import Client
 from samyama._client.login import PASSWORD_VARIABLE, Login
 from samyama._client.status import DEFAULT_DATABASE, SYSTEM_DATABASE, Fingerprints, NodeStatus
 from samyama.errors import (
-    RATE_LIMIT_CODE,
     AuthError,
     Rejected,
     SamyamaError,
@@ -179,7 +179,7 @@ class Admin:
             if "not initialized" in body:
                 return Unavailable(message)
             if "Too many failed" in body:
-                return AuthError(message, RATE_LIMIT_CODE)
+                return AuthError(message, codes.AUTHENTICATION_RATE_LIMIT)
             hint = "" if self.login.auth else f"; set {PASSWORD_VARIABLE} to log in"
             return AuthError(message + hint)
         if code == 410:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from samyama import _core
+from samyama._base import codes
 from samyama._client.connection import NETWORK_ERRORS, Connection
 from samyama._client.pool import Pool
 from samyama.errors import AuthError, OutcomeUnknown, SamyamaError, Unavailable, Unreachable
@@ -14,8 +15,6 @@ from samyama.errors import AuthError, OutcomeUnknown, SamyamaError, Unavailable,
 __all__ = ["BoltBackend"]
 
 T = TypeVar("T")
-
-_NOT_HOSTED = "Neo.ClientError.Cluster.NotALeader"
 
 
 class BoltBackend:
@@ -111,9 +110,9 @@ class BoltBackend:
             self._connection = None
             raise
         except SamyamaError as error:
-            if error.code == _NOT_HOSTED or isinstance(error, Unavailable | OutcomeUnknown):
+            if error.code == codes.NOT_A_LEADER or isinstance(error, Unavailable | OutcomeUnknown):
                 self._pool.demote(connection.server)
-            if error.code == _NOT_HOSTED and self._pool.routed:
+            if error.code == codes.NOT_A_LEADER and self._pool.routed:
                 raise Unavailable(error.message, error.code, error.gql_status) from None
             raise
 

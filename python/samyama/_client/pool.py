@@ -10,10 +10,11 @@ from collections.abc import Iterable
 from weakref import WeakMethod, WeakSet
 
 from samyama import _core
+from samyama._base import codes
 from samyama._client.address import Address
 from samyama._client.connection import NETWORK_ERRORS, Connection, watch
 from samyama._client.login import Login
-from samyama.errors import RATE_LIMIT_CODE, AuthError, SamyamaError, TransientError, Unreachable
+from samyama.errors import AuthError, SamyamaError, TransientError, Unreachable
 
 __all__ = ["Pool"]
 
@@ -134,7 +135,7 @@ class Pool:
                 server, self._user_agent, _CONNECT_TIMEOUT_S, login.auth, verify, login.ca
             )
         except AuthError as error:
-            if error.code != RATE_LIMIT_CODE:
+            if error.code != codes.AUTHENTICATION_RATE_LIMIT:
                 self._rejections[server] = error, time.monotonic() + _LOGIN_PAUSE_S
             raise
         connection = Connection(server, bolt)

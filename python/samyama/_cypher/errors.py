@@ -15,6 +15,7 @@ from itertools import takewhile
 from operator import eq
 from typing import NamedTuple
 
+from samyama._base import codes
 from samyama._cypher.passwords import may_set_password
 
 __all__ = ["CypherError", "Problem", "did_you_mean"]
@@ -31,7 +32,7 @@ class Problem(NamedTuple):
     #: The class of the error in the TCK.
     error_type: str = "SyntaxError"
     #: Neo4j's error code, which drivers read.
-    code: str = "Neo.ClientError.Statement.SyntaxError"
+    code: str = codes.SYNTAX_ERROR
 
 
 # Text and grammar.
@@ -49,7 +50,7 @@ NESTED_TOO_DEEP = Problem("NestingTooDeep", "51N37")
 TOO_MANY_VARIABLES = Problem("TooManyVariables", "51N37")
 TOO_MANY_COMBINATIONS = Problem("TooManyCombinations", "51N37")
 NOT_SUPPORTED = Problem("NotSupported", "51N26")
-BAD_OPTION = Problem("InvalidOption", "42I06", code="Neo.ClientError.Statement.ArgumentError")
+BAD_OPTION = Problem("InvalidOption", "42I06", code=codes.ARGUMENT_ERROR)
 
 # Variables.
 UNDEFINED_VARIABLE = Problem("UndefinedVariable", "42N62")
@@ -74,10 +75,10 @@ UNKNOWN_FUNCTION = Problem("UnknownFunction", "42N48")
 WRONG_ARGUMENT_COUNT = Problem("InvalidNumberOfArguments", "42I13")
 DISTINCT_NOT_AGGREGATING = Problem("UnexpectedSyntax", "42I27")
 PROCEDURE_NOT_FOUND = Problem(
-    "ProcedureNotFound", "42N08", "ProcedureError", "Neo.ClientError.Procedure.ProcedureNotFound"
+    "ProcedureNotFound", "42N08", "ProcedureError", codes.PROCEDURE_NOT_FOUND
 )
 MISSING_PARAMETER = Problem(
-    "MissingParameter", "42N51", "ParameterMissing", "Neo.ClientError.Statement.ParameterMissing"
+    "MissingParameter", "42N51", "ParameterMissing", codes.PARAMETER_MISSING
 )
 NO_PARENTHESES = Problem("InvalidArgumentPassingMode", "42N36")
 UNKNOWN_COLUMN = Problem("UndefinedVariable", "42N50")
@@ -115,9 +116,7 @@ BAD_IMPORT = Problem("UnexpectedSyntax", "42I28")
 MISPLACED_USE = Problem("InvalidClauseComposition", "42N73")
 OTHER_GRAPH_INSIDE = Problem("InvalidClauseComposition", "42N74")
 GRAPH_FUNCTION_HERE = Problem("UnexpectedSyntax", "42N75")
-NO_GRAPH_HERE = Problem(
-    "", "42NA1", "SyntaxError", "Neo.ClientError.Statement.UnsupportedOperationError"
-)
+NO_GRAPH_HERE = Problem("", "42NA1", "SyntaxError", codes.UNSUPPORTED_OPERATION_ERROR)
 
 # Patterns and updates.
 PARAMETER_MAP = Problem("InvalidParameterUse", "42N32")

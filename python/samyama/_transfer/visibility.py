@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from samyama._base import codes
 from samyama._client.session import Session, Transaction
 from samyama.errors import ClientError, Rejected
 
@@ -18,8 +19,6 @@ __all__ = [
 
 #: Runs an administration command, and returns its rows.
 _Show = Callable[[str], list[dict[str, Any]]]
-#: The error from Neo4j Community, which has no roles.
-_UNSUPPORTED = "Neo.ClientError.Statement.UnsupportedAdministrationCommand"
 _READING = ("traverse", "read", "match", "graph_actions")
 
 
@@ -44,7 +43,7 @@ def is_samyama(session: Session) -> bool:
     try:
         session.run("EXPLAIN CALL samyama.seesEverything()").consume()
     except ClientError as error:
-        if error.code.endswith(".ProcedureNotFound"):
+        if error.code == codes.PROCEDURE_NOT_FOUND:
             return False
         raise
     return True
@@ -55,7 +54,7 @@ def show_if_supported(show: _Show, command: str) -> list[dict[str, Any]] | None:
     try:
         return show(command)
     except ClientError as error:
-        if error.code == _UNSUPPORTED:
+        if error.code == codes.UNSUPPORTED_ADMINISTRATION_COMMAND:
             return None
         raise
 

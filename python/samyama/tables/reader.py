@@ -12,6 +12,7 @@ from typing import Any, NamedTuple, TypeVar
 
 import pyarrow as pa
 
+from samyama._base import codes
 from samyama._client.address import Address
 from samyama._client.convert.arrow import Batches
 from samyama._client.retry import Backoff, RetryPolicy
@@ -33,7 +34,7 @@ _BOUNDS = {"first_id", "end_id"}
 _DATABASE_ID = "CALL db.info() YIELD id"
 _READ_SCOPE = "CALL samyama.seesEverything() YIELD readScope"
 #: Another member may still have the database, or a longer history.
-_MEMBER_SPECIFIC = ("HistoryNotKept", "DatabaseNotFound")
+_MEMBER_SPECIFIC = (codes.HISTORY_NOT_KEPT, codes.DATABASE_NOT_FOUND)
 
 
 class Partition(NamedTuple):
@@ -237,10 +238,10 @@ class TableReader:
             except TransientError as error:
                 backoff.wait(error)
             except ClientError as error:
-                if error.code.endswith(".NotALeader") and Address.parse(self._server.uri).routed:
+                if error.code == codes.NOT_A_LEADER and Address.parse(self._server.uri).routed:
                     backoff.wait(error)
                     self._members = self._retry.call(self._locate)[0]
-                elif error.code.endswith(_MEMBER_SPECIFIC):
+                elif error.code in _MEMBER_SPECIFIC:
                     rejected_by.add(uri)
                     if rejected_by >= {*self._members}:
                         raise

@@ -20,6 +20,7 @@ from typing import Any, Literal, TypeVar
 
 import pyarrow as pa
 
+from samyama._base import codes
 from samyama._client.address import Address
 from samyama._client.retry import IDEMPOTENCY_KEY
 from samyama._client.session import Query, Session
@@ -162,7 +163,7 @@ class _Connection(ExitStack):
             try:
                 summary = session.run(Query(text, {IDEMPOTENCY_KEY: key}), parameters).consume()
             except ClientError as error:
-                if error.code.endswith(".ArgumentError") and key in error.message:
+                if error.code == codes.ARGUMENT_ERROR and key in error.message:
                     return None
                 raise
             return "repeated" if summary._outcome.get("_samyama_repeated") else "new"

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import Literal
 
+from samyama._base import codes
 from samyama.testing.bolt import BoltFailure, ConnectionLost
 
 __all__ = ["COMMIT_FAILED", "ErrorOutcome", "classify_error"]
@@ -16,8 +17,8 @@ __all__ = ["COMMIT_FAILED", "ErrorOutcome", "classify_error"]
 ErrorOutcome = Literal["acknowledged", "rejected", "unknown"]
 
 #: The server's error code for an unknown commit outcome. Drivers do not retry it.
-COMMIT_FAILED = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
-DEFINITE_FAILURES = ("Neo.TransientError.", "Neo.ClientError.")
+COMMIT_FAILED = codes.COMMIT_FAILED
+DEFINITE_FAILURES = (codes.TRANSIENT_ERRORS, codes.CLIENT_ERRORS)
 
 
 def classify_error(error: Exception) -> tuple[ErrorOutcome, str]:

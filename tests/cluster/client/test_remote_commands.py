@@ -18,13 +18,14 @@ from click.testing import CliRunner, Result
 from tests.cluster.security.tenants import PASSWORD, administer, audit, create_user, secured
 
 import samyama
+from samyama._base import codes
 from samyama._cli import main
 from samyama._cli.reference import walk
 from samyama._client.admin import Admin
 from samyama._client.bolt import BoltBackend
 from samyama._client.login import Login
 from samyama._transfer.archive import Archiver, Policy, open_store
-from samyama.errors import RATE_LIMIT_CODE, AuthError, Unavailable
+from samyama.errors import AuthError, Unavailable
 from samyama.testing import Cluster, wait_until
 
 pytestmark = pytest.mark.cluster
@@ -191,7 +192,7 @@ def test_a_lockout_is_distinguished_from_a_wrong_password(cluster: Cluster) -> N
     def is_locked_out() -> bool:
         with pytest.raises(AuthError) as error:
             Admin(cluster.nodes[0].http, Login(("guesser", "wrong"))).status(60)
-        return error.value.code == RATE_LIMIT_CODE
+        return error.value.code == codes.AUTHENTICATION_RATE_LIMIT
 
     assert not is_locked_out()
     wait_until("the lockout", is_locked_out)

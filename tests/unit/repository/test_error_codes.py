@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import re
+from pathlib import Path
 
 import pytest
 from tests.support.paths import ROOT
 
 import samyama
+from samyama._base import codes
 from samyama._engine.error_codes import ERROR_CODES
 from samyama.errors import SamyamaError
 
@@ -20,8 +22,7 @@ def in_sources() -> set[str]:
     """Tests and the load generator of Bolt say none of their own."""
     files = [
         *(ROOT / "crates").glob("*/src/**/*.rs"),
-        *(ROOT / "python/samyama/_engine/admin").glob("*.py"),
-        *(ROOT / "python/samyama/_cypher").rglob("*.py"),
+        Path(codes.__file__),
     ]
     found: set[str] = set()
     for file in files:
@@ -34,12 +35,22 @@ def in_sources() -> set[str]:
 
 def test_every_code_has_its_row() -> None:
     table = {one.full for one in ERROR_CODES}
-    assert in_sources() == table
+    # Only the client raises the first, and only Neo4j sends the second.
+    assert in_sources() == table | {
+        codes.COMMUNICATION_ERROR,
+        codes.UNSUPPORTED_ADMINISTRATION_COMMAND,
+    }
+
+
+def test_python_code_uses_named_status_codes() -> None:
+    literal = re.compile(r'^(?!\s*>>>).*("Neo\.\w|\.code\.endswith)', re.MULTILINE)
+    files = (ROOT / "python/samyama").rglob("*.py")
+    assert [file.name for file in files if literal.search(file.read_text("utf-8"))] == ["codes.py"]
 
 
 def test_rows_stand_once_and_say_something() -> None:
-    codes = [one.code for one in ERROR_CODES]
-    assert len(codes) == len(set(codes))
+    names = [one.code for one in ERROR_CODES]
+    assert len(names) == len(set(names))
     for one in ERROR_CODES:
         assert one.meaning.endswith("."), one.code
         assert one.advice.endswith("."), one.code

@@ -13,6 +13,7 @@ from typing import IO, Any, Protocol, cast
 
 from rich.text import Text
 
+from samyama._base import codes
 from samyama._base.exit_codes import Exit
 from samyama._cli.failures import exit_code
 from samyama._cli.shell.commands import CommandError, ExitShell, run_command
@@ -192,7 +193,7 @@ class Shell:
             # The line break ends a comment, if the expression ends in one.
             return self._start(f"RETURN {expression}\nAS value", parameters).single(strict=True)[0]
         except (CypherError, SamyamaError) as error:
-            if isinstance(error, SamyamaError) and not error.code.endswith("SyntaxError"):
+            if isinstance(error, SamyamaError) and error.code != codes.SYNTAX_ERROR:
                 raise
             self._note_end_of_transaction()
             raise CommandError(
@@ -264,7 +265,7 @@ class Shell:
             self.database_name()
         except SamyamaError as error:
             self.say(error.message, "yellow")
-            if not isinstance(error, Unreachable) and not error.code.endswith("CredentialsExpired"):
+            if not isinstance(error, Unreachable) and error.code != codes.CREDENTIALS_EXPIRED:
                 self.database, self._session = "system", None
                 self.say("SHOW DATABASES lists the databases, and :use DATABASE switches to one.")
 

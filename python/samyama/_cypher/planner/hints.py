@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context, Names
 from samyama._cypher.semantic.types import RELATIONSHIP
@@ -18,7 +19,7 @@ def usable_hints(context: Context, names: Names, hints: Sequence[ast.Hint]) -> d
         if hint.kind == "join":
             context.notify(
                 hint,
-                "Neo.ClientNotification.Statement.JoinHintUnfulfillableWarning",
+                codes.JOIN_HINT_UNFULFILLABLE_WARNING,
                 "The join hint was not followed.",
                 "Join hints are ignored: the planner chooses the join order by cost.",
                 "HINT",
@@ -31,7 +32,7 @@ def usable_hints(context: Context, names: Names, hints: Sequence[ast.Hint]) -> d
         if hint.kind == "index" and not _exists(context, entity, hint):
             context.notify(
                 hint,
-                "Neo.ClientNotification.Schema.HintedIndexNotFound",
+                codes.HINTED_INDEX_NOT_FOUND,
                 "The hinted index does not exist.",
                 f"There is no index on {hint.name}({', '.join(hint.keys)}): the query runs without it.",
                 "HINT",

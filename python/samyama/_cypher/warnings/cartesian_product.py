@@ -7,6 +7,7 @@ of one uses the other. They also count as joined if both use variables from befo
 
 from __future__ import annotations
 
+from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
 from samyama._cypher.semantic.scope import shown
@@ -15,7 +16,6 @@ from samyama._cypher.warnings.nodes import Nodes
 
 __all__ = ["warn_of_products"]
 
-CODE = "Neo.ClientNotification.Statement.CartesianProduct"
 TITLE = "This query builds a cartesian product between disconnected patterns."
 GQL_STATUS = "03N90"
 
@@ -50,7 +50,7 @@ def _look(context: Context, clause: ast.Match, seen: set[str]) -> None:
     where = f", of {listed}," if listed else ""
     context.notify(
         clause,
-        CODE,
+        codes.CARTESIAN_PRODUCT,
         TITLE,
         f"The patterns of this MATCH form {len(parts)} parts{where} that are disconnected: each row of one is "
         "combined with each row of the others. If that is not intended, join them by a relationship, a shared variable "

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 
+from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
 from samyama._cypher.semantic.types import NODE, RELATIONSHIP
@@ -12,7 +13,6 @@ from samyama._cypher.warnings.nodes import Nodes
 
 __all__ = ["warn_of_deprecated"]
 
-CODE = "Neo.ClientNotification.Statement.FeatureDeprecationWarning"
 TITLE = "This feature is deprecated and will be removed in future versions."
 GQL_STATUS = "01N01"
 
@@ -37,7 +37,14 @@ def warn_of_deprecated(context: Context, nodes: Nodes) -> None:
         for node in nodes.of(kind):
             found = _found(context, node)
             if found:
-                context.notify(node, CODE, TITLE, f"{found}.", "DEPRECATION", GQL_STATUS)
+                context.notify(
+                    node,
+                    codes.FEATURE_DEPRECATION_WARNING,
+                    TITLE,
+                    f"{found}.",
+                    "DEPRECATION",
+                    GQL_STATUS,
+                )
 
 
 def _found(context: Context, node: ast.Node) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from samyama._base import codes
 from samyama._base.escaping import quoted_name
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
@@ -17,7 +18,6 @@ from samyama._cypher.warnings.nodes import Nodes
 
 __all__ = ["warn_of_missing_indexes"]
 
-CODE = "Neo.ClientNotification.Statement.NoApplicableIndex"
 TITLE = "Adding a schema index may speed up this query."
 GQL_STATUS = "03N93"
 
@@ -60,7 +60,7 @@ def _look(
     for node, label, key in searched:
         context.notify(
             node,
-            CODE,
+            codes.NO_APPLICABLE_INDEX,
             TITLE,
             f"Each row searches all nodes with the label `{label}` for this `{key}`. An index makes it faster: "
             f"CREATE INDEX FOR (n:{quoted_name(label)}) ON (n.{quoted_name(key)}).",

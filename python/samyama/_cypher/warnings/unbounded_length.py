@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
+from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.planner.context import Context
 from samyama._cypher.warnings.nodes import Nodes
 
 __all__ = ["warn_of_lengths"]
 
-CODE = "Neo.ClientNotification.Statement.UnboundedVariableLengthPattern"
 TITLE = (
     "The provided pattern is unbounded, consider adding an upper limit to the number of node hops."
 )
@@ -37,7 +37,7 @@ def warn_of_lengths(context: Context, nodes: Nodes) -> None:
         if id(node) not in searched:
             context.notify(
                 node,
-                CODE,
+                codes.UNBOUNDED_VARIABLE_LENGTH_PATTERN,
                 TITLE,
                 "This pattern has no upper bound: every trail of any length is followed. Consider "
                 "adding one, such as *..5 or {1,5}.",

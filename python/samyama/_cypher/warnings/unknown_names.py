@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from samyama._base import codes
 from samyama._cypher import ast
 from samyama._cypher.errors import did_you_mean
 from samyama._cypher.planner.context import Context
@@ -20,19 +21,19 @@ __all__ = ["warn_of_unknown_names"]
 #: For each kind of name: the code, title and GQL status of the warning, and the word for the name.
 KINDS = {
     "label": (
-        "Neo.ClientNotification.Statement.UnknownLabelWarning",
+        codes.UNKNOWN_LABEL_WARNING,
         "The provided label is not in the database.",
         "01N50",
         "label",
     ),
     "type": (
-        "Neo.ClientNotification.Statement.UnknownRelationshipTypeWarning",
+        codes.UNKNOWN_RELATIONSHIP_TYPE_WARNING,
         "The provided relationship type is not in the database.",
         "01N51",
         "relationship type",
     ),
     "key": (
-        "Neo.ClientNotification.Statement.UnknownPropertyKeyWarning",
+        codes.UNKNOWN_PROPERTY_KEY_WARNING,
         "The provided property key is not in the database",
         "01N52",
         "property key",

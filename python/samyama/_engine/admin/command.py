@@ -7,6 +7,7 @@ from typing import Any, Literal, get_type_hints
 
 import msgspec
 
+from samyama._base import codes
 from samyama._engine.procedures import Context, Map, Row, procedure
 from samyama._engine.procedures.context import StatusError
 from samyama._engine.procedures.declaration import PythonProcedure
@@ -14,9 +15,8 @@ from samyama._engine.procedures.declaration import PythonProcedure
 #: What happens if the object of a command exists, or does not. The modes with two words then change nothing.
 Mode = Literal["create", "create_missing", "replace", "alter", "alter_existing"]
 
-ARGUMENT_ERROR = "Neo.ClientError.Statement.ArgumentError"
-INVALID = (ARGUMENT_ERROR, "22N05")
-WRONG_TYPE = ("Neo.ClientError.Statement.TypeError", "22N01")
+INVALID = (codes.ARGUMENT_ERROR, "22N05")
+WRONG_TYPE = (codes.TYPE_ERROR, "22N01")
 
 _hints = cache(get_type_hints)
 

@@ -4,9 +4,9 @@ import re
 from typing import Any, Literal
 from uuid import UUID
 
+from samyama._base import codes
 from samyama._engine.admin.cluster import DEFAULT_DATABASE, SYSTEM, Cluster, now_ms
 from samyama._engine.admin.command import (
-    ARGUMENT_ERROR,
     Mode,
     Operation,
     command,
@@ -16,9 +16,9 @@ from samyama._engine.admin.command import (
 )
 from samyama._engine.procedures import Context
 
-NOT_FOUND = ("Neo.ClientError.Database.DatabaseNotFound", "22N51")
-DATABASE_EXISTS = ("Neo.ClientError.Database.ExistingDatabaseFound", "42N11")
-ALIAS_EXISTS = ("Neo.ClientError.Database.ExistingAliasFound", "42N11")
+NOT_FOUND = (codes.DATABASE_NOT_FOUND, "22N51")
+DATABASE_EXISTS = (codes.EXISTING_DATABASE_FOUND, "42N11")
+ALIAS_EXISTS = (codes.EXISTING_ALIAS_FOUND, "42N11")
 #: The key prefix under which an alias node stores its PROPERTIES.
 ALIAS_PROPERTY = "property."
 
@@ -68,7 +68,7 @@ def _check_topology(
         reason = f"It would need {primaries + secondaries} members, but there are {members}."
     else:
         return
-    raise operation.failed(reason, (ARGUMENT_ERROR, "51N53"))
+    raise operation.failed(reason, (codes.ARGUMENT_ERROR, "51N53"))
 
 
 def _unused_id(

@@ -3,9 +3,9 @@
 import re
 from itertools import product
 
+from samyama._base import codes
 from samyama._engine.admin.cluster import SYSTEM, Cluster
 from samyama._engine.admin.command import (
-    ARGUMENT_ERROR,
     INVALID,
     Mode,
     Operation,
@@ -19,8 +19,8 @@ from samyama._engine.procedures.context import StatusError
 
 #: Every user has this role, without a relationship to it.
 PUBLIC = "PUBLIC"
-NO_SUCH_ROLE = (ARGUMENT_ERROR, "42N10")
-ROLE_EXISTS = (ARGUMENT_ERROR, "42N13")
+NO_SUCH_ROLE = (codes.ARGUMENT_ERROR, "42N10")
+ROLE_EXISTS = (codes.ARGUMENT_ERROR, "42N13")
 
 _WITH_ACCESS = ("access", "database_actions")
 

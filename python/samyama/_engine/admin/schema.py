@@ -4,8 +4,8 @@ import reprlib
 from collections.abc import Iterator
 from typing import Any
 
+from samyama._base import codes
 from samyama._base.escaping import quoted_name
-from samyama._engine.admin.command import ARGUMENT_ERROR
 from samyama._engine.procedures import Context, Map, Row, procedure
 from samyama._engine.procedures.context import StatusError
 from samyama._engine.procedures.defined import constant
@@ -28,7 +28,7 @@ _LOOKUPS = (
 
 def _require(condition: bool, message: str) -> None:
     if not condition:
-        raise StatusError((ARGUMENT_ERROR, "22003"), message)
+        raise StatusError((codes.ARGUMENT_ERROR, "22003"), message)
 
 
 class IndexSettings(Row):

@@ -4,8 +4,8 @@ import re
 from typing import Any
 from uuid import uuid4
 
+from samyama._base import codes
 from samyama._engine.admin.command import (
-    ARGUMENT_ERROR,
     INVALID,
     Mode,
     Operation,
@@ -17,8 +17,8 @@ from samyama._engine.admin.command import (
 from samyama._engine.procedures import Context
 from samyama._engine.procedures.context import StatusError
 
-NO_SUCH_USER = (ARGUMENT_ERROR, "42N09")
-USER_EXISTS = (ARGUMENT_ERROR, "42N12")
+NO_SUCH_USER = (codes.ARGUMENT_ERROR, "42N09")
+USER_EXISTS = (codes.ARGUMENT_ERROR, "42N12")
 
 #: Finds the privileges that name a user, such as IMPERSONATE (ada).
 _NAMING = "MATCH (privilege:Privilege {segment: 'USER', pattern: $name})-[:OF_ROLE]->(role)"
@@ -129,9 +129,11 @@ def set_own_password(context: Context, *, old_password: Any, password: Any) -> i
     failed = f"User '{name}' failed to alter their own password"
     if not (user := find_user(context, name)):
         why = "Only a user who is logged in with a password can do this."
-        raise StatusError((ARGUMENT_ERROR, "51N2A"), f"{failed}: {why}")
+        raise StatusError((codes.ARGUMENT_ERROR, "51N2A"), f"{failed}: {why}")
     if user["password"] != old_password:
-        raise StatusError((ARGUMENT_ERROR, "42NFF"), f"{failed}: Invalid principal or credentials.")
+        raise StatusError(
+            (codes.ARGUMENT_ERROR, "42NFF"), f"{failed}: Invalid principal or credentials."
+        )
     _update(context, name, {"password": password, "passwordChangeRequired": False})
     return 1
 

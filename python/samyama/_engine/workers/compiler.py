@@ -18,6 +18,7 @@ from contextlib import suppress
 from typing import Any
 
 from samyama import __version__
+from samyama._base import codes
 from samyama._cypher import CypherError, compile
 from samyama._engine.workers.channel import Channel
 from samyama._engine.workers.process import (
@@ -54,9 +55,7 @@ class _CompileFailed(Exception):
 
 def _unavailable(why: str) -> _CompileFailed:
     message = f"The query was not compiled: {why}."
-    return _CompileFailed(
-        message, code="Neo.TransientError.Request.NoThreadsAvailable", gql_status="51N73"
-    )
+    return _CompileFailed(message, code=codes.NO_THREADS_AVAILABLE, gql_status="51N73")
 
 
 class CompilerPool:

@@ -19,6 +19,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TypeVar
 
+from samyama._base import codes
 from samyama._client.admin import Member, list_members
 from samyama._client.client import Client
 from samyama._ops.inspect.snapshot import GraphFile
@@ -30,7 +31,6 @@ from samyama._transfer.archive.store import Store
 from samyama._transfer.backup.cluster.download import Download, download_catalog
 from samyama._transfer.errors import BackupDamaged
 from samyama.errors import (
-    RATE_LIMIT_CODE,
     AuthError,
     Rejected,
     SamyamaError,
@@ -155,7 +155,7 @@ class Archiver:
         try:
             result = work()
         except (OSError, SamyamaError) as error:
-            if isinstance(error, AuthError) and error.code != RATE_LIMIT_CODE:
+            if isinstance(error, AuthError) and error.code != codes.AUTHENTICATION_RATE_LIMIT:
                 self._login_error = error
             self._note_problem(what, str(error) or type(error).__name__)
             return None

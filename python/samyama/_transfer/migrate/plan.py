@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from samyama._base import codes
 from samyama._base.escaping import quoted_name
 from samyama._client.database import Database
 from samyama._transfer.migrate.endpoint import SYSTEM, Endpoint
@@ -24,8 +25,6 @@ __all__ = [
     "make_plan",
     "trial_database",
 ]
-
-_FORBIDDEN = "Neo.ClientError.Security.Forbidden"
 
 
 @dataclass(frozen=True)
@@ -94,7 +93,7 @@ def _plan_roles(
         assert existing is not None, "Samyama has roles"
         return plan_roles(roles, existing, read_scope(source, server, *names), prefix)
     except ClientError as error:
-        if error.code != _FORBIDDEN:
+        if error.code != codes.FORBIDDEN:
             raise
         advice = (
             "Both users need SHOW ROLE, SHOW USER and SHOW PRIVILEGE, unless you use --skip-roles"

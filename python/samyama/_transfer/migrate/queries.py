@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from fnmatch import fnmatchcase
 from pathlib import Path
 
+from samyama._base import codes
 from samyama._cypher import CypherError, ast
 from samyama._cypher.compile import compile_plan
 from samyama._cypher.parser import parse
@@ -134,7 +135,7 @@ def _failure(text: str, trial: Endpoint) -> str | None:
     except CypherError as error:
         return error.summary
     except ClientError as error:
-        if not error.code.endswith(".ParameterMissing"):
+        if error.code != codes.PARAMETER_MISSING:
             return error.message.partition("\n")[0]
     return None
 

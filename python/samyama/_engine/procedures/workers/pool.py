@@ -17,6 +17,7 @@ from typing import Any
 
 import msgspec
 
+from samyama._base import codes
 from samyama._cypher.procedures import Procedure
 from samyama._engine.config.schema import Procedures
 from samyama._engine.procedures.context import Context, ProcedureError, StatusError
@@ -42,7 +43,7 @@ CLOSING_CALLS_MAX = 16
 UNCOUNTED_BYTES_MAX = 256 << 10
 #: A message is read, passed to the unpickler, and made into objects.
 MESSAGE_COPIES = 3
-_BUSY = ("Neo.TransientError.Request.NoThreadsAvailable", "51N73")
+_BUSY = (codes.NO_THREADS_AVAILABLE, "51N73")
 
 
 class _Worker(WorkerProcess):
