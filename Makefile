@@ -32,7 +32,7 @@ demo: demo-engine ## Start a three-node cluster, kill its leader, partition it
 # ---- Tests
 
 # These need no optional program. `make test-rest` runs all others.
-MAIN_TESTS := tests/unit tests/embedded tests/cluster/basics/test_life.py tests/cluster/commands/test_demo.py
+MAIN_TESTS := tests/unit tests/embedded tests/cluster/basics/test_lifecycle.py tests/cluster/commands/test_demo.py
 
 check: build ## Run the linters and the unit tests
 	@$(STEP) "Lints" $(SUBMAKE) run-lints --and --show "Unit tests" $(PYTEST) tests/unit
@@ -94,7 +94,7 @@ licences:
 
 # Tests that regenerate their golden files with --update.
 GOLDEN := tests/unit/semantic tests/unit/plan_format tests/embedded/features tests/embedded/planner \
-	tests/cluster/log/test_stories.py tests/cluster/transactions/test_conflicts.py
+	tests/cluster/log/test_scenarios.py tests/cluster/transactions/test_conflicts.py
 
 fix: $(VENV)/.test ## Format code; regenerate golden files and reference pages
 	@cargo fmt --all

@@ -138,7 +138,7 @@ def main() -> int:
         print(f"all files, with those that are loaded later: {files_bytes / 1000:.0f} kB with gzip")
         fill(cluster)
         large_picture(console)
-        assert console.faults == []
+        assert console.errors == []
     return 0 if visit_ms < VISIT_MAX_MS and files_bytes < FILES_MAX_BYTES else 1
 
 

@@ -14,7 +14,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 def pytest_configure(config: pytest.Config) -> None:
     config.pluginmanager.register(Durations(), "durations by file")
-    config.pluginmanager.register(IdleCheck(), "at rest")
+    config.pluginmanager.register(IdleCheck(), "idle check")
     config.pluginmanager.register(Skips(), "skips")
 
 

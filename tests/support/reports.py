@@ -1,4 +1,4 @@
-"""What campaigns leave for programs: a report in JSON."""
+"""JSON reports of the long suites."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ __all__ = ["write_report"]
 
 
 def write_report(path: Path, report: object) -> None:
-    """Writes a dataclass, or lists and dicts of them, as JSON. Makes the directory."""
+    """Writes a dataclass, or lists and dicts of them, as JSON. Creates the directory."""
     path.parent.mkdir(parents=True, exist_ok=True)
     text = json.dumps(report, indent=1, ensure_ascii=False, default=asdict)
     path.write_text(text + "\n", "utf-8")

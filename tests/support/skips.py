@@ -1,4 +1,4 @@
-"""A test that is skipped shows nothing. So every run lists what it has skipped, and in CI a skip is a failure."""
+"""Lists the skipped tests of every run, and turns skips into failures in CI."""
 
 from __future__ import annotations
 
@@ -10,19 +10,19 @@ import pytest
 
 __all__ = ["Skips"]
 
-#: Parts of the reasons with which a test may be skipped in CI. No program that could be installed would help with them.
+#: Substrings of the skip reasons that CI allows, because installing a program would not help.
 ALLOWED = (
-    # The case does not exist.
+    # The case does not apply.
     "one node has no minority",
-    # It depends on the machine, and on the rights of the process.
+    # Depends on the machine and on process privileges.
     "needs root, to mount",
     "make a cgroup",
     "no spare core",
     "cannot fill the table",
     "no /dev/full",
-    # This needs an engine of its own: `make long NAME=rocksdb`. CI only compiles it.
+    # This needs a separate engine build: `make long NAME=rocksdb`. CI only compiles it.
     "built without RocksDB",
-    # NeoDash is in no registry of packages.
+    # NeoDash is not in any package registry.
     "NEODASH names no folder",
 )
 
@@ -30,22 +30,24 @@ Report = pytest.TestReport | pytest.CollectReport
 
 
 class Skips:
-    """A plugin of pytest."""
+    """The pytest plugin."""
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self) -> Generator[None, Report, Report]:
-        return _judged((yield))
+        return _fail_if_disallowed((yield))
 
     @pytest.hookimpl(wrapper=True)
     def pytest_make_collect_report(self) -> Generator[None, Report, Report]:
-        return _judged((yield))
+        return _fail_if_disallowed((yield))
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         skipped = terminalreporter.stats.get("skipped", [])
-        places = Counter((one.nodeid.partition("::")[0], _reason(one)) for one in skipped)
-        if places:
+        positions = Counter(
+            (report.nodeid.partition("::")[0], _reason(report)) for report in skipped
+        )
+        if positions:
             terminalreporter.section("NOT RUN", red=True, bold=True)
-        for (file, reason), count in sorted(places.items()):
+        for (file, reason), count in sorted(positions.items()):
             terminalreporter.write_line(f"{count:4}  {file}: {reason}", red=True)
 
 
@@ -53,7 +55,7 @@ def _reason(report: Report) -> str:
     return report.longrepr[2].removeprefix("Skipped: ")
 
 
-def _judged(report: Report) -> Report:
+def _fail_if_disallowed(report: Report) -> Report:
     is_skip = report.skipped and not hasattr(report, "wasxfail")
     if is_skip and os.environ.get("CI") == "true":
         reason = _reason(report)

@@ -1,4 +1,4 @@
-"""A graph with a bit of everything, and what of a graph must not change when it is copied."""
+"""A graph with every feature, and a canonical form for comparing copies of it."""
 
 from __future__ import annotations
 
@@ -8,11 +8,13 @@ from typing import Any
 import samyama
 from samyama._transfer.backup.values import encode
 
-__all__ = ["fill", "picture"]
+__all__ = ["fill", "canonical_graph"]
 
 
 def fill(db: Any) -> None:
-    """Every type of property, labels and types with odd names, loops, twins, indexes and constraints."""
+    """Every type of property, labels and types with odd names, self-loops, parallel relationships, indexes and
+    constraints.
+    """
     for statement in (
         "CREATE CONSTRAINT person_id FOR (p:Person) REQUIRE p.id IS UNIQUE",
         "CREATE CONSTRAINT key FOR (p:City) REQUIRE (p.name, p.land) IS NODE KEY",
@@ -40,8 +42,8 @@ def fill(db: Any) -> None:
         db.execute(statement).consume()
 
 
-def picture(db: Any) -> dict[str, Any]:
-    """The graph without its ids: equal pictures, equal graphs, for graphs whose nodes differ in what they hold."""
+def canonical_graph(db: Any) -> dict[str, Any]:
+    """Return the graph without ids. Equal results imply equal graphs if all nodes have distinct content."""
 
     def key(labels: list[str], properties: dict[str, Any]) -> str:
         plain = {name: encode(value) for name, value in properties.items()}
@@ -66,6 +68,6 @@ def picture(db: Any) -> dict[str, Any]:
     return {"nodes": sorted(nodes), "relationships": sorted(relationships), "rules": sorted(rules)}
 
 
-def picture_of(path: Any) -> dict[str, Any]:
+def canonical_graph_of(path: Any) -> dict[str, Any]:
     with samyama.open(path) as db:
-        return picture(db)
+        return canonical_graph(db)

@@ -1,4 +1,4 @@
-"""Backups of a whole cluster, and restores from them, with real nodes on which users have to log on."""
+"""Cluster backup and restore, with real nodes and authentication."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.cluster.security.tenants import (
     audit,
     connect,
     create_user,
-    logon,
+    login_token,
     secured,
 )
 from tests.support.command import samyama_command
@@ -79,10 +79,10 @@ def run(
     return samyama_command(*map(str, arguments), SAMYAMA_USER=user, SAMYAMA_PASSWORD=password)
 
 
-def ask(node: Node, query: str, db: str = "system", user: str = "neo4j") -> list[list[Any]]:
-    """Run a statement. It is repeated while the database opens or has no leader."""
+def run_query(node: Node, query: str, db: str = "system", user: str = "neo4j") -> list[list[Any]]:
+    """Run a statement. Retry while the database opens or has no leader."""
 
-    def answer() -> Any:
+    def attempt() -> Any:
         try:
             with connect(node, user, timeout_s=120) as connection:
                 return connection.run(query, db=db)
@@ -90,7 +90,7 @@ def ask(node: Node, query: str, db: str = "system", user: str = "neo4j") -> list
             if "Transient" not in failure.code and "NotALeader" not in failure.code:
                 raise
 
-    return wait_until(f"an answer to {query}", answer, 120).rows
+    return wait_until(f"a response to {query}", attempt, 120).rows
 
 
 @pytest.fixture(scope="module", autouse=True)
@@ -106,26 +106,26 @@ def source() -> Iterator[Cluster]:
         node = cluster.node(1)
         with cluster.driver(auth=("neo4j", PASSWORD)) as driver, driver.session() as session:
             fill(SimpleNamespace(execute=session.run))
-        ask(node, "MATCH (p:Person) WHERE p.id % 3 = 0 DETACH DELETE p", "neo4j")
+        run_query(node, "MATCH (p:Person) WHERE p.id % 3 = 0 DETACH DELETE p", "neo4j")
         for statement in CATALOG.strip().splitlines():
-            ask(node, statement)
+            run_query(node, statement)
         yield cluster
         assert not cluster.panics()
 
 
 @pytest.fixture(scope="module")
 def backup(source: Cluster, tmp_path_factory: pytest.TempPathFactory) -> SimpleNamespace:
-    """A backup, and what the cluster has answered at that time."""
+    """A backup, and the cluster's query results at that time."""
     path, node = tmp_path_factory.mktemp("backups") / "monday", source.node(1)
     done = run("backup", source.followers()[0].bolt_uri, "--to", path)
     assert done.returncode == 0, done.stderr
-    lists = [ask(node, query) for query in LISTS]
+    lists = [run_query(node, query) for query in LISTS]
     return SimpleNamespace(
-        path=path, lists=lists, graph=ask(node, GRAPH, "neo4j"), said=done.stdout
+        path=path, lists=lists, graph=run_query(node, GRAPH, "neo4j"), said=done.stdout
     )
 
 
-def test_a_new_cluster_of_another_size_gets_everything(backup: SimpleNamespace) -> None:
+def test_restore_into_a_cluster_of_another_size_is_complete(backup: SimpleNamespace) -> None:
     assert "old.books: 3 nodes, 0 relationships" in backup.said
     assert {
         stat.S_IMODE(path.stat().st_mode) & 0o077 for path in (backup.path, *backup.path.iterdir())
@@ -139,26 +139,26 @@ def test_a_new_cluster_of_another_size_gets_everything(backup: SimpleNamespace) 
         assert "`films` has TOPOLOGY 1 PRIMARIES 0 SECONDARIES" in done.stdout
         node.kill()
         cluster.start()
-        assert [ask(node, query) for query in LISTS] == backup.lists
-        assert ask(node, GRAPH, "neo4j") == backup.graph
+        assert [run_query(node, query) for query in LISTS] == backup.lists
+        assert run_query(node, GRAPH, "neo4j") == backup.graph
         with pytest.raises(BoltFailure, match="Unauthorized"):
-            BoltConnection(node.bolt, auth=logon("neo4j", FIRST_PASSWORD))
-        assert ask(node, "USE all.films MATCH (n) RETURN labels(n)", "films") == [
+            BoltConnection(node.bolt, auth=login_token("neo4j", FIRST_PASSWORD))
+        assert run_query(node, "USE all.films MATCH (n) RETURN labels(n)", "films") == [
             [["Film"]],
             [["Secret"]],
         ]
-        assert ask(node, "MATCH (n) RETURN labels(n)", "films", "ada") == [[["Film"]]]
+        assert run_query(node, "MATCH (n) RETURN labels(n)", "films", "ada") == [[["Film"]]]
         search = "CALL db.index.fulltext.queryNodes('words', '7') YIELD node RETURN node.id"
-        assert ask(node, search, "neo4j") == [[7]]
+        assert run_query(node, search, "neo4j") == [[7]]
         with pytest.raises(BoltFailure, match="Constraint"):
-            ask(node, "CREATE (:Person {id: 1})", "neo4j")
-        [[id]] = ask(node, "CREATE (n) RETURN elementId(n)", "neo4j")
+            run_query(node, "CREATE (:Person {id: 1})", "neo4j")
+        [[id]] = run_query(node, "CREATE (n) RETURN elementId(n)", "neo4j")
         assert id.rpartition(":")[2] == "54", "the id of a deleted node is not used again"
-        ask(node, "START DATABASE `old.books` WAIT")
-        assert ask(node, "MATCH (b:Book) RETURN sum(b.i)", "old.books") == [[6]]
+        run_query(node, "START DATABASE `old.books` WAIT")
+        assert run_query(node, "MATCH (b:Book) RETURN sum(b.i)", "old.books") == [[6]]
 
 
-def test_a_restore_goes_on_after_an_interruption_and_replaces_nothing(
+def test_a_restore_resumes_after_an_interruption_and_replaces_nothing(
     backup: SimpleNamespace,
 ) -> None:
     def interrupt_at(step: str) -> Any:
@@ -178,88 +178,92 @@ def test_a_restore_goes_on_after_an_interruption_and_replaces_nothing(
             ("GRANT ACCESS ON DATABASE * TO PUBLIC", "REVOKE ACCESS ON DATABASE * FROM PUBLIC"),
             (f"CREATE USER eve SET PASSWORD '{PASSWORD}'", "DROP USER eve"),
         ):
-            ask(node, change)
+            run_query(node, change)
             with pytest.raises(Rejected, match="the cluster is not new"):
                 Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
-            ask(node, undo)
+            run_query(node, undo)
         for step in ("films: ", "users"):
             with pytest.raises(Unfinished, match="Run the same command again"):
                 Restore(
                     saved, samyama.connect(cluster.uri), interrupt_at(step), 120
                 ).whole_cluster()
             with pytest.raises(BoltFailure, match="ReadOnly"):
-                ask(node, "CREATE ()", "neo4j")
-            assert [row[0] for row in ask(node, "SHOW USERS")] == ["neo4j"]
+                run_query(node, "CREATE ()", "neo4j")
+            assert [row[0] for row in run_query(node, "SHOW USERS")] == ["neo4j"]
             with_access = "SHOW PRIVILEGES YIELD action, role WHERE action = 'access' RETURN role"
-            assert ask(node, with_access) == [["admin"]], "a token could read what is denied later"
+            assert run_query(node, with_access) == [["admin"]], (
+                "a token could read what is denied later"
+            )
         Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
-        assert [ask(node, query) for query in LISTS] == backup.lists
+        assert [run_query(node, query) for query in LISTS] == backup.lists
 
 
-def test_a_database_is_restored_beside_the_present_one_and_hides_what_that_hides(
+def test_a_database_restored_under_a_new_name_keeps_its_denials(
     source: Cluster, backup: SimpleNamespace
 ) -> None:
     node, arguments = (
         source.node(1),
         ("restore", backup.path, "--to", source.uri, "--database", "Films"),
     )
-    ask(node, "MATCH (n:Film) DETACH DELETE n", "films")
-    ask(node, "DENY READ {title} ON GRAPH films TO editor")
-    refused = run(*arguments)
-    assert (refused.returncode, "replaces nothing" in refused.stderr) == (4, True)
+    run_query(node, "MATCH (n:Film) DETACH DELETE n", "films")
+    run_query(node, "DENY READ {title} ON GRAPH films TO editor")
+    rejected = run(*arguments)
+    assert (rejected.returncode, "replaces nothing" in rejected.stderr) == (4, True)
     done = run(*arguments, "--as", "monday")
     assert done.returncode == 0, done.stderr
     query = "MATCH (n) RETURN labels(n), n.title"
-    assert ask(node, query, "monday") == [[["Film"], "Alien"], [["Secret"], None]]
-    assert ask(node, query, "monday", "ada") == [[["Film"], None]]
-    assert ask(node, "CREATE (n) RETURN id(n)", "monday") == [[2]]
-    assert ask(node, query, "films") == [[["Secret"], None]]
+    assert run_query(node, query, "monday") == [[["Film"], "Alien"], [["Secret"], None]]
+    assert run_query(node, query, "monday", "ada") == [[["Film"], None]]
+    assert run_query(node, "CREATE (n) RETURN id(n)", "monday") == [[2]]
+    assert run_query(node, query, "films") == [[["Secret"], None]]
     changes = [str(line.get("change")) for member in source for line in audit(member)]
     assert any("deny" in change and "monday" in change for change in changes)
-    # The DENYs of a database are dropped with it, and come back with it, also to a role that has another name now.
-    ask(node, "DROP DATABASE films CASCADE ALIASES WAIT")
-    ask(node, "RENAME ROLE TO TO renamed")
+    # A database's DENYs are dropped and restored with it, even if the role was renamed.
+    run_query(node, "DROP DATABASE films CASCADE ALIASES WAIT")
+    run_query(node, "RENAME ROLE TO TO renamed")
     Restore(BackupDirectory(backup.path), samyama.connect(source.uri), print, 120).database(
         "films", "films"
     )
-    assert ask(node, query, "films", "ada") == [[["Film"], "Alien"]]
+    assert run_query(node, query, "films", "ada") == [[["Film"], "Alien"]]
 
 
-def test_a_graph_is_sent_to_the_member_that_will_keep_it(
+def test_a_graph_is_sent_to_the_member_that_will_host_it(
     source: Cluster, backup: SimpleNamespace
 ) -> None:
     for name in ("first", "second"):
-        said: list[str] = []
+        messages: list[str] = []
         Restore(
-            BackupDirectory(backup.path), samyama.connect(source.uri), said.append, 120
+            BackupDirectory(backup.path), samyama.connect(source.uri), messages.append, 120
         ).database("old.books", name)
-        [[keeper]] = [one.primaries for one in source.node(1).status().listed if one.name == name]
-        assert f"{name}: 100% sent to {source.node(keeper).http}" in said
+        [[host]] = [
+            entry.primaries for entry in source.node(1).status().listed if entry.name == name
+        ]
+        assert f"{name}: 100% sent to {source.node(host).http}" in messages
 
 
 def test_a_stopped_database_has_the_writes_that_one_member_missed(
     source: Cluster, tmp_path: Path
 ) -> None:
     first, second = source.node(1), source.node(2)
-    ask(first, "CREATE DATABASE late WAIT")
-    ask(first, "CREATE (:N {i: 0})", "late")
+    run_query(first, "CREATE DATABASE late WAIT")
+    run_query(first, "CREATE (:N {i: 0})", "late")
     first.kill()
     # With these writes the others build a snapshot, and have entries after it.
     for i in range(1, 31):
-        ask(second, f"CREATE (:N {{i: {i}}})", "late")
-    ask(second, "STOP DATABASE late WAIT")
+        run_query(second, f"CREATE (:N {{i: {i}}})", "late")
+    run_query(second, "STOP DATABASE late WAIT")
     with pytest.raises(Rejected, match="any member may have its last writes"):
         create_backup(samyama.connect(second.bolt_uri), tmp_path / "early", ["late"], print, 1)
     assert list(tmp_path.iterdir()) == []
     source.start()
 
     def last_entry(node: Node) -> Any:
-        [group] = [one.group for one in second.status().listed if one.name == "late"]
+        [group] = [entry.group for entry in second.status().listed if entry.name == "late"]
         with Admin(node.http).open_replica("late", group, 120) as copy:
             return copy and copy.last_entry
 
     saved = create_backup(samyama.connect(first.bolt_uri), tmp_path / "b", ["late"], print, 120)
-    assert last_entry(first) < last_entry(second), "the member that is asked first is not behind"
+    assert last_entry(first) < last_entry(second), "the first member contacted is not lagging"
     assert (saved.databases, saved.graphs["late"].nodes) == (["late"], 31)
     assert (
         run("restore", saved.path, "--to", tmp_path / "copy", "--database", "late").returncode == 0
@@ -272,12 +276,12 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
     source: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     node = source.node(1)
-    ask(node, "CREATE DATABASE large TOPOLOGY 1 PRIMARY WAIT")
-    [listed] = [one for one in node.status().listed if one.name == "large"]
-    keeper = source.node(listed.primaries[0])
+    run_query(node, "CREATE DATABASE large TOPOLOGY 1 PRIMARY WAIT")
+    [listed] = [entry for entry in node.status().listed if entry.name == "large"]
+    host = source.node(listed.primaries[0])
     # The graph has to be larger than the buffers of the sockets.
-    ask(
-        keeper,
+    run_query(
+        host,
         "WITH reduce(s = 'x', i IN range(1, 20) | s + s) AS s UNWIND range(1, 40) AS i CREATE ({s: s + i})",
         "large",
     )
@@ -286,14 +290,14 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
     monkeypatch.setenv(USER_VARIABLE, "sam")
     administer(node, "GRANT CREATE DATABASE ON DBMS TO saver")
     with pytest.raises(BoltFailure, match="Forbidden"):
-        ask(node, f"CREATE DATABASE never OPTIONS {{seed: '{'0' * 32}'}}", user="sam")
+        run_query(node, f"CREATE DATABASE never OPTIONS {{seed: '{'0' * 32}'}}", user="sam")
     assert (
         create_backup(samyama.connect(source.uri), tmp_path / "b", ["films"], print, 120)
         .graphs["films"]
         .nodes
         > 0
     )
-    with Admin(keeper.http).open_replica("large", listed.group, 120) as copy:
+    with Admin(host.http).open_replica("large", listed.group, 120) as copy:
         assert copy is not None
         administer(node, "REVOKE BACKUP ON DBMS FROM saver")
         (tmp_path / "part").write_bytes(b"".join(copy.pieces))
@@ -301,10 +305,10 @@ def test_a_download_ends_when_its_user_loses_the_privilege(
         check_checksums(tmp_path / "part")
     with pytest.raises((Rejected, samyama.SamyamaError)):
         create_backup(samyama.connect(source.uri), tmp_path / "c", [], print, 120)
-    ask(node, "DROP DATABASE large")
+    run_query(node, "DROP DATABASE large")
 
 
-def test_each_missing_or_damaged_file_is_named(
+def test_each_missing_or_damaged_file_is_reported(
     source: Cluster, backup: SimpleNamespace, tmp_path: Path
 ) -> None:
     assert BackupDirectory(backup.path).verify(print) == []
@@ -330,14 +334,14 @@ def test_each_missing_or_damaged_file_is_named(
 
 
 def test_a_restore_that_would_leave_no_administrator_changes_nothing(tmp_path: Path) -> None:
-    with Cluster(1) as without_logon:
-        ask(
-            without_logon.node(1),
+    with Cluster(1) as without_login:
+        run_query(
+            without_login.node(1),
             f"CREATE USER neo4j SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED",
         )
-        saved = create_backup(samyama.connect(without_logon.uri), tmp_path / "b", [], print, 120)
+        saved = create_backup(samyama.connect(without_login.uri), tmp_path / "b", [], print, 120)
     with secured(1, None) as cluster:
-        before = ask(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access")
+        before = run_query(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access")
         with pytest.raises(samyama.SamyamaError, match="no active user who may manage"):
             Restore(saved, samyama.connect(cluster.uri), print, 120).whole_cluster()
-        assert ask(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access") == before
+        assert run_query(cluster.node(1), "SHOW DATABASES YIELD name, databaseID, access") == before

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import neo4j
 import pytest
-from tests.cluster.backup.graphs import fill, picture, picture_of
+from tests.cluster.backup.graphs import canonical_graph, canonical_graph_of, fill
 from tests.support.command import samyama_command
 
 import samyama
@@ -37,22 +37,22 @@ def source(tmp_path: Path) -> Path:
     return tmp_path / "source"
 
 
-def test_a_directory_goes_into_a_file_and_back(source: Path, tmp_path: Path) -> None:
+def test_a_directory_round_trips_through_a_backup_file(source: Path, tmp_path: Path) -> None:
     file, copy = str(tmp_path / "graph.backup"), tmp_path / "copy"
-    said = ok("backup", "--path", str(source), "--to", file)
-    assert "55 nodes, 52 relationships, 9 indexes and constraints" in said
+    output = ok("backup", "--path", str(source), "--to", file)
+    assert "55 nodes, 52 relationships, 9 indexes and constraints" in output
     assert "intact; 55 nodes" in ok("backup", "verify", file)
     ok("restore", file, "--to", str(copy))
-    assert picture_of(copy) == picture_of(source)
+    assert canonical_graph_of(copy) == canonical_graph_of(source)
     with samyama.open(copy) as db, pytest.raises(samyama.SamyamaError):
         db.execute("CREATE (:Person {id: 1})")
     assert [path.name for path in tmp_path.iterdir() if path.name.endswith(".part")] == []
 
 
 def test_a_backup_of_an_earlier_directory_format_restores(source: Path, tmp_path: Path) -> None:
-    """Commit 678a650 has written the file, from the same graph as ``source``."""
+    """Commit 678a650 wrote the file, from the same graph as ``source``."""
     ok("restore", str(Path(__file__).with_name("678a650.backup")), "--to", str(tmp_path / "copy"))
-    assert picture_of(tmp_path / "copy") == picture_of(source)
+    assert canonical_graph_of(tmp_path / "copy") == canonical_graph_of(source)
 
 
 @pytest.mark.cluster
@@ -66,7 +66,7 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
         stop = threading.Event()
 
         def write() -> None:
-            # Pairs: a moment has both or neither.
+            # Nodes are written in pairs, so a consistent snapshot has both or neither.
             while not stop.is_set():
                 driver.execute_query("CREATE (:Pair {side: 'left'}) CREATE (:Pair {side: 'right'})")
 
@@ -89,13 +89,13 @@ def test_a_cluster_is_backed_up_while_it_is_written_and_restored_into_another(
                 "MATCH (p:Pair) RETURN p.side AS side, count(*) AS n"
             ).records
         }
-        assert sides.get("left") == sides.get("right"), "half a transaction was kept"
+        assert sides.get("left") == sides.get("right"), "the backup contains a partial transaction"
         again = run("restore", file, "--to", cluster.uri)
         assert (again.returncode, "is not empty: it has" in again.stderr) == (4, True)
 
 
 @pytest.mark.cluster
-def test_the_directory_of_one_member_gives_what_it_knew_when_the_others_are_lost(
+def test_the_directory_of_the_last_surviving_member_can_be_backed_up(
     tmp_path: Path,
 ) -> None:
     file = str(tmp_path / "rescued")
@@ -103,16 +103,16 @@ def test_the_directory_of_one_member_gives_what_it_knew_when_the_others_are_lost
         with cluster.driver() as driver:
             driver.execute_query("UNWIND range(1, 100) AS i CREATE (:N {i: i})")
             cluster.wait_converged()
-            # The mark of what is committed goes to the disk with the next entry.
+            # The commit index is persisted with the next entry.
             driver.execute_query("CREATE (:Last)")
         survivor = cluster.followers()[0]
         for node in cluster:
             node.kill()
         directory = str(survivor.directory / "data")
         for command in (("backup", "--to", file), ("shell", "-c", "RETURN 1")):
-            refused = run(command[0], "--path", directory, *command[1:])
-            assert refused.returncode == 4
-            assert f"belongs to node {survivor.id} of a cluster of 3" in refused.stderr
+            rejected = run(command[0], "--path", directory, *command[1:])
+            assert rejected.returncode == 4
+            assert f"belongs to node {survivor.id} of a cluster of 3" in rejected.stderr
         ok("backup", "--path", directory, "--rescue", "--to", file)
     ok("restore", file, "--to", str(tmp_path / "copy"))
     with samyama.open(tmp_path / "copy") as db:
@@ -122,7 +122,7 @@ def test_the_directory_of_one_member_gives_what_it_knew_when_the_others_are_lost
         ]
 
 
-def test_what_cannot_be_is_refused_with_a_code(source: Path, tmp_path: Path) -> None:
+def test_invalid_requests_fail_with_an_exit_code(source: Path, tmp_path: Path) -> None:
     file = tmp_path / "graph.backup"
     ok("backup", "--path", str(source), "--to", str(file))
     twice = run("backup", "--path", str(source), "--to", str(file))
@@ -158,7 +158,7 @@ def _assert_a_brief_deny_is_noticed(
 
 
 @pytest.mark.cluster
-def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
+def test_an_incomplete_backup_is_rejected(tmp_path: Path) -> None:
     file, password = tmp_path / "graph.backup", "a password"
     with Cluster(1) as cluster:
         uri = cluster.uri
@@ -170,13 +170,13 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             driver.execute_query("CREATE (:Open {a: 1})-[:R]->(:Secret)")
             driver.execute_query(f"CREATE USER ada SET PASSWORD '{password}' CHANGE NOT REQUIRED")
             driver.execute_query("GRANT ROLE admin TO ada")
-        refused = as_ada("backup", uri, "--logical", "--database", "System", "--to", str(file))
-        assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
+        rejected = as_ada("backup", uri, "--logical", "--database", "System", "--to", str(file))
+        assert (rejected.returncode, "in the database `system`" in rejected.stderr) == (4, True)
         with cluster.driver(auth=("ada", password)) as driver:
             for hidden in ("TRAVERSE ON GRAPH * NODES Secret", "READ {a} ON GRAPH *"):
                 driver.execute_query(f"DENY {hidden} TO admin")
-                refused = as_ada("backup", uri, "--logical", "--to", str(file))
-                assert (refused.returncode, "hide part" in refused.stderr) == (4, True)
+                rejected = as_ada("backup", uri, "--logical", "--to", str(file))
+                assert (rejected.returncode, "hide part" in rejected.stderr) == (4, True)
                 driver.execute_query(f"REVOKE DENY {hidden} FROM admin")
                 _assert_a_brief_deny_is_noticed(uri, ("ada", password), driver, hidden)
             assert list(tmp_path.iterdir()) == []
@@ -184,26 +184,26 @@ def test_a_backup_that_would_lack_something_is_refused(tmp_path: Path) -> None:
             done = as_ada("backup", uri, "--logical", "--to", str(file))
             assert ("2 nodes" in done.stdout, "Users" in done.stderr) == (True, True)
             driver.execute_query("DENY TRAVERSE ON GRAPH * TO admin")
-            refused = as_ada("restore", str(file), "--to", uri)
-            assert (refused.returncode, "may not be empty" in refused.stderr) == (4, True)
-        refused = as_ada("restore", str(file), "--to", uri, "--database", "system")
-        assert (refused.returncode, "in the database `system`" in refused.stderr) == (4, True)
+            rejected = as_ada("restore", str(file), "--to", uri)
+            assert (rejected.returncode, "may not be empty" in rejected.stderr) == (4, True)
+        rejected = as_ada("restore", str(file), "--to", uri, "--database", "system")
+        assert (rejected.returncode, "in the database `system`" in rejected.stderr) == (4, True)
 
 
-def test_a_script_makes_the_graph_again(tmp_path: Path) -> None:
+def test_a_dump_script_recreates_the_graph(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "source") as db:
         fill(db)
-        before = picture(db)
+        before = canonical_graph(db)
     script, copy = tmp_path / "graph.cypher", tmp_path / "copy"
     ok("dump", "--path", str(tmp_path / "source"), "--to", str(script))
     ok("shell", "--path", str(copy), "-f", str(script))
-    assert picture_of(copy) == before
+    assert canonical_graph_of(copy) == before
 
 
 def test_bytes_have_no_literal_and_lines_can_be_read(source: Path, tmp_path: Path) -> None:
-    refused = run("dump", "--path", str(source), "--to", str(tmp_path / "part"))
+    rejected = run("dump", "--path", str(source), "--to", str(tmp_path / "part"))
     assert not (tmp_path / "part").exists()
-    assert (refused.returncode, "no literal in Cypher" in refused.stderr) == (4, True)
+    assert (rejected.returncode, "no literal in Cypher" in rejected.stderr) == (4, True)
     text = ok("dump", "--path", str(source), "--format", "jsonl")
     # Not splitlines: a property holds U+2028.
     lines = [json.loads(line) for line in text.rstrip("\n").split("\n")]
@@ -223,4 +223,4 @@ def test_a_large_graph_fits_in_batches(tmp_path: Path) -> None:
     file = str(tmp_path / "f")
     ok("backup", "--path", str(tmp_path / "source"), "--to", file)
     ok("restore", file, "--to", str(tmp_path / "copy"))
-    assert picture_of(tmp_path / "copy") == picture_of(tmp_path / "source")
+    assert canonical_graph_of(tmp_path / "copy") == canonical_graph_of(tmp_path / "source")

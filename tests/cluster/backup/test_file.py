@@ -1,4 +1,4 @@
-"""A backup file is whole or says that it is not; values come back as they were."""
+"""The backup file format: values round-trip, and corruption is detected."""
 
 from __future__ import annotations
 
@@ -27,13 +27,13 @@ RECORDS: list[dict[str, Any]] = [
 
 
 @given(st.one_of(PLAIN, st.lists(PLAIN, max_size=3), st.binary(), st.just(float("inf"))))
-def test_values_come_back_as_they_were(value: Any) -> None:
+def test_values_round_trip(value: Any) -> None:
     back = decode(json.loads(json.dumps(encode(value))))
     assert back == value
     assert type(back) is type(value)
 
 
-def test_not_a_number_comes_back() -> None:
+def test_nan_round_trips() -> None:
     back = decode(encode(float("nan")))
     assert back != back
 
@@ -41,7 +41,7 @@ def test_not_a_number_comes_back() -> None:
 @pytest.mark.parametrize(
     "wrong", [{"$none": 1}, {"a": 1, "b": 2}, {"$bytes": "?"}, {"$date": [1, 2]}]
 )
-def test_what_is_no_value_is_refused(wrong: Any) -> None:
+def test_an_invalid_value_is_rejected(wrong: Any) -> None:
     with pytest.raises((ValueError, TypeError)):
         decode(wrong)
 
@@ -59,7 +59,7 @@ def written(tmp_path: Path) -> Path:
     return tmp_path / "graph.backup"
 
 
-def test_what_is_written_is_read(written: Path) -> None:
+def test_records_round_trip(written: Path) -> None:
     backup = BackupSource(written)
     assert backup.header == Header(created="", program="test", index=7, term=2)
     assert backup.counts == Counts(schema=1, nodes=2, relationships=1)
@@ -67,7 +67,7 @@ def test_what_is_written_is_read(written: Path) -> None:
     assert repr([json.loads(line) for line in lines[1:-1]]) == repr(RECORDS)
 
 
-def test_a_file_is_never_replaced_and_nothing_is_left_of_a_failure(written: Path) -> None:
+def test_a_file_is_never_replaced_and_a_failure_leaves_no_file(written: Path) -> None:
     with pytest.raises(FileExistsError):
         copy(written, written)
 
@@ -79,7 +79,7 @@ def test_a_file_is_never_replaced_and_nothing_is_left_of_a_failure(written: Path
     assert list(written.parent.iterdir()) == [written]
 
 
-def test_a_file_cut_at_any_byte_is_refused(written: Path) -> None:
+def test_a_file_truncated_at_any_byte_is_rejected(written: Path) -> None:
     whole = written.read_bytes()
     for length in range(len(whole)):
         written.write_bytes(whole[:length])
@@ -87,7 +87,7 @@ def test_a_file_cut_at_any_byte_is_refused(written: Path) -> None:
             BackupSource(written)
 
 
-def test_a_flipped_bit_anywhere_in_the_lines_is_refused(written: Path) -> None:
+def test_a_flipped_bit_anywhere_in_the_lines_is_rejected(written: Path) -> None:
     plain = gzip.decompress(written.read_bytes())
     for offset in range(len(plain)):
         changed = bytearray(plain)
@@ -98,7 +98,7 @@ def test_a_flipped_bit_anywhere_in_the_lines_is_refused(written: Path) -> None:
             BackupSource(written)
 
 
-def test_a_flipped_bit_of_the_compressed_file_is_refused_or_harmless(written: Path) -> None:
+def test_a_flipped_bit_of_the_compressed_file_is_rejected_or_harmless(written: Path) -> None:
     whole = written.read_bytes()
     for offset in range(len(whole)):
         changed = bytearray(whole)
@@ -112,7 +112,7 @@ def test_a_flipped_bit_of_the_compressed_file_is_refused_or_harmless(written: Pa
 
 
 @pytest.mark.parametrize(
-    ("text", "said"),
+    ("text", "output"),
     [
         (b"", "not a backup"),
         (b"hello\n", "not a backup"),
@@ -127,12 +127,12 @@ def test_a_flipped_bit_of_the_compressed_file_is_refused_or_harmless(written: Pa
         ),
     ],
 )
-def test_what_is_no_backup_is_named(tmp_path: Path, text: bytes, said: str) -> None:
+def test_a_file_that_is_not_a_backup_is_reported(tmp_path: Path, text: bytes, output: str) -> None:
     file = tmp_path / "f"
     file.write_bytes(gzip.compress(text))
     with pytest.raises(BackupDamaged) as caught:
         BackupSource(file)
-    assert said in str(caught.value)
+    assert output in str(caught.value)
     assert str(file) in str(caught.value)
 
 
@@ -151,19 +151,19 @@ def test_what_is_no_backup_is_named(tmp_path: Path, text: bytes, said: str) -> N
         {"statement": "RETURN 1"},
     ],
 )
-def test_a_file_with_anything_but_data_is_refused(tmp_path: Path, record: dict[str, Any]) -> None:
+def test_a_file_with_anything_but_data_is_rejected(tmp_path: Path, record: dict[str, Any]) -> None:
     file = write_backup(tmp_path / "f", [*RECORDS[:3], record])
     with pytest.raises(BackupDamaged, match="line 5: "):
         BackupSource(file)
 
 
-def test_something_behind_the_end_is_refused(written: Path) -> None:
+def test_trailing_data_is_rejected(written: Path) -> None:
     written.write_bytes(gzip.compress(gzip.decompress(written.read_bytes()) + b"{}\n"))
     with pytest.raises(BackupDamaged, match="data after the trailer"):
         BackupSource(written)
 
 
-def test_of_two_backups_to_one_path_the_one_that_ends_first_stays(written: Path) -> None:
+def test_the_first_of_two_backups_to_one_path_wins(written: Path) -> None:
     target = written.with_name("target")
     with pytest.raises(FileExistsError):
         copy(written, target, "second", lambda _: target.exists() or copy(written, target, "first"))

@@ -1,4 +1,4 @@
-"""A cluster to which tests write numbers, and what it must still hold."""
+"""Tracks the numbers that tests write to a cluster, and checks that none is lost."""
 
 from __future__ import annotations
 
@@ -12,23 +12,27 @@ __all__ = ["Numbers"]
 
 
 class Numbers:
-    """Clients create a node ``(:N {i: number})`` with the next of `numbers` and record what they were told."""
+    """Clients create a node ``(:N {i: number})`` with the next of `numbers` and record the outcome."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
         self.numbers = itertools.count(1)
         self.acknowledged: set[int] = set()
-        #: Numbers whose writes may have happened or not.
+        #: Numbers whose writes have an unknown outcome.
         self.unknown: set[int] = set()
 
     def check(self, nodes: Iterable[Node]) -> None:
-        """Reads from each of `nodes`, linearizably: every acknowledged number is there once, and no refused one."""
+        """Checks with a linearizable read on each node that acknowledged numbers exist once, and rejected ones
+        never.
+        """
         for node in nodes:
             with BoltConnection(node.bolt) as connection:
                 rows = connection.run("MATCH (n:N) RETURN n.i", mode="r").rows
             found = [row[0] for row in rows]
-            assert len(found) == len(set(found)), f"node {node.id} has a write twice"
+            assert len(found) == len(set(found)), f"node {node.id} duplicated a write"
             assert self.acknowledged <= set(found), (
-                f"node {node.id} has lost {self.acknowledged - set(found)}"
+                f"node {node.id} lost {self.acknowledged - set(found)}"
             )
-            assert set(found) <= self.acknowledged | self.unknown, f"node {node.id} made one up"
+            assert set(found) <= self.acknowledged | self.unknown, (
+                f"node {node.id} has a phantom write"
+            )

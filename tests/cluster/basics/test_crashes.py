@@ -4,7 +4,7 @@ import resource
 from contextlib import closing
 
 import pytest
-from tests.cluster.basics.panics import plant
+from tests.cluster.basics.panics import inject
 from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, wait_until
@@ -27,7 +27,7 @@ def test_a_statement_that_overflows_the_stack_crashes_only_one_node(is_explicit:
             bystander.run("CREATE (:Bystander)")
             if is_explicit:
                 client.begin()
-            assert plant(leader, "stack_overflow") == 200
+            assert inject(leader, "stack_overflow") == 200
             with pytest.raises(
                 BoltFailure, match=r"ExecutionFailed: Node \d crashed.*not committed"
             ):

@@ -1,4 +1,4 @@
-"""What clients are told when leaders are lost: every write is acknowledged and there, or certainly not.
+"""Write outcomes across leader loss: each write is either acknowledged and present, or definitely absent.
 
 Three real processes, the official driver, ``kill -9``.
 """
@@ -33,7 +33,7 @@ def cluster() -> Iterator[Cluster]:
 
 
 @pytest.fixture(autouse=True)
-def whole(cluster: Cluster) -> Iterator[None]:
+def healthy_cluster(cluster: Cluster) -> Iterator[None]:
     """Every test begins with three running nodes and an empty graph, and ends with three equal ones."""
     cluster.start()
     with cluster.driver() as driver:
@@ -43,12 +43,12 @@ def whole(cluster: Cluster) -> Iterator[None]:
     cluster.wait_converged()
 
 
-def kill_leader(cluster: Cluster, but_not: Node | None = None) -> Node:
-    """Kill the leader. If that is ``but_not``, which may have won an election, it hands leadership over first."""
+def kill_leader(cluster: Cluster, spare: Node | None = None) -> Node:
+    """Kill the leader. If that is ``spare``, which may have won an election, it transfers leadership first."""
 
     def another_leader() -> Node | None:
         leader = cluster.leader()
-        if leader is not but_not:
+        if leader is not spare:
             return leader
         with suppress(Unreachable, Unavailable, Rejected):
             Admin(leader.http).transfer_leadership(None)
@@ -63,9 +63,9 @@ def with_key(query: str, key: str | None = None) -> neo4j.Query:
 
 
 class Clients:
-    """Threads that call ``work(number)`` one time after the other, and what each call came to.
+    """Threads that call ``work(number)`` in a loop and record each outcome.
 
-    They end with the ``with`` block, also when the test fails in it: the cluster is the next test's.
+    They stop with the ``with`` block even if the test fails, because the next test reuses the cluster.
     """
 
     def __init__(self, count: int, work: Callable[[str], None]) -> None:
@@ -135,7 +135,7 @@ def test_clients_of_followers_do_not_notice_the_loss_of_the_leader(
                     row = transaction.run(query, id=id).single()
                     assert row is not None
                     assert row["id"] == id
-                    # It looks at nothing of the others': they would wait for each other, and some be told so.
+                    # Clients touch disjoint data, so they never block or conflict.
                     transaction.run("CREATE (:Seen {id: $id})", id=id).consume()
                     transaction.commit()
 
@@ -145,20 +145,20 @@ def test_clients_of_followers_do_not_notice_the_loss_of_the_leader(
             clients.wait_for(100)
         found = ids(followers[0])
     assert not clients.failed, clients.failed
-    assert clients.done <= set(found), f"acknowledged and gone: {clients.done - set(found)}"
-    assert len(found) == len(set(found)), "something was done twice"
+    assert clients.done <= set(found), f"lost acknowledged writes: {clients.done - set(found)}"
+    assert len(found) == len(set(found)), "a write was applied twice"
 
 
-#: Statements of one transaction: what the client has of each when leadership moves, and its rows.
+#: The statements of one transaction and their rows, by how much the client has read at the failover.
 ALL, SOME, NONE, LATER = "ALL", "SOME", "NONE", "LATER"
 
 
 @pytest.mark.parametrize("order", ["SOME NONE LATER", "LATER NONE SOME", "NONE LATER SOME"])
-@pytest.mark.parametrize("to", ["the same", "the other", "here", "whoever is left"])
-def test_every_result_of_a_transaction_goes_on_as_itself(
+@pytest.mark.parametrize("to", ["the same", "the other", "here", "a survivor"])
+def test_every_result_of_a_transaction_survives_failover(
     cluster: Cluster, to: str, order: str
 ) -> None:
-    """One whose rows the client has all, some or none of, and one that begins afterwards, read in any order."""
+    """Results that are fully read, partly read, unread or started after the failover, consumed in any order."""
     leader, (node, other) = cluster.leader(), cluster.followers()
     query = "UNWIND range(1, 5) AS i CREATE (t:T {id: $name + i}) RETURN t.id AS id"
     rows = {name: [[f"{name}{i}"] for i in range(1, 6)] for name in (ALL, SOME, NONE, LATER)}
@@ -186,37 +186,37 @@ def test_every_result_of_a_transaction_goes_on_as_itself(
                 Admin(leader.http).transfer_leadership(other.id)
             case "here":
                 Admin(leader.http).transfer_leadership(node.id)
-            case "whoever is left":
+            case "a survivor":
                 leader.kill()
         begin(LATER)
         for name in order.split():
             assert pull(name) == rows[name][2 if name == SOME else 0 :], name
         connection.commit()
     with cluster.driver(node) as driver:
-        assert sorted(ids(driver)) == sorted(row[0] for each in rows.values() for row in each)
+        assert sorted(ids(driver)) == sorted(row[0] for result in rows.values() for row in result)
 
 
-def test_a_transaction_that_cannot_go_on_unnoticed_is_told_to_run_again(cluster: Cluster) -> None:
-    """What it was told is not what another run gives: a random number."""
+def test_a_transaction_that_cannot_be_replayed_gets_a_retryable_error(cluster: Cluster) -> None:
+    """It returned a random number, which a replay would not reproduce."""
     node = cluster.followers()[0]
     with cluster.driver(node) as driver, driver.session() as session:
         transaction = session.begin_transaction()
         transaction.run("CREATE (t:T {id: 'r', at: rand()}) RETURN t.at AS at").single()
-        kill_leader(cluster, but_not=node)
+        kill_leader(cluster, spare=node)
         with pytest.raises(Neo4jError) as caught:
             transaction.run("RETURN 1 AS one").consume()
         assert caught.value.is_retryable(), caught.value
         assert ids(driver) == []
 
 
-def test_results_that_are_being_read_go_on(cluster: Cluster) -> None:
-    """The rows of an auto-commit write, and of a statement in a transaction, over the loss of the leader."""
+def test_partly_read_results_survive_failover(cluster: Cluster) -> None:
+    """Covers both an auto-commit write and a statement in a transaction."""
     node = cluster.followers()[0]
     query = "UNWIND range(1, 3000) AS i MERGE (t:T {id: i % 100}) RETURN i"
     with cluster.driver(node) as driver, driver.session(fetch_size=100) as session:
         rows = iter(session.run(query))
         got = [next(rows)["i"] for _ in range(150)]
-        killed = kill_leader(cluster, but_not=node)
+        killed = kill_leader(cluster, spare=node)
         got += [row["i"] for row in rows]
         assert got == list(range(1, 3001)), "each once, in order"
         killed.start()
@@ -224,24 +224,24 @@ def test_results_that_are_being_read_go_on(cluster: Cluster) -> None:
         with session.begin_transaction() as transaction:
             rows = iter(transaction.run(query.replace("100", "200")))
             got = [next(rows)["i"] for _ in range(150)]
-            kill_leader(cluster, but_not=node)
+            kill_leader(cluster, spare=node)
             got += [row["i"] for row in rows]
             transaction.commit()
         assert got == list(range(1, 3001))
         assert len(ids(driver)) == 200
 
 
-def test_the_same_key_gets_the_first_answer_on_any_node_over_loss_and_restart(
+def test_a_key_returns_the_first_result_on_any_node_after_failover_and_restart(
     cluster: Cluster,
 ) -> None:
     query = with_key("CREATE (t:T {id: $id, at: rand()}) RETURN t, t.at AS at")
 
-    def ask(node: Node) -> tuple[Any, dict[str, Any], bool]:
+    def send(node: Node) -> tuple[Any, dict[str, Any], bool]:
         with cluster.driver(node) as driver:
             records, summary, _ = driver.execute_query(query, id=7)
             record = records[0]
             status = summary.gql_status_objects[0].diagnostic_record
-            told = (
+            received = (
                 record["at"],
                 dict(record["t"]),
                 record["t"].element_id,
@@ -251,29 +251,29 @@ def test_the_same_key_gets_the_first_answer_on_any_node_over_loss_and_restart(
                 "nodes": summary.counters.nodes_created,
                 "set": summary.counters.properties_set,
             }
-            return told, counters, bool(status.get("_samyama_repeated"))
+            return received, counters, bool(status.get("_samyama_repeated"))
 
-    first, counters, repeated = ask(cluster.leader())
+    first, counters, repeated = send(cluster.leader())
     assert counters == {"nodes": 1, "set": 2}
     assert not repeated
     with cluster.driver() as driver:
         driver.execute_query("MATCH (t:T) SET t.id = 8, t:Changed")
     for node in cluster:
-        assert ask(node) == (first, counters, True)
+        assert send(node) == (first, counters, True)
     killed = kill_leader(cluster)
     for node in cluster.followers():
-        assert ask(node) == (first, counters, True)
+        assert send(node) == (first, counters, True)
     killed.start()
     killed.wait_ready()
     for node in cluster:
         node.restart()
-    assert ask(cluster.node(1)) == (first, counters, True)
+    assert send(cluster.node(1)) == (first, counters, True)
     with cluster.driver() as driver:
-        assert ids(driver) == [8], "nothing was done again"
+        assert ids(driver) == [8], "nothing was executed twice"
 
 
-def test_a_client_whose_commit_broke_asks_again_under_its_key(cluster: Cluster) -> None:
-    """On the leader itself, where the connection dies with it; many times, so that every moment is met."""
+def test_an_interrupted_commit_can_be_retried_with_its_key(cluster: Cluster) -> None:
+    """Clients connect to the leader and lose their connections with it. Repeated, to hit every phase."""
     with cluster.driver() as driver:
         driver.execute_query("CREATE (:Counter {n: 0})")
 
@@ -295,12 +295,12 @@ def test_a_client_whose_commit_broke_asks_again_under_its_key(cluster: Cluster) 
                 killed.wait_ready()
         found = ids(driver)
         assert set(found) == clients.done
-        assert len(found) == len(set(found)), "something was done twice"
+        assert len(found) == len(set(found)), "a write was applied twice"
         count = driver.execute_query("MATCH (c:Counter) RETURN c.n AS n").records[0]["n"]
         assert count == len(found)
 
 
-def test_transactions_with_a_key_are_repeated_statement_by_statement(cluster: Cluster) -> None:
+def test_transactions_with_a_key_are_replayed_statement_by_statement(cluster: Cluster) -> None:
     key = {"samyama.idempotency_key": secrets.token_hex(8)}
 
     def run(node: Node, statements: list[tuple[str, int]]) -> list[Any]:
@@ -347,7 +347,7 @@ def test_a_key_names_one_statement_with_its_parameters(cluster: Cluster) -> None
 
 
 @pytest.mark.parametrize("key", ["", "x" * 129, 7, None])
-def test_a_bad_key_is_refused(cluster: Cluster, key: object) -> None:
+def test_a_bad_key_is_rejected(cluster: Cluster, key: object) -> None:
     with cluster.driver() as driver:
         query = neo4j.Query("CREATE (:T)", metadata={"samyama.idempotency_key": key})
         with pytest.raises(ClientError, match=r"samyama\.idempotency_key"):
@@ -355,7 +355,7 @@ def test_a_bad_key_is_refused(cluster: Cluster, key: object) -> None:
         assert ids(driver) == []
 
 
-def test_a_key_on_many_transactions_is_refused(cluster: Cluster) -> None:
+def test_a_key_on_many_transactions_is_rejected(cluster: Cluster) -> None:
     query = with_key("UNWIND [1, 2] AS x CALL (x) { CREATE (:T {id: x}) } IN TRANSACTIONS")
     for node in cluster:
         with cluster.driver(node) as driver, driver.session() as session:
@@ -364,8 +364,8 @@ def test_a_key_on_many_transactions_is_refused(cluster: Cluster) -> None:
             assert ids(driver) == []
 
 
-def test_rows_that_are_not_kept_are_missed_by_name(cluster: Cluster) -> None:
-    """A bare client: drivers pull rows before their user can say that they are not wanted."""
+def test_pulling_rows_that_were_not_retained_gives_a_specific_error(cluster: Cluster) -> None:
+    """Uses the raw client, because drivers pull rows before the application can discard them."""
     key = {"samyama.idempotency_key": secrets.token_hex(8)}
     query = "UNWIND range(1, 2000) AS i CREATE (t:T {id: i}) RETURN i, $filler AS x"
     parameters = {"filler": "x" * 40}
@@ -379,7 +379,7 @@ def test_rows_that_are_not_kept_are_missed_by_name(cluster: Cluster) -> None:
             assert counters["nodes-created"] == 2000, "its counters are kept"
             with pytest.raises(BoltFailure, match="Its rows were not retained") as caught:
                 connection.run(query, parameters, tx_metadata=key)
-            assert caught.value.code.startswith("Neo.DatabaseError"), "no driver tries it again"
+            assert caught.value.code.startswith("Neo.DatabaseError"), "drivers do not retry it"
     with cluster.driver() as driver:
         assert len(ids(driver)) == 2000
 
@@ -400,21 +400,21 @@ def test_a_large_transaction_is_all_or_nothing(cluster: Cluster) -> None:
             with cluster.driver(node) as driver, driver.session() as session:
                 session.run(query, n=LARGE).consume()
 
-        elections = sum(each.metrics()["samyama_raft_elections_won_total"] for each in cluster)
+        elections = sum(member.metrics()["samyama_raft_elections_won_total"] for member in cluster)
         killed = None
         with ThreadPoolExecutor(1) as pool:
             writing = pool.submit(write)
             if killed_after_s is not None:
                 time.sleep(killed_after_s)
-                killed = kill_leader(cluster, but_not=node)
+                killed = kill_leader(cluster, spare=node)
             writing.result(60)
         with cluster.driver(node) as driver:
             found = driver.execute_query(count).records[0]["n"]
             assert found == LARGE, f"{found} nodes, killed after {killed_after_s} s"
         if killed is None:
-            held = sum(each.metrics()["samyama_raft_elections_won_total"] for each in cluster)
+            held = sum(member.metrics()["samyama_raft_elections_won_total"] for member in cluster)
             if held != elections:
-                # On a busy machine, an election can have another reason. It has none three times in a row.
+                # A busy machine can cause an unrelated election, but not three times in a row.
                 disturbed += 1
                 assert disturbed < 3, "a large entry made a leader lose its followers"
                 cases.insert(0, None)

@@ -1,4 +1,4 @@
-"""Whatever panics in a node, writes go on: the statement ends, or the node does and another one leads."""
+"""Writes continue after any panic: either the statement fails, or the node exits and another one leads."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import signal
 from collections.abc import Iterator
 
 import pytest
-from tests.cluster.basics.panics import PanicCase, Place, cases, measure, plant, start
+from tests.cluster.basics.panics import PanicCase, PanicCluster, cases, inject, measure, start
 
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -16,55 +16,55 @@ from samyama.testing.faults import Nemesis
 
 pytestmark = [pytest.mark.cluster, pytest.mark.panics]
 
-#: A node that ends takes a second to come back. `python -m tests.cluster.basics.panics` has these, too.
-SLOW = {"watching over consensus", "the core of consensus", "applying, on a follower"}
+#: These cases need a restart, which takes a second. `python -m tests.cluster.basics.panics` runs them too.
+SLOW = {"the consensus monitor", "the consensus core", "applying, on a follower"}
 
 
 @pytest.fixture(scope="module", params=(1, 3), ids=("1-node", "3-nodes"))
-def place(request: pytest.FixtureRequest) -> Iterator[Place]:
+def panic_cluster(request: pytest.FixtureRequest) -> Iterator[PanicCluster]:
     with start(request.param) as cluster:
-        yield Place(cluster)
+        yield PanicCluster(cluster)
 
 
-def test_writes_go_on_after_a_panic_in_each_kind_of_thread(place: Place) -> None:
-    for case in cases(len(place.cluster.nodes)):
+def test_writes_continue_after_a_panic_in_each_kind_of_thread(panic_cluster: PanicCluster) -> None:
+    for case in cases(len(panic_cluster.cluster.nodes)):
         if case.kind not in SLOW:
-            judge(place, case)
+            check_case(panic_cluster, case)
 
 
-def test_a_panic_while_one_database_applies_does_not_end_the_node() -> None:
+def test_a_panic_while_applying_to_one_database_does_not_stop_the_node() -> None:
     with start(1) as cluster, cluster.driver(max_transaction_retry_time=120) as driver:
         node = cluster.nodes[0]
         driver.execute_query("CREATE DATABASE films WAIT")
-        assert plant(node, "apply") == 200
+        assert inject(node, "apply") == 200
         with BoltConnection(node.bolt, timeout_s=120) as connection, pytest.raises(BoltFailure):
             connection.run("CREATE (:Film)", db="films")
         driver.execute_query("CREATE (:Other)")
         wait_until("the quarantine", lambda: "this replica is quarantined" in node.log_text(), 120)
-        # The entry is committed, and the planted panic happens only once.
+        # The entry is committed, and the injected panic happens only once.
         assert (
             driver.execute_query("MATCH (n) RETURN count(n)", database_="films").records[0][0] == 1
         )
 
 
-def judge(place: Place, case: PanicCase) -> None:
-    told, ms = measure(place, case)
-    assert case.told in (None, told), f"{case.kind}: the client was told {told}"
-    print(f"{case.kind}: {told}, writes after {ms:.0f} ms")
+def check_case(panic_cluster: PanicCluster, case: PanicCase) -> None:
+    outcome, ms = measure(panic_cluster, case)
+    assert case.outcome in (None, outcome), f"{case.kind}: the client received {outcome}"
+    print(f"{case.kind}: {outcome}, writes after {ms:.0f} ms")
 
 
-def test_no_panic_can_be_planted_in_an_ordinary_process() -> None:
+def test_panic_injection_is_disabled_by_default() -> None:
     with Cluster(1) as cluster:
-        assert plant(cluster.nodes[0], "write") == 404
+        assert inject(cluster.nodes[0], "write") == 404
 
 
-def test_a_crash_is_logged_and_is_not_forgotten_after_a_restart() -> None:
+def test_a_crash_is_logged_and_still_reported_after_a_restart() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
-        assert node.pid is not None, "it runs"
+        assert node.pid is not None, "the node is running"
         resource.prlimit(node.pid, resource.RLIMIT_CORE, (0, 0))
         os.kill(node.pid, signal.SIGSEGV)
-        wait_until("its end", lambda: not node.alive, 60)
+        wait_until("the node to exit", lambda: not node.alive, 60)
         assert "Fatal Python error: Segmentation fault" in node.log_text()
         with pytest.raises(AssertionError, match="node 1 crashed with exit code -11"):
             Nemesis(cluster, seed=0).settle()

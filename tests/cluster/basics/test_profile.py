@@ -1,4 +1,4 @@
-"""PROFILE of a write on three nodes: who had it on disk when, asked of the leader and of a follower."""
+"""PROFILE of a replicated write shows when each node persisted it, through both leader and follower."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from samyama.testing import Cluster
 pytestmark = pytest.mark.cluster
 
 
-def test_a_write_tells_who_had_it_on_disk_when() -> None:
+def test_a_write_profile_shows_when_each_node_persisted_it() -> None:
     with Cluster(3) as cluster:
         leader = cluster.leader()
         followers = [node for node in cluster.nodes if node is not leader]
@@ -21,7 +21,7 @@ def test_a_write_tells_who_had_it_on_disk_when() -> None:
             assert way["term"] == leader.status().term
             on_disk = [way.get("on_disk_here_us"), *way["on_disk_of_followers_us"].values()]
             known = sorted(us for us in on_disk if us is not None)
-            assert len(known) >= 2, "two of three have it on disk before it is answered"
+            assert len(known) >= 2, "a quorum persists it before the response"
             assert known[1] <= way["applied_us"]
             assert way["on_quorum_us"] <= way["applied_us"]
             assert set(way["on_disk_of_followers_us"]) <= {str(node.id) for node in followers}

@@ -1,4 +1,4 @@
-"""Reads that may be old, but not older than they say, and reads on the leader's lease."""
+"""Bounded-staleness reads and leader lease reads."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ pytestmark = pytest.mark.cluster
 COUNT = "MATCH (n) RETURN count(n)"
 
 
-def bounded(node: Node, ms: int) -> tuple[Any, int]:
-    """Read with a limit. Return the answer and how old it can be at most, in milliseconds."""
+def bounded_read(node: Node, ms: int) -> tuple[Any, int]:
+    """Return the result and its maximum staleness in milliseconds."""
     metadata = {"samyama.read": "bounded", "samyama.max_staleness_ms": ms}
     with BoltConnection(node.bolt) as connection:
         reply = connection.run(COUNT, mode="r", tx_metadata=metadata)
@@ -25,9 +25,7 @@ def bounded(node: Node, ms: int) -> tuple[Any, int]:
         return reply.value, reply.record["_samyama_staleness_ms"]
 
 
-def test_a_bounded_read_is_not_older_than_it_says_and_works_for_so_long_without_a_majority() -> (
-    None
-):
+def test_a_bounded_read_respects_its_bound_and_works_that_long_without_a_quorum() -> None:
     with Cluster(3, links=True, settings={"reads": {"timeout_ms": 3_000}}) as cluster:
         with BoltConnection(cluster.leader().bolt) as connection:
             for i in range(1, 50):
@@ -35,23 +33,23 @@ def test_a_bounded_read_is_not_older_than_it_says_and_works_for_so_long_without_
                 acknowledged = time.monotonic()
                 for node in cluster:
                     since_ms = (time.monotonic() - acknowledged) * 1e3
-                    seen, staleness_ms = bounded(node, 60_000)
+                    seen, staleness_ms = bounded_read(node, 60_000)
                     assert seen == i or staleness_ms >= int(since_ms), "a write is missing"
-                    assert bounded(node, 0)[0] == i
+                    assert bounded_read(node, 0)[0] == i
         alone = cluster.followers()[0]
-        assert bounded(alone, 0)[0] == 49
+        assert bounded_read(alone, 0)[0] == 49
         cluster.isolate(alone.id)
-        seen, staleness_ms = bounded(alone, 600_000)
+        seen, staleness_ms = bounded_read(alone, 600_000)
         assert seen == 49
         assert staleness_ms < 600_000
         with pytest.raises(BoltFailure, match="linearizable"):
-            bounded(alone, 0)
+            bounded_read(alone, 0)
         cluster.heal()
-        assert bounded(alone, 0)[0] == 49
+        assert bounded_read(alone, 0)[0] == 49
 
 
 def test_reads_that_arrive_together_see_the_writes_before_them() -> None:
-    """They share a read index, but only one that was asked for when the writes before them were done."""
+    """They share a read index only if it was requested after the preceding writes completed."""
     pull = (0x3F, {"n": -1})
     write, read = (0x10, "CREATE ()", {}, {}), (0x10, COUNT, {}, {"mode": "r"})
     with (
@@ -69,29 +67,29 @@ def test_reads_that_arrive_together_see_the_writes_before_them() -> None:
             assert [count for (count,) in rows] == [before, before, before + 1, before + 1]
 
 
-def leased(node: Node) -> tuple[Any, str]:
-    """Read on a lease. Return the answer, and ``linearizable`` if a majority was asked instead."""
+def lease_read(node: Node) -> tuple[Any, str]:
+    """Return the result and the actual level, which is ``linearizable`` if a quorum was contacted."""
     with BoltConnection(node.bolt) as connection:
         reply = connection.run(COUNT, mode="r", tx_metadata={"samyama.read": "lease"})
         return reply.value, reply.record["_samyama_level"]
 
 
-def test_a_leader_with_a_lease_asks_nobody_and_others_ask_it() -> None:
+def test_lease_reads_contact_only_the_leader() -> None:
     with Cluster(3, settings=STEADY) as cluster:
         old = cluster.leader()
-        assert leased(old) == (0, "linearizable"), "nobody has wanted a lease before"
-        wait_until("a lease", lambda: leased(old) == (0, "lease"))
+        assert lease_read(old) == (0, "linearizable"), "no lease was requested before"
+        wait_until("a lease", lambda: lease_read(old) == (0, "lease"))
         with BoltConnection(old.bolt) as connection:
             for i in range(1, 30):
                 connection.run("CREATE ()")
-                assert leased(old)[0] == i
-                assert all(leased(node) == (i, "linearizable") for node in cluster.followers())
+                assert lease_read(old)[0] == i
+                assert all(lease_read(node) == (i, "linearizable") for node in cluster.followers())
         old.kill()
         new = cluster.wait_for_leader(other_than=old.id)
-        wait_until("a lease of the next leader", lambda: leased(new) == (29, "lease"))
+        wait_until("a lease of the next leader", lambda: lease_read(new) == (29, "lease"))
 
 
-def test_without_leases_a_majority_is_asked() -> None:
+def test_without_leases_a_read_contacts_a_quorum() -> None:
     with (
         Cluster(3, settings={"reads": {"leases_allowed": False, "level": "lease"}}) as cluster,
         BoltConnection(cluster.leader().bolt) as connection,

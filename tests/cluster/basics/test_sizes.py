@@ -1,4 +1,4 @@
-"""The same suite on 1, 3, 5 and 7 nodes: write anywhere, read everywhere, lose as many as may be lost, come back."""
+"""The same tests on 1, 3, 5 and 7 nodes: write anywhere, read everywhere, lose a minority, and recover."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 pytestmark = pytest.mark.cluster
 
-#: What holds for 3 and for 7 is hardly wrong for 5, which has clusters of its own in `tests/cluster/chaos`.
+#: Sizes 3 and 7 largely cover 5, which `tests/cluster/chaos` also tests.
 SIZES = (1, 3, pytest.param(5, marks=pytest.mark.long), 7)
-#: So that a majority that is not there is noticed soon.
+#: Detect quorum loss quickly.
 SETTINGS = {"reads": {"timeout_ms": 1_000}}
 
 
-class Place(Numbers):
-    """A cluster whose nodes take writes sooner or later."""
+class Workload(Numbers):
+    """A cluster whose writes are retried until they succeed."""
 
     def write(self, node: Node) -> None:
-        """A number through one node, certainly: what is not acknowledged is not there, or it is noted."""
+        """Write a number through one node, retrying until acknowledged and recording unknown outcomes."""
 
         def done() -> bool:
             number = next(self.numbers)
@@ -36,18 +36,18 @@ class Place(Numbers):
             self.acknowledged.add(number)
             return True
 
-        wait_until(f"node {node.id} to take a write", done, 20.0)
+        wait_until(f"node {node.id} to accept a write", done, 20.0)
 
 
 @pytest.fixture(scope="module", params=SIZES, ids="{}-nodes".format)
-def shared(request: pytest.FixtureRequest) -> Iterator[Place]:
+def shared(request: pytest.FixtureRequest) -> Iterator[Workload]:
     with Cluster(request.param, settings=SETTINGS) as cluster:
-        yield Place(cluster)
+        yield Workload(cluster)
 
 
 @pytest.fixture
-def place(shared: Place) -> Iterator[Place]:
-    """Given whole to each test, and made whole after it."""
+def workload(shared: Workload) -> Iterator[Workload]:
+    """A healthy cluster, restored after each test."""
     yield shared
     shared.cluster.start()
     shared.cluster.wait_converged()
@@ -56,69 +56,69 @@ def place(shared: Place) -> Iterator[Place]:
 
 
 def minority(cluster: Cluster) -> list[Node]:
-    """As many as may be lost, the leader first among them."""
+    """Return the largest minority, starting with the leader."""
     leader = cluster.leader()
     others = [node for node in cluster if node is not leader]
     return [leader, *others][: (len(cluster.nodes) - 1) // 2]
 
 
-def test_every_node_takes_writes_and_shows_them(place: Place) -> None:
-    statuses = place.cluster.statuses()
-    assert len(statuses) == len(place.cluster.nodes)
-    assert {len(status.members) for status in statuses.values()} == {len(place.cluster.nodes)}
-    for node in place.cluster:
-        place.write(node)
-        place.check(place.cluster.nodes)
+def test_every_node_accepts_writes_and_serves_reads(workload: Workload) -> None:
+    statuses = workload.cluster.statuses()
+    assert len(statuses) == len(workload.cluster.nodes)
+    assert {len(status.members) for status in statuses.values()} == {len(workload.cluster.nodes)}
+    for node in workload.cluster:
+        workload.write(node)
+        workload.check(workload.cluster.nodes)
 
 
-def test_the_loss_of_a_minority_is_survived(place: Place) -> None:
-    lost = minority(place.cluster)
+def test_the_loss_of_a_minority_is_survived(workload: Workload) -> None:
+    lost = minority(workload.cluster)
     for node in lost:
         node.kill()
-    rest = [node for node in place.cluster if node.alive]
+    rest = [node for node in workload.cluster if node.alive]
     for node in rest:
-        place.write(node)
-    place.check(rest)
+        workload.write(node)
+    workload.check(rest)
 
 
-def test_one_more_and_nobody_writes_but_old_answers_are_given(place: Place) -> None:
-    if len(place.cluster.nodes) == 1:
+def test_quorum_loss_stops_writes_but_not_stale_reads(workload: Workload) -> None:
+    if len(workload.cluster.nodes) == 1:
         pytest.skip("one node has no minority to be left in")
-    place.write(place.cluster.leader())
-    place.cluster.wait_converged()
-    spared = len(place.cluster.nodes) // 2
-    for node in place.cluster.nodes[spared:]:
+    workload.write(workload.cluster.leader())
+    workload.cluster.wait_converged()
+    spared = len(workload.cluster.nodes) // 2
+    for node in workload.cluster.nodes[spared:]:
         node.kill()
-    for node in place.cluster.nodes[:spared]:
-        number = next(place.numbers)
+    for node in workload.cluster.nodes[:spared]:
+        number = next(workload.numbers)
         with BoltConnection(node.bolt, timeout_s=3.0) as connection:
-            # No answer in time is none as well: how long it may take is another test's business.
-            with pytest.raises((BoltFailure, ConnectionLost)) as refusal:
+            # A timeout also counts as unacknowledged. Another test covers the response time.
+            with pytest.raises((BoltFailure, ConnectionLost)) as caught:
                 connection.run("CREATE (:N {i: $i})", {"i": number}, tx_timeout=1_500)
-            if classify_error(refusal.value)[0] == "unknown":
-                place.unknown.add(number)
+            if classify_error(caught.value)[0] == "unknown":
+                workload.unknown.add(number)
         with BoltConnection(node.bolt, timeout_s=30.0) as connection:
             with pytest.raises(BoltFailure, match=r"Neo\.TransientError"):
                 connection.run("MATCH (n:N) RETURN count(n)", mode="r")
             stale = {"samyama.read": "stale"}
             count = connection.run("MATCH (n:N) RETURN count(n)", mode="r", tx_metadata=stale).value
-            assert count >= len(place.acknowledged)
+            assert count >= len(workload.acknowledged)
 
 
-def test_all_killed_at_once_come_back_with_everything(place: Place) -> None:
-    place.write(place.cluster.leader())
-    for node in place.cluster:
+def test_killing_all_nodes_loses_nothing(workload: Workload) -> None:
+    workload.write(workload.cluster.leader())
+    for node in workload.cluster:
         node.kill()
-    place.cluster.start()
-    place.check(place.cluster.nodes)
+    workload.cluster.start()
+    workload.check(workload.cluster.nodes)
 
 
-def test_a_rolling_restart_loses_nothing(place: Place) -> None:
-    for node in place.cluster:
-        assert node.stop() == 0, f"node {node.id} did not stop in order"
-        rest = [each for each in place.cluster if each.alive]
+def test_a_rolling_restart_loses_nothing(workload: Workload) -> None:
+    for node in workload.cluster:
+        assert node.stop() == 0, f"node {node.id} did not stop gracefully"
+        rest = [member for member in workload.cluster if member.alive]
         if rest:
-            place.write(rest[0])
+            workload.write(rest[0])
         node.start()
         node.wait_ready()
-    place.cluster.wait_converged()
+    workload.cluster.wait_converged()

@@ -1,4 +1,4 @@
-"""Every member builds the approximate part of a vector index by itself, and hides from a user what is hidden."""
+"""Every member builds its own approximate vector index, and searches respect privileges."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 import pytest
-from tests.cluster.security.test_authentication import PASSWORD, ask, with_authentication
+from tests.cluster.security.test_authentication import PASSWORD, run_query, with_authentication
 
 import samyama
 from samyama.errors import SamyamaError
@@ -29,20 +29,20 @@ STATEMENTS = [
 ]
 
 
-def test_all_members_answer_alike_also_after_a_restart(
+def test_all_members_return_the_same_results_across_a_restart(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     with with_authentication(3, tmp_path) as cluster:
         for statement in STATEMENTS:
-            ask(cluster.nodes[0], statement)
+            run_query(cluster.nodes[0], statement)
         restarted = cluster.nodes[2]
         restarted.restart()
-        assert ask(restarted, SEARCH) == [100, 101, 102]
+        assert run_query(restarted, SEARCH) == [100, 101, 102]
         for node in cluster:
-            ask(node, "CALL db.awaitIndexes()")
-            assert ask(node, SEARCH) == [100, 101, 102]
-            assert ask(node, SEARCH, READER) == [103, 97, 105]
+            run_query(node, "CALL db.awaitIndexes()")
+            assert run_query(node, SEARCH) == [100, 101, 102]
+            assert run_query(node, SEARCH, READER) == [103, 97, 105]
 
 
 def test_the_graph_is_saved_and_a_damaged_file_is_replaced(tmp_path: Path) -> None:
@@ -57,7 +57,7 @@ def test_the_graph_is_saved_and_a_damaged_file_is_replaced(tmp_path: Path) -> No
             assert database.execute(SEARCH).value() == [100, 101, 99]
             # The number of points, 6,000, follows the header.
             wait_until(
-                "the file", lambda: any(one.read_bytes()[18:20] == b"\xf0\x2e" for one in saved())
+                "the file", lambda: any(file.read_bytes()[18:20] == b"\xf0\x2e" for file in saved())
             )
         return saved()[0].stat().st_mtime_ns, saved()[0].read_bytes()
 

@@ -1,4 +1,4 @@
-"""Whatever the operator's Python code does, it fails one statement and nothing else."""
+"""A failure in user-defined Python code affects only its own statement."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory, module: Path) -> Iterator[
         yield cluster
 
 
-def ask(node: Node, query: str, **parameters: Any) -> list[list[Any]]:
+def run_query(node: Node, query: str, **parameters: Any) -> list[list[Any]]:
     with connect(node, "ada") as connection:
         return connection.run(query, parameters).rows
 
@@ -63,17 +63,19 @@ def worker_in(marker: Path) -> psutil.Process:
     )
 
 
-def has_ended(process: psutil.Process) -> bool:
+def has_exited(process: psutil.Process) -> bool:
     try:
         return process.status() == psutil.STATUS_ZOMBIE
     except psutil.NoSuchProcess:
         return True
 
 
-def test_a_failure_of_a_worker_touches_no_other_statement(cluster: Cluster, tmp_path: Path) -> None:
+def test_a_worker_failure_affects_no_other_statement(cluster: Cluster, tmp_path: Path) -> None:
     leader, marker = cluster.leader(), tmp_path / "waiting"
     with ThreadPoolExecutor(1) as threads:
-        waiting = threads.submit(ask, leader, "RETURN user.misbehave('wait', $m)", m=str(marker))
+        waiting = threads.submit(
+            run_query, leader, "RETURN user.misbehave('wait', $m)", m=str(marker)
+        )
         try:
             worker_in(marker)
             for how, message in [
@@ -83,11 +85,11 @@ def test_a_failure_of_a_worker_touches_no_other_statement(cluster: Cluster, tmp_
                 ("large", "more than 32 MiB in one row"),
             ]:
                 with pytest.raises(BoltFailure, match=f"user.misbehave.*{message}"):
-                    ask(leader, "CREATE (:Lost) RETURN user.misbehave($how)", how=how)
+                    run_query(leader, "CREATE (:Lost) RETURN user.misbehave($how)", how=how)
         finally:
             marker.unlink()
         assert waiting.result() == [[None]]
-    assert ask(leader, "MATCH (n:Lost) RETURN user.same(count(n))") == [[0]]
+    assert run_query(leader, "MATCH (n:Lost) RETURN user.same(count(n))") == [[0]]
 
 
 def test_a_crash_in_the_cleanup_of_a_call_does_not_fail_the_next_one(cluster: Cluster) -> None:
@@ -108,7 +110,7 @@ def test_a_worker_without_memory_for_a_call_names_the_limit_and_is_replaced(
 
 
 def test_a_call_leaves_no_garbage_timer_or_child_for_the_next_one(cluster: Cluster) -> None:
-    """Two cycles do not fit into a worker. `alarm` returns what is left of the timer before."""
+    """Two cycles do not fit into a worker. `alarm` returns the time left on the previous timer."""
     with connect(cluster.leader(), "ada") as connection:
         for how, value in [("cycle", None), ("alarm", 0), ("fork", "parent")]:
             for _ in range(3):
@@ -117,26 +119,30 @@ def test_a_call_leaves_no_garbage_timer_or_child_for_the_next_one(cluster: Clust
 
 def test_a_projection_is_the_same_on_every_member(cluster: Cluster) -> None:
     leader = cluster.leader()
-    ask(leader, "CREATE (h:Hub) WITH h UNWIND range(1, 5000) AS i CREATE (h)-[:R {w: 1.5}]->(:Hub)")
-    ask(leader, "CALL gds.graph.project('hub', 'Hub', {R: {properties: 'w'}})")
-    ask(leader, "CALL gds.fastRP.mutate('hub', {embeddingDimension: 3, mutateProperty: 'ids'})")
+    run_query(
+        leader, "CREATE (h:Hub) WITH h UNWIND range(1, 5000) AS i CREATE (h)-[:R {w: 1.5}]->(:Hub)"
+    )
+    run_query(leader, "CALL gds.graph.project('hub', 'Hub', {R: {properties: 'w'}})")
+    run_query(
+        leader, "CALL gds.fastRP.mutate('hub', {embeddingDimension: 3, mutateProperty: 'ids'})"
+    )
     arrays = "CALL user.arrays('hub', ['ids']) YIELD value RETURN value {.offsets, .targets, .ids}"
     query = """
         MATCH (h:Hub) WHERE (h)-->() CALL user.neighbors('hub', h) YIELD value
         WITH h, collect(value) AS found MATCH (h)-->(n) WHERE n IN found RETURN count(n)"""
     for node in cluster:
-        assert ask(node, query) == [[5000]]
-        assert ask(node, arrays) == ask(leader, arrays)
+        assert run_query(node, query) == [[5000]]
+        assert run_query(node, arrays) == run_query(leader, arrays)
     administer(leader, "DENY EXECUTE PROCEDURE gds.graph.arrays.stream ON DBMS TO publisher")
     for node in cluster:
         with pytest.raises(BoltFailure, match="Forbidden"):
-            ask(node, arrays)
+            run_query(node, arrays)
     administer(leader, "REVOKE EXECUTE PROCEDURE gds.graph.arrays.stream ON DBMS FROM publisher")
 
 
 @pytest.fixture(scope="module")
 def composite(cluster: Cluster) -> str:
-    """A composite database with the parts ``neo4j`` and ``second``. Only one member keeps ``second``."""
+    """A composite database with the constituents ``neo4j`` and ``second``. Only one member hosts ``second``."""
     leader = cluster.leader()
     administer(leader, "CREATE COMPOSITE DATABASE both WAIT")
     administer(leader, "CREATE DATABASE second TOPOLOGY 1 PRIMARY WAIT")
@@ -190,7 +196,7 @@ def test_a_discarded_call_keeps_the_worker_until_the_other_calls_have_ended(
         connection.summary(rows)
         assert len(rows) == 2999
         # Nothing else ends the first call before `procedures.timeout_ms`, which is an hour here.
-        wait_until("the end of the worker", lambda: has_ended(worker), 60)
+        wait_until("the worker to exit", lambda: has_exited(worker), 60)
 
 
 def test_a_session_starts_no_call_while_too_many_discarded_ones_compute(
@@ -234,21 +240,23 @@ def test_a_native_loop_delays_no_write_and_ends_with_its_statement(
     leader, marker = cluster.leader(), tmp_path / "looping"
     with ThreadPoolExecutor(1) as threads:
         looping = threads.submit(
-            ask, leader, "RETURN user.misbehave('native loop', $m)", m=str(marker)
+            run_query, leader, "RETURN user.misbehave('native loop', $m)", m=str(marker)
         )
         worker = worker_in(marker)
-        assert ask(cluster.followers()[0], "CREATE (n {x: user.scaled(2)}) RETURN n.x") == [[4.0]]
-        [[id]] = ask(
+        assert run_query(cluster.followers()[0], "CREATE (n {x: user.scaled(2)}) RETURN n.x") == [
+            [4.0]
+        ]
+        [[id]] = run_query(
             leader,
             "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery AS q WHERE q STARTS WITH 'RETURN' RETURN id",
         )
-        ask(leader, "TERMINATE TRANSACTIONS $id", id=id)
+        run_query(leader, "TERMINATE TRANSACTIONS $id", id=id)
         with pytest.raises(BoltFailure, match="Terminated"):
             looping.result()
-    wait_until("the end of the worker", lambda: has_ended(worker), 60)
+    wait_until("the worker to exit", lambda: has_exited(worker), 60)
 
 
-def test_large_results_do_not_take_the_memory_of_the_node() -> None:
+def test_large_results_do_not_exhaust_node_memory() -> None:
     limit_bytes = 250 << 20
     settings = {
         "procedures": {"modules": [user_code.__file__]},
@@ -282,36 +290,38 @@ def test_a_call_ends_at_its_time_limit() -> None:
 
 def test_the_code_has_the_privileges_of_its_caller_on_every_member(cluster: Cluster) -> None:
     leader = cluster.leader()
-    ask(leader, "CREATE (:Person {name: 'Ada', n: 1})-[:R]->(:Secret {name: 'hidden'})")
+    run_query(leader, "CREATE (:Person {name: 'Ada', n: 1})-[:R]->(:Secret {name: 'hidden'})")
     administer(leader, "DENY TRAVERSE ON GRAPH * NODES Secret TO publisher")
     administer(leader, "DENY READ {name} ON GRAPH * TO publisher")
     administer(leader, "DENY EXECUTE FUNCTION user.inverse ON DBMS TO publisher")
-    ask(leader, "CALL gds.graph.project('g', 'Person', '*')")
+    run_query(leader, "CALL gds.graph.project('g', 'Person', '*')")
     for node in cluster:
-        assert ask(node, "MATCH (p:Person) RETURN user.name(p)") == [[None]]
-        assert ask(node, "CALL user.read('MATCH (n:Secret) RETURN count(n)')") == [[0]]
-        assert ask(node, "CALL user.arrays('g', []) YIELD value RETURN value.offsets") == [[[0, 0]]]
+        assert run_query(node, "MATCH (p:Person) RETURN user.name(p)") == [[None]]
+        assert run_query(node, "CALL user.read('MATCH (n:Secret) RETURN count(n)')") == [[0]]
+        assert run_query(node, "CALL user.arrays('g', []) YIELD value RETURN value.offsets") == [
+            [[0, 0]]
+        ]
         for query in ("RETURN user.inverse(1)", "CALL user.read('RETURN user.inverse(1)')"):
             with pytest.raises(BoltFailure, match="Forbidden"):
-                ask(node, query)
+                run_query(node, query)
 
 
-def test_changed_code_is_noticed_and_workers_end_with_their_node(
+def test_changed_code_is_detected_and_workers_exit_with_their_node(
     cluster: Cluster, module: Path, tmp_path: Path
 ) -> None:
     changed, other = cluster.followers()
     module.write_text(module.read_text() + "# changed\n")
     with pytest.raises(BoltFailure, match="exit code 3"):
-        ask(other, "RETURN user.misbehave('exit')")
+        run_query(other, "RETURN user.misbehave('exit')")
     with pytest.raises(BoltFailure, match="have changed since the node started"):
-        ask(other, "RETURN user.same(1)")
+        run_query(other, "RETURN user.same(1)")
     with ThreadPoolExecutor(1) as threads:
         threads.submit(
-            ask, changed, "RETURN user.misbehave('native loop', $m)", m=str(tmp_path / "m")
+            run_query, changed, "RETURN user.misbehave('native loop', $m)", m=str(tmp_path / "m")
         )
         worker = worker_in(tmp_path / "m")
         changed.kill()
-    wait_until("the end of the worker", lambda: has_ended(worker), 60)
+    wait_until("the worker to exit", lambda: has_exited(worker), 60)
     changed.restart()
     assert (
         "different procedures"

@@ -23,7 +23,7 @@ COUNT = "MATCH (n:N) RETURN count(n)"
 
 
 def write(connection: BoltConnection, length: int) -> BoltFailure | None:
-    """Create a node with a text of this length. None: it was acknowledged."""
+    """Create a node with a string of this length. Return None if the write was acknowledged."""
     try:
         connection.run(WRITE, {"text": "x" * length})
     except BoltFailure as failure:
@@ -35,7 +35,7 @@ def open_files(node: Node) -> int:
     return len(list(Path(f"/proc/{node.pid}/fd").iterdir()))
 
 
-def test_idle_clients_leave_the_log_its_files() -> None:
+def test_idle_clients_cannot_exhaust_the_file_descriptors_of_the_log() -> None:
     with ExitStack() as stack:
         cluster = Cluster(1, settings=SETTINGS)
         stack.callback(cluster.close)
@@ -49,9 +49,9 @@ def test_idle_clients_leave_the_log_its_files() -> None:
         idle = [
             stack.enter_context(socket.create_connection((host, int(port)))) for _ in range(500)
         ]
-        # 32 clients may try to log on beyond the limit, because one may be an administrator.
+        # 32 clients may try to log in beyond the limit, because one may be an administrator.
         wait_until(
-            "the refusals",
+            "the rejections",
             lambda: (
                 node.metrics()["samyama_bolt_connections_refused_total"] >= len(idle) - 150 - 32
             ),
@@ -66,21 +66,21 @@ def test_idle_clients_leave_the_log_its_files() -> None:
                 connection.run(WRITE, {"text": "x" * 2_000})
 
 
-def test_a_log_without_files_waits_for_one() -> None:
+def test_the_log_waits_for_a_free_file_descriptor() -> None:
     with Cluster(1, settings=SETTINGS) as cluster:
         node = cluster.nodes[0]
         assert node.pid is not None
         limits = resource.prlimit(node.pid, FILES)
         with BoltConnection(node.bolt, timeout_s=20) as connection:
-            # Both plans are in the cache before no module of the planner can be opened any more.
+            # Cache both plans while the planner can still import its modules.
             assert write(connection, 0) is None
             assert connection.run(COUNT).value == 1
             resource.prlimit(node.pid, FILES, (3, limits[1]))
-            refused = next(filter(None, (write(connection, 2_000) for _ in range(200))))
-            assert "too many files and sockets are open" in refused.message
-            assert "not a disk failure" in refused.message
+            rejected = next(filter(None, (write(connection, 2_000) for _ in range(200))))
+            assert "too many files and sockets are open" in rejected.message
+            assert "not a disk failure" in rejected.message
             written = connection.run(COUNT).value
             resource.prlimit(node.pid, FILES, limits)
-            wait_until("writes to come back", lambda: write(connection, 0) is None, 10)
+            wait_until("writes to resume", lambda: write(connection, 0) is None, 10)
             assert connection.run(COUNT).value == written + 1
         assert node.alive

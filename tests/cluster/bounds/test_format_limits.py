@@ -1,4 +1,4 @@
-"""What a format cannot store is rejected before the commit."""
+"""Values that exceed a format limit are rejected before commit."""
 
 from collections.abc import Iterator
 
@@ -44,7 +44,9 @@ def test_one_statement_cannot_make_an_oversized_entity(
         connection.run(f"CYPHER 25 WITH {LARGE} AS s {statement}")
 
 
-def test_several_transactions_cannot_either(cluster: Cluster, connection: BoltConnection) -> None:
+def test_several_transactions_cannot_make_an_oversized_entity(
+    cluster: Cluster, connection: BoltConnection
+) -> None:
     connection.run("CREATE (:Large {a: 0, b: 0})")
     with BoltConnection(cluster.nodes[0].bolt) as concurrent:
         concurrent.begin()

@@ -1,4 +1,4 @@
-"""Idempotency keys take a bounded amount of memory, and are kept as long as promised nevertheless."""
+"""Idempotency keys use bounded memory and are still retained for the guaranteed period."""
 
 from __future__ import annotations
 
@@ -15,9 +15,9 @@ from samyama.testing.bolt.connection import PULL, RUN
 
 pytestmark = pytest.mark.cluster
 
-#: Its answer takes 60 kB, so that about 140 of them fill the table.
+#: Its result takes 60 kB, so that about 140 of them fill the table.
 ORDER = "CREATE (:Order {id: $id}) RETURN left(reduce(s = 'x', i IN range(1, 16) | s + s), 60000)"
-KEPT_S = 60
+RETENTION_S = 60
 
 
 def order(connection: BoltConnection, id: int) -> BoltFailure | None:
@@ -37,29 +37,29 @@ def cluster() -> Iterator[Cluster]:
         yield cluster
 
 
-def test_new_keys_are_refused_before_a_young_one_is_forgotten(cluster: Cluster) -> None:
+def test_new_keys_are_rejected_before_a_recent_one_is_evicted(cluster: Cluster) -> None:
     with (
         BoltConnection(cluster.leader().bolt, timeout_s=60) as connection,
         BoltConnection(cluster.followers()[0].bolt, timeout_s=60) as follower,
     ):
         began = time.monotonic()
-        refusals = [failure for id in range(160) if (failure := order(connection, id))]
+        rejections = [failure for id in range(160) if (failure := order(connection, id))]
         repeated = order(follower, 0)
-        if time.monotonic() - began >= KEPT_S:
+        if time.monotonic() - began >= RETENTION_S:
             pytest.skip("this machine cannot fill the table in the time for which keys are kept")
         assert repeated is None
         assert connection.run("MATCH (o:Order {id: 0}) RETURN count(o)").value == 1
-        assert {failure.code for failure in refusals} == {
+        assert {failure.code for failure in rejections} == {
             "Neo.TransientError.Request.NoThreadsAvailable"
         }
-        assert "idempotency keys" in refusals[0].message
+        assert "idempotency keys" in rejections[0].message
         follower.run(ORDER, {"id": -1})
         orders = connection.run("MATCH (o:Order) RETURN count(o)").value
-        assert orders == 160 - len(refusals) + 1, "a forwarded write without a key goes on"
+        assert orders == 160 - len(rejections) + 1, "a forwarded write without a key still succeeds"
 
 
-def test_a_slow_forwarded_write_survives_the_many_that_pass_it(cluster: Cluster) -> None:
-    """About 70 of these answers fill the table of the follower's keys."""
+def test_a_slow_forwarded_write_survives_being_overtaken_by_many_others(cluster: Cluster) -> None:
+    """About 70 of these results fill the follower's key table."""
     address = cluster.followers()[0].bolt
     with (
         BoltConnection(address, timeout_s=60) as slow,
@@ -67,8 +67,8 @@ def test_a_slow_forwarded_write_survives_the_many_that_pass_it(cluster: Cluster)
     ):
         slow.send((RUN, "CALL apoc.util.sleep(2500) CREATE (:Slow)", {}, {}), (PULL, {"n": -1}))
         with ThreadPoolExecutor(1) as threads:
-            answered = threads.submit(lambda: [slow.summary(), slow.summary([])])
-            while not answered.done():
+            completed = threads.submit(lambda: [slow.summary(), slow.summary([])])
+            while not completed.done():
                 quick.run(ORDER.replace(":Order", ":Quick"), {"id": 0})
-            answered.result()
+            completed.result()
         assert quick.run("MATCH (n:Slow) RETURN count(n)").value == 1

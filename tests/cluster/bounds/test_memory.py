@@ -1,4 +1,4 @@
-"""A node in a small container refuses what does not fit, says so, and is not killed."""
+"""A node in a small container rejects work that does not fit, instead of being OOM-killed."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 
 import psutil
 import pytest
-from tests.cluster.bounds.groups import MemoryGroup, may_limit_memory
+from tests.cluster.bounds.cgroups import MemoryGroup, can_limit_memory
 from tests.support.command import samyama_command
 
 import samyama
@@ -27,12 +27,12 @@ MIB = 1 << 20
 GRAPH_IS_FULL = "Neo.TransientError.General.OutOfMemoryError"
 POOL_IS_EMPTY = "Neo.TransientError.General.MemoryPoolOutOfMemoryError"
 GROW = "UNWIND range(1, 10000) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
-#: Keeps about 130 MB for a moment, which each query is allowed to.
+#: Briefly holds about 130 MB, which is within the per-query limit.
 LARGE_QUERY = "UNWIND range(1, 1500000) AS i WITH collect($text + toString(i)) AS l RETURN size(l)"
 
 
 def failure_of(connection: BoltConnection, query: str, **parameters: object) -> BoltFailure | None:
-    """Run a statement. None: it was done."""
+    """Run a statement. Return None on success."""
     try:
         connection.run(query, parameters)
     except BoltFailure as failure:
@@ -41,7 +41,7 @@ def failure_of(connection: BoltConnection, query: str, **parameters: object) -> 
 
 
 def run(node: Node, query: str, **parameters: object) -> str:
-    """Return what the client is told: the only value, or the code of the failure."""
+    """Return the single result value, or the error code."""
     with BoltConnection(node.bolt, timeout_s=60) as connection:
         try:
             return str(connection.run(query, parameters).value)
@@ -51,14 +51,14 @@ def run(node: Node, query: str, **parameters: object) -> str:
 
 @pytest.fixture
 def group() -> Iterator[MemoryGroup]:
-    if not may_limit_memory():
+    if not can_limit_memory():
         pytest.skip("not run: the kernel does not let this process make a cgroup with a limit")
     group = MemoryGroup(512 * MIB)
     yield group
     group.close()
 
 
-def test_a_container_that_is_too_small_is_told_and_survived(group: MemoryGroup) -> None:
+def test_a_node_survives_a_small_container_and_reports_the_limit(group: MemoryGroup) -> None:
     with ExitStack() as stack:
         cluster = Cluster(1)
         stack.callback(cluster.close)
@@ -70,25 +70,27 @@ def test_a_container_that_is_too_small_is_told_and_survived(group: MemoryGroup) 
             "a share of the container, not of the machine"
         )
 
-        # Sixteen queries, each of them allowed alone, need three times what there is.
+        # Sixteen queries, each within its limit, together need three times the available memory.
         with ThreadPoolExecutor(16) as threads:
-            told = list(threads.map(lambda _: run(node, LARGE_QUERY, text="x" * 40), range(16)))
-        assert set(told) == {"1500000", POOL_IS_EMPTY}, told
+            outcomes = list(threads.map(lambda _: run(node, LARGE_QUERY, text="x" * 40), range(16)))
+        assert set(outcomes) == {"1500000", POOL_IS_EMPTY}, outcomes
         wait_until(
-            "everything to be given back",
+            "all memory to be released",
             lambda: node.metrics()["samyama_memory_taken_bytes"] == 0,
         )
 
-        # The graph grows until it may not. Then the rest goes on.
+        # The graph grows to its limit. Other operations still work.
         with BoltConnection(node.bolt, timeout_s=60) as connection:
-            nodes, refused = 0, None
-            while refused is None and nodes < 1_000_000:
-                refused = failure_of(connection, GROW, text="y" * 1_000)
-                nodes += 0 if refused else 10_000
-            assert refused is not None, "a graph of a gigabyte was accepted"
-            assert refused.code == GRAPH_IS_FULL
-            assert "limits.memory_bytes_max" in refused.message
-            assert connection.run("MATCH (n) RETURN count(n)").value == nodes, "half of it was done"
+            nodes, rejected = 0, None
+            while rejected is None and nodes < 1_000_000:
+                rejected = failure_of(connection, GROW, text="y" * 1_000)
+                nodes += 0 if rejected else 10_000
+            assert rejected is not None, "a graph of a gigabyte was accepted"
+            assert rejected.code == GRAPH_IS_FULL
+            assert "limits.memory_bytes_max" in rejected.message
+            assert connection.run("MATCH (n) RETURN count(n)").value == nodes, (
+                "the write was partially applied"
+            )
             connection.run("MATCH (n:Filler {i: 1}) SET n.i = -1")
             connection.run("MATCH (n:Filler {i: 2}) DELETE n")
             left = connection.run("MATCH (n) RETURN count(n)").value
@@ -100,21 +102,21 @@ def test_a_container_that_is_too_small_is_told_and_survived(group: MemoryGroup) 
         group.limit(150 * MIB)
         with group.entered():
             node.start()
-        wait_until("the start to be given up", lambda: not node.alive, 30)
+        wait_until("startup to fail", lambda: not node.alive, 30)
         assert node.exit_code == Exit.REJECTED, node.log_tail()
         assert "the graph does not fit in memory" in node.log_tail()
         assert "has 150 MiB" in node.log_tail()
 
-        # With more memory it starts, and HTTP answers from the first moment.
+        # With more memory it starts, and HTTP responds during startup.
         group.limit(2_048 * MIB)
         with group.entered():
             node.start()
-        assert "step" in first_word(node)
+        assert "step" in startup_status(node)
         node.wait_ready()
         assert run(node, "MATCH (n) RETURN count(n)") == str(left)
 
 
-def test_deleting_every_second_node_makes_room() -> None:
+def test_deleting_every_second_node_frees_capacity() -> None:
     grow = "UNWIND range($i, $i + 199) AS i CREATE (:Filler {i: i, text: $text + toString(i)})"
     delete = "MATCH (n:Filler) WHERE n.i % 2 = 0 WITH n LIMIT 1000 DELETE n RETURN count(*)"
     # A snapshot that is being written would keep what is deleted meanwhile.
@@ -132,9 +134,9 @@ def test_deleting_every_second_node_makes_room() -> None:
 
         def fill() -> int:
             nonlocal made
-            while not (refused := failure_of(connection, grow, i=made, text="y" * 2_000)):
+            while not (rejected := failure_of(connection, grow, i=made, text="y" * 2_000)):
                 made += 200
-            assert refused.code == GRAPH_IS_FULL
+            assert rejected.code == GRAPH_IS_FULL
             return made
 
         full = fill()
@@ -143,7 +145,7 @@ def test_deleting_every_second_node_makes_room() -> None:
         wait_until("room for most of what was deleted", lambda: fill() >= 1.4 * full, 30)
 
 
-def test_indexes_that_do_not_fit_are_refused() -> None:
+def test_indexes_that_do_not_fit_are_rejected() -> None:
     text = "reduce(all = '', j IN range(1, 25) | all + ' ' + randomUUID())"
     with Cluster(1, settings={"limits": {"memory_bytes_max": 300 * MIB}}) as cluster:
         node = cluster.nodes[0]
@@ -164,12 +166,12 @@ def test_indexes_that_do_not_fit_are_refused() -> None:
                 "MATCH (n:Long) CREATE (:Later {s: n.s})",
                 "MATCH (n:N) SET n:Later",
             ):
-                refused = failure_of(connection, query)
-                assert refused is not None, query
-                assert refused.code == GRAPH_IS_FULL, query
+                rejected = failure_of(connection, query)
+                assert rejected is not None, query
+                assert rejected.code == GRAPH_IS_FULL, query
 
 
-def test_the_status_of_a_node_that_refuses_new_data_is_not_healthy() -> None:
+def test_the_status_of_a_node_that_rejects_new_data_is_not_healthy() -> None:
     with Cluster(1, settings={"limits": {"memory_bytes_max": 128 * MIB}}) as cluster:
         node, text = cluster.nodes[0], "y" * 50_000
 
@@ -178,28 +180,28 @@ def test_the_status_of_a_node_that_refuses_new_data_is_not_healthy() -> None:
                 pass
             return "at its memory limit" in samyama_command("cluster", "status", node.http).stdout
 
-        # The node may return some memory between the refusal and the question.
+        # The node may return some memory between the rejection and the status request.
         wait_until("the warning", is_reported, 120)
 
 
-def first_word(node: Node) -> str:
+def startup_status(node: Node) -> str:
     """Return what `/health/ready` says while the node reads its files."""
 
-    def answer() -> str:
+    def response() -> str:
         try:
             code, text = Admin(node.http).get("/health/ready")
             assert Admin(node.http).get("/health/live") == (200, "live\n")
             assert "samyama_start_percent" in Admin(node.http).get("/metrics")[1]
         except Unreachable:
             return ""
-        assert code == 503, "it was ready at once: the graph is too small for this test"
+        assert code == 503, "it was ready immediately: the graph is too small for this test"
         return text if "step" in text else ""
 
-    return wait_until("HTTP to answer", answer, 20, interval_s=0.002)
+    return wait_until("HTTP to respond", response, 20, interval_s=0.002)
 
 
-def test_an_idle_node_returns_the_memory_that_its_start_has_freed() -> None:
-    """The start reads a log that creates 120 MB of texts and deletes them again."""
+def test_an_idle_node_returns_the_memory_freed_during_startup() -> None:
+    """Startup replays a log that creates and deletes 120 MB of strings."""
     settings = {"raft": {"snapshot_log_bytes": 1_024 * MIB}, "history": {"bytes_max": 4 * MIB}}
     with Cluster(1, settings=settings) as cluster:
         node = cluster.leader()
@@ -224,20 +226,20 @@ def test_an_idle_connection_keeps_no_memory_of_its_last_request() -> None:
         )
 
 
-def test_half_received_messages_count() -> None:
-    """Ten clients begin messages that nobody has memory for, and do not end them."""
+def test_partially_received_messages_are_charged() -> None:
+    """Ten clients start messages that together exceed the memory limit, and never finish them."""
     settings = {"limits": {"memory_bytes_max": 250 * MIB}}
     with Cluster(1, settings=settings) as cluster, ExitStack() as clients:
         node = cluster.nodes[0]
         chunk = b"\xff\xff" + bytes(65_535)
         for _ in range(10):
             client = clients.enter_context(BoltConnection(node.bolt, timeout_s=10))
-            # The server may end the connection of a client that is refused before everything is sent.
+            # The server may end the connection of a client that is rejected before everything is sent.
             with suppress(ConnectionLost):
                 for _ in range(600):
                     client.send_raw(chunk)
-        refused = node.metrics()['samyama_memory_refusals_total{wanted_by="statements"}']
-        assert refused >= 3, "ten clients sent 400 MB"
+        rejected = node.metrics()['samyama_memory_refusals_total{wanted_by="statements"}']
+        assert rejected >= 3, "ten clients sent 400 MB"
         assert node.metrics()["samyama_process_resident_memory_bytes"] < 400 * MIB
         assert run(node, "RETURN 1") == "1"
         clients.close()
@@ -262,12 +264,12 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
             assert run(leader, f"{GROW} RETURN count(*)", text="x" * 1_000) == "10000"
         cluster.wait_converged()
         follower.pause()
-        behind = leader.status().last_log_index
+        lagging = leader.status().last_log_index
 
         def is_purged() -> bool:
             run(leader, "CREATE (:Later) RETURN 1")
-            # What is on its way to the follower arrives when it goes on.
-            return leader.status().purged_index > behind + 50
+            # Entries in flight reach the follower when it resumes.
+            return leader.status().purged_index > lagging + 50
 
         wait_until("the leader to purge what the follower lacks", is_purged, 120, interval_s=0)
         process = Path(f"/proc/{follower.pid}")
@@ -282,7 +284,7 @@ def test_a_follower_that_installs_a_snapshot_does_not_hold_the_graph_twice(
                     assert (
                         connection.run("MATCH (n:Filler) RETURN count(n)", **stale).value == 80_000
                     )
-                return follower.status().applied_index > behind + 50
+                return follower.status().applied_index > lagging + 50
 
             wait_until("the snapshot to be installed", is_installed, 120, interval_s=0.01)
         peak_bytes = int((process / "status").read_text().split("VmHWM:")[1].split()[0]) << 10

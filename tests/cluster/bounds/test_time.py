@@ -1,4 +1,4 @@
-"""The operator's time limits hold, whatever a client asks for."""
+"""Clients cannot exceed the configured time limits."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from samyama._engine.config.schema import Limits, Settings
 from samyama.errors import SamyamaError
 
 TIMED_OUT = "Neo.ClientError.Transaction.TransactionTimedOut"
-#: Ends by itself after some seconds, so that a limit that does not hold fails the test and does not hang it.
+#: Finishes after a few seconds, so that a broken limit fails the test instead of hanging it.
 SLOW = "CALL apoc.util.sleep(5000)"
-#: To set so many properties of one node takes several seconds.
+#: Setting this many properties on one node takes several seconds.
 NAMES = "[i IN range(1, 20000) | toString(i)]"
 
 

@@ -2,7 +2,7 @@
 
     python -m tests.cluster.chaos.elections --count 20
 
-The leader is paused, so its connections stay open and only the election timeout can tell that it is gone. With
+The leader is paused, so its connections stay open and only the election timeout can detect the failure. With
 ``--idle`` the database is left unused before, until its timers have stopped.
 """
 
@@ -25,7 +25,7 @@ NEWEST_LEADER = (
 
 
 class Replacement(NamedTuple):
-    """The times from the moment at which the leader was paused."""
+    """Times since the leader was paused."""
 
     #: Until another node had won the election.
     elected_ms: float
@@ -33,7 +33,7 @@ class Replacement(NamedTuple):
     written_ms: float
 
 
-def silence_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) -> Replacement:
+def pause_leader(cluster: Cluster, stable_s: float, *, is_idle: bool = False) -> Replacement:
     """Pause the leader until a write through a follower is acknowledged.
 
     Elections that follow each other closely back off, so the leader first writes for ``stable_s``.
@@ -69,11 +69,14 @@ def _spread(times_ms: Sequence[float]) -> str:
 @click.option("--nodes", default=3, show_default=True)
 @click.option("--count", default=20, show_default=True)
 @click.option(
-    "--timeout-ms", default=150, show_default=True, help="The shortest; the longest is twice that."
+    "--timeout-ms",
+    default=150,
+    show_default=True,
+    help="Minimum election timeout; the maximum is twice that.",
 )
 @click.option("--idle", "is_idle", is_flag=True, help="Wait until the database is idle.")
 def main(nodes: int, count: int, timeout_ms: int, is_idle: bool) -> None:
-    """Ends with 1 if a write had to wait for a second."""
+    """Exits with 1 if a write had to wait for a second."""
     raft = {
         "election_timeout_ms_min": timeout_ms,
         "election_timeout_ms_max": 2 * timeout_ms,
@@ -81,10 +84,10 @@ def main(nodes: int, count: int, timeout_ms: int, is_idle: bool) -> None:
     }
     stable_s = 10 * timeout_ms / 1000
     with Cluster(nodes, settings={"raft": raft}) as cluster:
-        replacements = [silence_leader(cluster, stable_s, is_idle=is_idle) for _ in range(count)]
+        replacements = [pause_leader(cluster, stable_s, is_idle=is_idle) for _ in range(count)]
     elected_ms, written_ms = zip(*replacements, strict=True)
     click.echo(
-        f"{count} silent leaders: another one leads after {_spread(elected_ms)}; "
+        f"{count} paused leaders: another one leads after {_spread(elected_ms)}; "
         f"the next write after {_spread(written_ms)}"
     )
     sys.exit(max(written_ms) >= 1000)

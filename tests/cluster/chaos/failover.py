@@ -1,16 +1,14 @@
-"""The failover campaign: the leader of a cluster under load dies, again and again; what do clients see, and is all
-there?
+"""Repeatedly kills the leader under load, measures the outage, and checks that no write is lost.
 
     python -m tests.cluster.chaos.failover --nodes 3 --kills 50 --stops 20 --json failover.json
 
-With ``--leases``, somebody always reads on the leader's lease. Then the others wait for its end before they replace
-the leader.
+With ``--leases``, clients continuously read on the leader's lease, so the followers must wait for it to expire
+before electing a new leader.
 
-Each round: wait until the cluster is whole and serves, note the moment, ``kill -9`` the leader (or stop it with
-SIGTERM), let the clients go on, start the dead node again. Writers never pause. The *gap* of a round is the longest
-time without any acknowledgement that begins within a second after the kill (and before the next); for the light
-clients its resolution is the time between their acknowledgements, about a millisecond. In the end every number that
-was acknowledged must be there once, every one that was refused not at all, and all graphs must be equal.
+Each round waits for a healthy cluster, kills the leader (or stops it with SIGTERM), and later restarts it. Writers
+never pause. A round's *gap* is the longest interval without an acknowledgement that starts within a second of the
+kill and before the next one; for the light clients its resolution is about a millisecond. At the end, each
+acknowledged number must exist once, no rejected number may exist, and all graphs must be equal.
 """
 
 from __future__ import annotations
@@ -44,23 +42,23 @@ __all__ = ["FailoverReport", "Round", "campaign"]
 
 BEFORE, AFTER = 300, 300
 WINDOW_S = 1.0
-#: For so long after a death what clients are told is put down to it.
-TROUBLE_S = 5.0
+#: Client errors within this time of a kill are attributed to it.
+ERROR_WINDOW_S = 5.0
 
 
 @dataclass(frozen=True, slots=True)
 class Round:
-    """One death. Gaps in milliseconds, by group of clients."""
+    """One failover. Gaps are in milliseconds, by client group."""
 
     kind: str
     node: int
     term_before: int
     term_after: int
     gaps_ms: dict[str, float]
-    #: When the gap of the light clients began, in milliseconds after the death was ordered.
+    #: When the gap of the light clients began, in milliseconds after the signal.
     gap_began_ms: float
-    #: What clients were told of writes that were under way: code or error, and how often.
-    told: dict[str, int]
+    #: The errors of in-flight writes, counted by code.
+    errors: dict[str, int]
     #: By group of clients: writes that ended with an error, after all retries of the driver.
     failed: dict[str, int]
 
@@ -73,17 +71,17 @@ class FailoverReport:
     serials: SerialsReport | None = None
     fingerprint: str = ""
     driver_retries: int = 0
-    #: Acknowledgements of the light clients per second, while nothing was wrong.
+    #: Acknowledgements of the light clients per second, in steady state.
     light_per_s: float = 0.0
     #: Median microseconds of a light client's write, and of the native generator's on the same cluster.
     light_p50_us: float = 0.0
     native_p50_us: float = 0.0
 
     def gaps(self, kind: str, group: str) -> list[float]:
-        return [each.gaps_ms[group] for each in self.rounds if each.kind == kind]
+        return [round_.gaps_ms[group] for round_ in self.rounds if round_.kind == kind]
 
-    def told(self) -> Counter[str]:
-        return sum((Counter(each.told) for each in self.rounds), Counter())
+    def errors(self) -> Counter[str]:
+        return sum((Counter(round_.errors) for round_ in self.rounds), Counter())
 
 
 def campaign(
@@ -93,11 +91,11 @@ def campaign(
     stops: int = 0,
     seed: int = 0,
     leases: bool = False,
-    say: Any = print,
+    log: Any = print,
 ) -> FailoverReport:
-    """Run it.
+    """Run the failover campaign.
 
-    Raises: AssertionError: a promise was broken, or a round did not show what it was for.
+    Raises: AssertionError: a guarantee was violated, or a round caused no failover.
     """
     order = ["kill"] * kills + ["stop"] * stops
     random.Random(seed).shuffle(order)
@@ -110,34 +108,34 @@ def campaign(
                 "tests.cluster.chaos.writers", msgspec.to_builtins(_writers(cluster))
             ) as writers,
         ):
-            deaths: list[Death] = []
+            outages: list[Outage] = []
             for number, kind in enumerate(order, 1):
-                deaths.append(_one_death(cluster, writers, kind))
-                say(f"{number:>3} of {len(order)}: {kind} of node {deaths[-1].node}")
+                outages.append(_cause_outage(cluster, writers, kind))
+                log(f"{number:>3} of {len(order)}: {kind} of node {outages[-1].node}")
             writers.wait_for("acknowledged", more=AFTER)
             result = writers.stop()
         writes = msgspec.convert(result["writes"], list[Write])
         report.driver_retries = result["retries"]
-        ends = [death.moment for death in deaths[1:]] + [float("inf")]
+        ends = [outage.time_s for outage in outages[1:]] + [float("inf")]
         report.rounds = [
-            _judge(writes, death, end) for death, end in zip(deaths, ends, strict=True)
+            _measure_round(writes, outage, end) for outage, end in zip(outages, ends, strict=True)
         ]
-        report.light_per_s = _rate(writes, [death.moment for death in deaths])
+        report.light_per_s = _rate(writes, [outage.time_s for outage in outages])
         statuses = cluster.wait_converged()
         report.fingerprint = next(iter(statuses.values())).fingerprint
         report.serials = compare(cluster, writes)
         assert not cluster.panics(), cluster.panics()
-    assert report.serials.passed, _accuse(report, deaths, writes)
+    assert report.serials.passed, _describe_violations(report, outages, writes)
     return report
 
 
 @contextlib.contextmanager
 def _reads_on_leases(cluster: Cluster) -> Iterator[None]:
     """Meanwhile, read at the level ``lease`` on every node, so that each leader has a lease."""
-    over = threading.Event()
+    stop = threading.Event()
 
     def read() -> None:
-        while not over.wait(0.02):
+        while not stop.wait(0.02):
             for node in cluster:
                 with (
                     contextlib.suppress(BoltFailure, ConnectionLost),
@@ -150,26 +148,27 @@ def _reads_on_leases(cluster: Cluster) -> Iterator[None]:
     try:
         yield
     finally:
-        over.set()
+        stop.set()
         reader.join()
 
 
-def _accuse(report: FailoverReport, deaths: list[Death], writes: list[Write]) -> str:
-    """Which promise was broken, to whom, and how long after which death."""
+def _describe_violations(report: FailoverReport, outages: list[Outage], writes: list[Write]) -> str:
+    """Describe each violation: the guarantee, the client, and the time since the preceding outage."""
     serials = report.serials
-    assert serials is not None, "only a finished comparison accuses"
+    assert serials is not None, "the comparison has not run"
     wrong = {*serials.lost, *serials.duplicated, *serials.resurrected, *serials.phantom}
-    lines = [f"a promise was broken: {serials}"]
+    lines = [f"a guarantee was violated: {serials}"]
     for write in writes:
         if write.serial in wrong:
-            called, answered = write.called_ns / 1e9, write.answered_ns / 1e9
-            death = max(
-                (each for each in deaths if each.moment <= answered), key=lambda d: d.moment
+            called, completed = write.called_ns / 1e9, write.returned_ns / 1e9
+            outage = max(
+                (candidate for candidate in outages if candidate.time_s <= completed),
+                key=lambda d: d.time_s,
             )
             lines.append(
-                f"  serial {write.serial} by {write.group}: {write.told} {write.code}, called "
-                f"{1000 * (called - death.moment):+.1f} ms and answered {1000 * (answered - death.moment):+.1f} ms "
-                f"after the {death.kind} of node {death.node}"
+                f"  serial {write.serial} by {write.group}: {write.outcome} {write.code}, called "
+                f"{1000 * (called - outage.time_s):+.1f} ms and returned {1000 * (completed - outage.time_s):+.1f} ms "
+                f"after the {outage.kind} of node {outage.node}"
             )
     return "\n".join(lines)
 
@@ -186,17 +185,17 @@ def _writers(cluster: Cluster) -> WriterSpecification:
 
 
 @dataclass(frozen=True, slots=True)
-class Death:
-    """``moment``: just before, on the monotonic clock in seconds."""
+class Outage:
+    """``time_s`` is the monotonic time just before the signal."""
 
     kind: str
-    moment: float
+    time_s: float
     node: int
     term_before: int
     term_after: int
 
 
-def _one_death(cluster: Cluster, writers: Worker, kind: str) -> Death:
+def _cause_outage(cluster: Cluster, writers: Worker, kind: str) -> Outage:
     writers.wait_for("acknowledged", more=BEFORE)
     leader = cluster.leader()
     term = leader.status().term
@@ -207,62 +206,62 @@ def _one_death(cluster: Cluster, writers: Worker, kind: str) -> Death:
             f"node {leader.id} did not die of SIGKILL: {leader.exit_code}"
         )
     else:
-        assert leader.stop() == 0, f"node {leader.id} did not stop in order"
+        assert leader.stop() == 0, f"node {leader.id} did not stop gracefully"
     after = cluster.wait_for_leader(other_than=leader.id).status().term
-    assert after > term, f"term {after} after {term}: nobody was elected"
+    assert after > term, f"term {after} after {term}: no leader was elected"
     writers.wait_for("acknowledged", more=AFTER)
     leader.start()
     leader.wait_ready()
     _wait_for_all_to_follow(cluster)
-    return Death(kind, moment, leader.id, term, after)
+    return Outage(kind, moment, leader.id, term, after)
 
 
 def _wait_for_all_to_follow(cluster: Cluster) -> None:
-    """The next death must find a cluster that can bear it: everyone there, nobody far behind."""
+    """Wait until all nodes are up and nearly caught up, so that the cluster can survive the next kill."""
 
-    def close() -> bool:
+    def caught_up() -> bool:
         statuses = cluster.statuses()
         applied = [status.applied_index for status in statuses.values()]
         return len(applied) == len(cluster.nodes) and max(applied) - min(applied) < 1_000
 
-    wait_until("all nodes to follow", close)
+    wait_until("all nodes to follow", caught_up)
 
 
-def _judge(writes: list[Write], death: Death, next_death: float) -> Round:
-    begin_ns = int(death.moment * 1e9)
-    end_ns = int(min(death.moment + WINDOW_S, next_death) * 1e9)
+def _measure_round(writes: list[Write], outage: Outage, next_outage: float) -> Round:
+    begin_ns = int(outage.time_s * 1e9)
+    end_ns = int(min(outage.time_s + WINDOW_S, next_outage) * 1e9)
     gaps, gap_began_ms = {}, 0.0
     for group in sorted({write.group for write in writes}):
         acknowledged = sorted(
-            write.answered_ns
+            write.returned_ns
             for write in writes
-            if write.group == group and write.told == "acknowledged"
+            if write.group == group and write.outcome == "acknowledged"
         )
         gaps[group], began_ms = _gap_ms(acknowledged, begin_ns, end_ns)
         if group == "light":
             gap_began_ms = began_ms
-    troubled = [
+    affected = [
         write
         for write in writes
-        if write.told != "acknowledged"
-        and begin_ns <= write.answered_ns < min(begin_ns + TROUBLE_S * 1e9, next_death * 1e9)
+        if write.outcome != "acknowledged"
+        and begin_ns <= write.returned_ns < min(begin_ns + ERROR_WINDOW_S * 1e9, next_outage * 1e9)
     ]
     return Round(
-        death.kind,
-        death.node,
-        death.term_before,
-        death.term_after,
+        outage.kind,
+        outage.node,
+        outage.term_before,
+        outage.term_after,
         gaps,
         gap_began_ms,
-        dict(Counter(write.code for write in troubled)),
-        {group: sum(1 for write in troubled if write.group == group) for group in gaps},
+        dict(Counter(write.code for write in affected)),
+        {group: sum(1 for write in affected if write.group == group) for group in gaps},
     )
 
 
 def _gap_ms(acknowledged: list[int], begin_ns: int, end_ns: int) -> tuple[float, float]:
-    """The longest time between two acknowledgements that holds the moment, or begins after it and before the end.
+    """Find the longest gap between acknowledgements that spans the kill or starts within the window after it.
 
-    Returns: how long it is, and when it began after the moment, in milliseconds.
+    Returns: its length, and its start relative to the kill, in milliseconds.
     """
     longest, began = 0, 0
     for earlier, later in itertools.pairwise(acknowledged):
@@ -273,15 +272,14 @@ def _gap_ms(acknowledged: list[int], begin_ns: int, end_ns: int) -> tuple[float,
 
 
 def _rate(writes: list[Write], moments: list[float]) -> float:
-    """Of the light clients, in the half seconds before each death."""
-    answered = [write.answered_ns / 1e9 for write in writes if write.group == "light"]
-    within = sum(1 for at in answered for moment in moments if 0 <= moment - at < 0.5)
+    """Return the light clients' throughput in the half second before each kill."""
+    completed = [write.returned_ns / 1e9 for write in writes if write.group == "light"]
+    within = sum(1 for at in completed for moment in moments if 0 <= moment - at < 0.5)
     return within / (0.5 * len(moments)) if moments else 0.0
 
 
 def _calibrate(cluster: Cluster) -> tuple[float, float]:
-    """What the light client adds: median of the same write by the native generator, and by it. One connection
-    each."""
+    """Measure the light client's overhead: its median latency and the native generator's, on one connection each."""
     from samyama._ops.load_generator import Load, run_load
 
     leader = cluster.leader().bolt
@@ -304,22 +302,22 @@ def show(report: FailoverReport, console: Console) -> None:
         "Event", "Clients", "Rounds", "Median ms", "90 % ms", "Worst ms", "Failed writes",
         title=f"{report.nodes} nodes: longest time without an acknowledgement", title_justify="left",
     )  # fmt: skip
-    for kind in sorted({each.kind for each in report.rounds}):
+    for kind in sorted({round_.kind for round_ in report.rounds}):
         groups = report.rounds[0].gaps_ms
         for group in sorted(groups, key=lambda group: (group.startswith("bolt"), group)):
             gaps = sorted(report.gaps(kind, group))
-            ninety = gaps[min(len(gaps) - 1, int(0.9 * len(gaps)))]
-            figures = (statistics.median(gaps), ninety, gaps[-1])
-            failed = sum(each.failed[group] for each in report.rounds if each.kind == kind)
-            cells = (f"{each:.1f}" for each in figures)
+            p90 = gaps[min(len(gaps) - 1, int(0.9 * len(gaps)))]
+            figures = (statistics.median(gaps), p90, gaps[-1])
+            failed = sum(round_.failed[group] for round_ in report.rounds if round_.kind == kind)
+            cells = (f"{figure:.1f}" for figure in figures)
             table.add_row(kind, group, str(len(gaps)), *cells, str(failed))
     console.print(table)
     serials = report.serials
-    assert serials is not None, "a finished campaign has compared"
+    assert serials is not None, "the comparison has not run"
     console.print(
-        f"{serials.acknowledged} writes acknowledged: lost {len(serials.lost)}, doubled {len(serials.duplicated)}. "
-        f"Refused and there all the same: {len(serials.resurrected)}. Outcome unknown: {serials.unknown}, of which "
-        f"{serials.unknown_applied} are there."
+        f"{serials.acknowledged} writes acknowledged: lost {len(serials.lost)}, duplicated {len(serials.duplicated)}. "
+        f"Rejected but applied: {len(serials.resurrected)}. Outcome unknown: {serials.unknown}, of which "
+        f"{serials.unknown_applied} were applied."
     )
     console.print(f"All {report.nodes} graphs are equal: fingerprint {report.fingerprint}.")
     console.print(
@@ -327,8 +325,8 @@ def show(report: FailoverReport, console: Console) -> None:
         f"{report.light_p50_us:.0f} us, the native generator {report.native_p50_us:.0f} us. "
         f"Retries of the drivers: {report.driver_retries}."
     )
-    for code, count in report.told().most_common():
-        console.print(f"  told within {TROUBLE_S:.0f} s of a death: {count} x {code}")
+    for code, count in report.errors().most_common():
+        console.print(f"  errors within {ERROR_WINDOW_S:.0f} s of a kill: {count} x {code}")
 
 
 @click.command()
@@ -337,13 +335,13 @@ def show(report: FailoverReport, console: Console) -> None:
 @click.option("--stops", default=0, show_default=True, help="Planned stops (SIGTERM), mixed in.")
 @click.option("--seed", default=0, show_default=True)
 @click.option("--leases", is_flag=True, help="Read on the leader's lease all the time.")
-@click.option("--json", "path", type=click.Path(path_type=Path), help="Write the report there.")
+@click.option("--json", "path", type=click.Path(path_type=Path), help="JSON report file.")
 def main(nodes: int, kills: int, stops: int, seed: int, leases: bool, path: Path | None) -> None:
-    """Kill the leader again and again under load; measure gaps, compare what is there with what was acknowledged."""
+    """Repeatedly kill the leader under load, measure the gaps, and check all acknowledged writes."""
     console = Console()
-    said = Console(stderr=True)
+    progress = Console(stderr=True)
     report = campaign(
-        nodes=nodes, kills=kills, stops=stops, seed=seed, leases=leases, say=said.print
+        nodes=nodes, kills=kills, stops=stops, seed=seed, leases=leases, log=progress.print
     )
     show(report, console)
     if path is not None:

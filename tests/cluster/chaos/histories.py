@@ -1,13 +1,12 @@
-"""Short histories under faults, recorded and judged.
+"""Records and checks short histories under faults.
 
     python -m tests.cluster.chaos.histories --count 20 --classes kills,pauses,partitions --seed 0
 
-One history: clients ask and write for some seconds (:mod:`tests.cluster.chaos.registers`) while a nemesis disturbs the
-cluster; then everything is healed, every register and counter is read on every node, all graphs must be equal, and
-the record is judged: registers and counters are linearizable per key, bookmark reads are not older than their
-bookmark, stale reads on one connection never go back, and nothing that was refused is there. A history with too few
-operations, or in which a wanted fault did not happen, is void. One that breaks a promise is written to
-``target/chaos`` to be looked at.
+Clients read and write for a few seconds (:mod:`tests.cluster.chaos.registers`) while a nemesis injects faults. After
+healing, every register and counter is read on every node, all graphs must be equal, and the history is checked:
+registers and counters are linearizable per key, bookmark reads are at least as recent as their bookmark, stale reads
+on one connection are monotonic, and no rejected write is visible. A history with too few operations or an
+ineffective fault is invalid. A history with a violation is saved to ``target/chaos``.
 """
 
 from __future__ import annotations
@@ -46,14 +45,14 @@ from samyama.testing.checkers import (
 )
 from samyama.testing.faults import FAULT_FACTORIES, FaultRecord, Nemesis
 
-__all__ = ["HistoryVerdict", "judge", "record_history", "run_history", "settings_for"]
+__all__ = ["HistoryVerdict", "check_history", "record_history", "run_history", "settings_for"]
 
 BEFORE = 300
-KEPT = ROOT / "target/chaos"
+FAILURES_DIRECTORY = ROOT / "target/chaos"
 
 
 def settings_for(seed: int) -> dict[str, dict[str, Any]]:
-    """How a cluster keeps its log: never a snapshot, one now and then, or so often that who was away needs one."""
+    """Return settings for no snapshots, occasional ones, or so many that a lagging node must install one."""
     entries, segment_bytes = ((1_000_000, 64 << 20), (200, 1 << 20), (50, 64 << 10))[seed % 3]
     return {
         "raft": {"snapshot_log_entries": entries, "snapshot_log_percent": 0},
@@ -63,7 +62,7 @@ def settings_for(seed: int) -> dict[str, dict[str, Any]]:
 
 @dataclass(slots=True)
 class HistoryVerdict:
-    """What a history shows. It keeps its promises when ``broken`` is empty."""
+    """The result of checking a history. It passed if ``violations`` is empty."""
 
     name: str
     seed: int
@@ -71,17 +70,17 @@ class HistoryVerdict:
     operations: int
     keys: int
     faults: list[FaultRecord]
-    #: Told to clients: code, how often.
-    told: dict[str, int]
+    #: Client errors, counted by code.
+    errors: dict[str, int]
     unknown: int
-    judged_s: float = 0.0
-    broken: list[str] = field(default_factory=list)
+    check_s: float = 0.0
+    violations: list[str] = field(default_factory=list)
 
     def __str__(self) -> str:
         faults = ", ".join(f"{done.name} {done.ended - done.began:.1f} s" for done in self.faults)
         return (
             f"{self.name}: {self.operations} operations on {self.keys} keys in {self.seconds:.1f} s, "
-            f"{self.unknown} of unknown outcome, judged in {self.judged_s:.1f} s; {faults}"
+            f"{self.unknown} of unknown outcome, checked in {self.check_s:.1f} s; {faults}"
         )
 
 
@@ -93,7 +92,7 @@ def run_history(
     faults: int = 2,
     databases: int = 1,
 ) -> HistoryVerdict:
-    """History ``number`` of this cluster, recorded and judged.
+    """Record and check history ``number`` on this cluster.
 
     Raises: IneffectiveFault: no fault happened. Timeout: the cluster did not recover. AssertionError: graphs differ.
     """
@@ -101,12 +100,12 @@ def run_history(
     records, done, seconds = record_history(
         cluster, number, seed, names, lambda nemesis: nemesis.run(classes, faults)
     )
-    verdict = judge(f"{'+'.join(classes)} seed {seed}", seed, records, done, seconds)
-    if verdict.broken:
-        KEPT.mkdir(parents=True, exist_ok=True)
-        path = KEPT / f"history-{'-'.join(classes)}-{seed}.json"
+    verdict = check_history(f"{'+'.join(classes)} seed {seed}", seed, records, done, seconds)
+    if verdict.violations:
+        FAILURES_DIRECTORY.mkdir(parents=True, exist_ok=True)
+        path = FAILURES_DIRECTORY / f"history-{'-'.join(classes)}-{seed}.json"
         path.write_bytes(msgspec.json.encode({"verdict": asdict(verdict), "records": records}))
-        verdict.broken.append(f"the record is in {path}")
+        verdict.violations.append(f"the record is in {path}")
     return verdict
 
 
@@ -115,9 +114,9 @@ def record_history(
     number: int,
     seed: int,
     databases: list[str],
-    disturb: Callable[[Nemesis], object],
+    inject_faults: Callable[[Nemesis], object],
 ) -> tuple[list[RegisterOperation], list[FaultRecord], float]:
-    """Returns: what clients saw, what was done to the cluster, and how long it took in seconds."""
+    """Returns: the client operations, the injected faults, and the duration in seconds."""
     parameters = setup_parameters(number, counters=max(2, len(databases)))
     with cluster.driver() as driver:
         for name in databases:
@@ -140,7 +139,7 @@ def record_history(
     began = time.monotonic()
     with Worker("tests.cluster.chaos.registers", msgspec.to_builtins(specification)) as clients:
         clients.wait_for("answered", more=BEFORE)
-        disturb(nemesis)
+        inject_faults(nemesis)
         clients.wait_for("answered", more=BEFORE)
         records = msgspec.convert(clients.stop(), list[RegisterOperation])
     seconds = time.monotonic() - began
@@ -149,7 +148,7 @@ def record_history(
 
 
 def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[RegisterOperation]:
-    """Every register and counter, read linearizably on every node: what was lost shows at the latest now."""
+    """Read every register and counter linearizably on every node, to expose any lost write."""
     records = []
     queries = {
         "read": ("MATCH (k:K) WHERE $from <= k.id <= $to RETURN k.id, k.v", spec.key_from, spec.key_to),
@@ -162,12 +161,12 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
                 called_ns = time.monotonic_ns()
                 limits = {"from": first, "to": last}
                 rows = run_with_retries(connection, query, limits, mode="r", db=db).rows
-                answered_ns = time.monotonic_ns()
-                places = {spec.place_of(key, first): key for key in range(first, last + 1)}
+                returned_ns = time.monotonic_ns()
+                places = {spec.locate(key, first): key for key in range(first, last + 1)}
                 records += [
                     RegisterOperation(
                         kind, places[db, id], value, f"end-{node.id}", node.id, 1,
-                        called_ns, answered_ns, "acknowledged", "",
+                        called_ns, returned_ns, "acknowledged", "",
                     )
                     for id, value in rows
                     if (db, id) in places
@@ -175,10 +174,10 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
     return records
 
 
-def judge(
+def check_history(
     name: str, seed: int, records: list[RegisterOperation], done: list[FaultRecord], seconds: float
 ) -> HistoryVerdict:
-    """Put the record before every judge."""
+    """Run every checker on the history."""
     used = {record.key for record in records if record.kind == "write"}
     registers = [
         operation
@@ -197,42 +196,42 @@ def judge(
         operations=sum(1 for record in records if not record.client.startswith("end-")),
         keys=len(used),
         faults=done,
-        told=dict(Counter(record.code for record in records if record.code)),
+        errors=dict(Counter(record.code for record in records if record.code)),
         unknown=sum(1 for op in registers + counters if op.returned is None),
     )  # fmt: skip
     began = time.monotonic()
-    verdict.broken += map(str, check_register(registers, initial=0))
-    verdict.broken += map(str, check_counter(counters))
-    answered = [record for record in records if record.told == "acknowledged"]
-    verdict.broken += [
+    verdict.violations += map(str, check_register(registers, initial=0))
+    verdict.violations += map(str, check_counter(counters))
+    completed = [record for record in records if record.outcome == "acknowledged"]
+    verdict.violations += [
         f"read of node {read.node} with a bookmark of {read.at_least} saw {read.value}"
         for read in check_bookmarks(
             BookmarkRead(record.value[0], record.value[1], record.node, record.called_ns / 1e9)
-            for record in answered
+            for record in completed
             if record.kind == "bookmark"
         )
     ]
-    verdict.broken += [
+    verdict.violations += [
         f"stale reads of {later.observer} went back from {earlier.value} to {later.value}"
         for earlier, later in check_monotonic_reads(
             Observation(
                 (record.client, record.connection, record.key), record.value, record.called_ns / 1e9
             )
-            for record in answered
+            for record in completed
             if record.kind == "stale"
         )
     ]
-    verdict.judged_s = time.monotonic() - began
+    verdict.check_s = time.monotonic() - began
     return verdict
 
 
 def _operation(record: RegisterOperation) -> Operation | None:
-    """None: it has no place in the history, because it certainly did nothing or saw nothing."""
+    """Return None for an operation that definitely had no effect or observed nothing."""
     kind = "read" if record.kind == "see" else record.kind
     value = tuple(record.value) if isinstance(record.value, list) else record.value
-    if record.told == "rejected" or (record.told == "unknown" and kind == "read"):
+    if record.outcome == "rejected" or (record.outcome == "unknown" and kind == "read"):
         return None
-    returned = record.answered_ns / 1e9 if record.told == "acknowledged" else None
+    returned = record.returned_ns / 1e9 if record.outcome == "acknowledged" else None
     return Operation(record.key, kind, value, record.called_ns / 1e9, returned)  # type: ignore[arg-type]
 
 
@@ -240,17 +239,15 @@ def _operation(record: RegisterOperation) -> Operation | None:
 @click.option("--count", "--histories", default=20, show_default=True)
 @click.option("--nodes", default=3, show_default=True)
 @click.option(
-    "--classes", default=",".join(FAULT_FACTORIES), show_default=True, help="Of faults, drawn from."
+    "--classes", default=",".join(FAULT_FACTORIES), show_default=True, help="Fault classes to use."
 )
-@click.option("--faults", default=2, show_default=True, help="In each history.")
+@click.option("--faults", default=2, show_default=True, help="Faults per history.")
+@click.option("--seed", default=0, show_default=True, help="Seed of the first history.")
+@click.option("--databases", default=1, show_default=True, help="Number of databases.")
 @click.option(
-    "--seed", default=0, show_default=True, help="Of the first; the next has the next number."
+    "--snapshots", default=2, show_default=True, help="0 never, 1 occasionally, 2 constantly."
 )
-@click.option("--databases", default=1, show_default=True, help="Each with histories of its own.")
-@click.option(
-    "--snapshots", default=2, show_default=True, help="0 never, 1 now and then, 2 all the time."
-)
-@click.option("--json", "path", type=click.Path(path_type=Path), help="Write all verdicts there.")
+@click.option("--json", "path", type=click.Path(path_type=Path), help="JSON report file.")
 def main(
     count: int,
     nodes: int,
@@ -261,7 +258,7 @@ def main(
     snapshots: int,
     path: Path | None,
 ) -> None:
-    """Record histories under faults and judge them. Ends with 1 if one breaks a promise."""
+    """Record and check histories under faults. Exits with 1 on a violation."""
     console = Console()
     verdicts: list[HistoryVerdict] = []
     with Cluster(nodes, links=True, seed=seed, settings=settings_for(snapshots)) as cluster:
@@ -271,19 +268,19 @@ def main(
             )
             verdicts.append(verdict)
             console.print(f"{number + 1:>4} {verdict}", highlight=False)
-            for line in verdict.broken:
+            for line in verdict.violations:
                 console.print(f"     [red]BROKEN[/red] {line}", highlight=False)
-    told = sum((Counter(verdict.told) for verdict in verdicts), Counter())
+    errors = sum((Counter(verdict.errors) for verdict in verdicts), Counter())
     done = Counter(fault.name for verdict in verdicts for fault in verdict.faults)
     console.print(
         f"{len(verdicts)} histories, {sum(v.operations for v in verdicts)} operations, "
-        f"{sum(v.unknown for v in verdicts)} of unknown outcome; broken: {sum(bool(v.broken) for v in verdicts)}"
+        f"{sum(v.unknown for v in verdicts)} of unknown outcome; broken: {sum(bool(v.violations) for v in verdicts)}"
     )
     console.print(f"faults: {dict(done)}", highlight=False)
-    console.print(f"told: {dict(told)}", highlight=False)
+    console.print(f"errors: {dict(errors)}", highlight=False)
     if path is not None:
         write_report(path, verdicts)
-    sys.exit(any(verdict.broken for verdict in verdicts))
+    sys.exit(any(verdict.violations for verdict in verdicts))
 
 
 if __name__ == "__main__":

@@ -1,10 +1,9 @@
-"""Noisy neighbours: queries that burn a processor on every node, clients that never read; what do the others notice?
+"""Measures the effect of noisy neighbours: CPU-bound queries on every node, and clients that never read.
 
     python -m tests.cluster.chaos.neighbours
 
-Light clients write small things all the while. Neither disturbance may cost an election: terms stay as they are. What
-the writers' latencies become is printed, before and during each; on a machine with fewer cores than nodes they share
-them.
+Light clients send small writes throughout. Neither disturbance may cause an election. Write latencies are printed
+before and during each; nodes compete for CPU if the machine has fewer cores than nodes.
 """
 
 from __future__ import annotations
@@ -29,10 +28,10 @@ from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 __all__ = ["Disturbance", "measure", "never_read", "slow_queries"]
 
-#: A million million rows, none of which is kept: on any machine it ends by its time limit.
+#: 10^12 rows in constant memory, so the query times out on any machine.
 SLOW = "UNWIND range(1, 1000000) AS a UNWIND range(1, 1000000) AS b WITH a * b AS c WHERE c < 0 RETURN count(c)"
 ENDLESS = "UNWIND range(1, 10000) AS a UNWIND range(1, 10000) AS b RETURN a, b, 'a row that nobody reads' AS text"
-#: A socket takes more than this before it is full; an error that came instead of rows is shorter.
+#: A full socket buffer holds more than this, and an error response is shorter.
 FULL_BYTES = 64 * 1024
 CPU_SECONDS = 10.0
 
@@ -51,14 +50,14 @@ class Disturbance:
     term_before: int
     term_after: int
     elections: float
-    #: What shows that it happened.
+    #: Evidence that the disturbance took effect.
     evidence: str
 
 
 def measure(
     cluster: Cluster, name: str, disturbance: contextlib.AbstractContextManager[list[str]]
 ) -> Disturbance:
-    """Write, disturb, write on; look at terms and latencies."""
+    """Measure terms and write latencies before and during a disturbance."""
     cluster.wait_converged()
     term, elections = _term(cluster), _elections(cluster)
     with writers_of({name: cluster.nodes}) as writers:
@@ -70,10 +69,10 @@ def measure(
         writes = msgspec.convert(writers.stop()["writes"], list[Write])
     cluster.wait_converged()
     assert not cluster.panics(), cluster.panics()
-    assert all(write.told == "acknowledged" for write in writes), "a small write was refused"
-    quiet = sorted(_latency_ms(write) for write in writes if write.answered_ns < begin_ns)
+    assert all(write.outcome == "acknowledged" for write in writes), "a small write was rejected"
+    quiet = sorted(_latency_ms(write) for write in writes if write.returned_ns < begin_ns)
     noisy = sorted(_latency_ms(write) for write in writes if begin_ns <= write.called_ns < end_ns)
-    assert evidence, f"nothing shows that there was a disturbance ({name})"
+    assert evidence, f"the disturbance had no observable effect ({name})"
     return Disturbance(
         name,
         _at(quiet, 0.5), _at(quiet, 0.99), _at(noisy, 0.5), _at(noisy, 0.99), noisy[-1], len(noisy),
@@ -82,7 +81,7 @@ def measure(
 
 
 def _latency_ms(write: Write) -> float:
-    return (write.answered_ns - write.called_ns) / 1e6
+    return (write.returned_ns - write.called_ns) / 1e6
 
 
 def _at(ordered: list[float], part: float) -> float:
@@ -100,38 +99,41 @@ def _elections(cluster: Cluster) -> float:
 
 
 def _cpu_s(node: Node) -> float:
-    """Processor time of a node's process so far."""
+    """CPU time of a node's process so far."""
     fields = Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 @contextlib.contextmanager
 def slow_queries(cluster: Cluster, cpu_seconds: float = CPU_SECONDS) -> Iterator[list[str]]:
-    """One on every node, until each node has spent so much processor time."""
+    """Run a slow query on every node until each has used this much CPU time."""
     evidence: list[str] = []
     ended: list[str] = []
     connections = [BoltConnection(node.bolt, timeout_s=300.0) for node in cluster]
 
-    def ask(connection: BoltConnection) -> None:
+    def run_query(connection: BoltConnection) -> None:
         try:
             connection.run(SLOW, mode="r", tx_timeout=200_000)
-            ended.append("it came to its end")
+            ended.append("it finished")
         except (BoltFailure, ConnectionLost) as error:
             ended.append(str(error))
 
     before = [_cpu_s(node) for node in cluster]
-    threads = [threading.Thread(target=ask, args=(each,), daemon=True) for each in connections]
+    threads = [
+        threading.Thread(target=run_query, args=(connection,), daemon=True)
+        for connection in connections
+    ]
     for thread in threads:
         thread.start()
 
-    def burnt() -> bool:
-        assert not ended, f"a query that was to be slow ended: {ended}"
+    def cpu_spent() -> bool:
+        assert not ended, f"a slow query finished early: {ended}"
         return all(
             _cpu_s(node) - begin >= cpu_seconds for node, begin in zip(cluster, before, strict=True)
         )
 
     wait_until(
-        f"every node to spend {cpu_seconds:g} s of its processor", burnt, 180.0, interval_s=0.1
+        f"every node to spend {cpu_seconds:g} s of CPU time", cpu_spent, 180.0, interval_s=0.1
     )
     evidence.append(
         ", ".join(
@@ -144,12 +146,12 @@ def slow_queries(cluster: Cluster, cpu_seconds: float = CPU_SECONDS) -> Iterator
         connection.abort()
     for thread in threads:
         thread.join(20)
-        assert not thread.is_alive(), "a query's client was not let go"
+        assert not thread.is_alive(), "a query's client is still blocked"
 
 
 @contextlib.contextmanager
 def never_read(cluster: Cluster, count: int = 20, for_s: float = 4.0) -> Iterator[list[str]]:
-    """``count`` connections that ask for a hundred million rows and take none."""
+    """Open ``count`` connections that request a hundred million rows and read none."""
     evidence: list[str] = []
     nodes = list(cluster)
     with contextlib.ExitStack() as stack:
@@ -160,11 +162,11 @@ def never_read(cluster: Cluster, count: int = 20, for_s: float = 4.0) -> Iterato
             connections.append(connection)
 
         def stuck() -> bool:
-            """Every one has rows waiting that it does not take, and no more come: the server has stopped sending."""
+            """Return whether every socket is full, so that the server has stopped sending."""
             first = [connection.waiting_bytes() for connection in connections]
             time.sleep(0.2)
             return min(first) > FULL_BYTES and first == [
-                each.waiting_bytes() for each in connections
+                connection.waiting_bytes() for connection in connections
             ]
 
         wait_until("the server to have filled every socket", stuck, 60.0)
@@ -176,21 +178,20 @@ def never_read(cluster: Cluster, count: int = 20, for_s: float = 4.0) -> Iterato
 
 @click.command()
 @click.option("--nodes", default=3, show_default=True)
-@click.option("--json", "path", type=click.Path(path_type=Path), help="Write the figures there.")
+@click.option("--json", "path", type=click.Path(path_type=Path), help="JSON report file.")
 def main(nodes: int, path: Path | None) -> None:
-    """Burn processors and leave answers unread; print what small writes take meanwhile, and that nobody was
-    elected."""
+    """Run CPU-bound queries and stalled clients, and print write latencies and election counts."""
     console = Console()
     found = []
-    for name, make in (("slow queries", slow_queries), ("unread answers", never_read)):
+    for name, make in (("slow queries", slow_queries), ("unread results", never_read)):
         with Cluster(nodes) as cluster:
             found.append(measure(cluster, name, make(cluster)))
-        each = found[-1]
+        result = found[-1]
         console.print(
-            f"{each.name}: small writes p50 {each.quiet_p50_ms:.1f} -> {each.p50_ms:.1f} ms, "
-            f"p99 {each.quiet_p99_ms:.1f} -> {each.p99_ms:.1f} ms, worst {each.worst_ms:.0f} ms "
-            f"({each.writes} writes); sum of terms {each.term_before} -> {each.term_after}, elections started "
-            f"{each.elections:.0f}. {each.evidence}",
+            f"{result.name}: small writes p50 {result.quiet_p50_ms:.1f} -> {result.p50_ms:.1f} ms, "
+            f"p99 {result.quiet_p99_ms:.1f} -> {result.p99_ms:.1f} ms, worst {result.worst_ms:.0f} ms "
+            f"({result.writes} writes); sum of terms {result.term_before} -> {result.term_after}, elections started "
+            f"{result.elections:.0f}. {result.evidence}",
             highlight=False,
         )
     if path is not None:

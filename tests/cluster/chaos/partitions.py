@@ -1,12 +1,11 @@
-"""The leader is cut off from the others, again and again: what does the minority say, and when does the majority
-serve?
+"""Repeatedly isolates the leader, checks the minority's responses, and measures the majority's recovery.
 
     python -m tests.cluster.chaos.partitions --count 20 --json partitions.json
 
-Each round: clients write on both sides; every wire between the leader and the others is cut (silence, nothing is
-closed); the old leader is asked for a linearizable read and for a stale one; the majority serves; the wires are
-healed. Judged: no write that was asked of the old leader after the cut was acknowledged before healing, what was
-acknowledged is there once, all graphs are equal.
+In each round, clients write on both sides while all of the leader's links are blackholed. The old leader gets a
+linearizable read and a stale read, the majority resumes service, and the links are healed. The old leader must not
+acknowledge any write sent during the partition before it heals, each acknowledged write must exist once, and all
+graphs must be equal.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ from samyama.testing.checkers import SerialsReport, check_serials
 
 __all__ = ["READ_TIMEOUT_MS", "Cut", "PartitionReport", "campaign", "compare", "writers_of"]
 
-#: The minority's linearizable reads end with an error after this; the default is longer.
+#: A shorter timeout than the default, for linearizable reads in the minority.
 READ_TIMEOUT_MS = 1_500
 
 
@@ -39,14 +38,14 @@ class Cut:
     """One partition, as seen by its clients. Times in milliseconds."""
 
     node: int
-    #: Longest time without an acknowledgement on the majority's side, to clients that wait 300 ms and then ask
-    #: another node; and to clients that wait for what they asked when the partition began.
+    #: The longest gap in acknowledgements on the majority side: for clients that switch nodes after 300 ms, and for
+    #: clients that keep waiting for their in-flight request.
     gap_ms: float
     patient_gap_ms: float
-    #: Writes asked of the minority after the cut and acknowledged before healing: must be none.
+    #: Writes sent to the minority after the cut and acknowledged before healing: must be none.
     minority_acknowledged: int
-    #: How long a linearizable read waited in the minority before it was refused, and with what.
-    read_refused_ms: float
+    #: How long a linearizable read waited in the minority before it was rejected, and the error code.
+    read_rejected_ms: float
     read_code: str
     #: From healing to equal graphs.
     healed_ms: float
@@ -59,8 +58,8 @@ class PartitionReport:
     serials: SerialsReport | None = None
 
 
-def campaign(*, nodes: int = 3, count: int = 3, seed: int = 0, say: Any = print) -> PartitionReport:
-    """Run it. Raises: AssertionError: a promise was broken."""
+def campaign(*, nodes: int = 3, count: int = 3, seed: int = 0, log: Any = print) -> PartitionReport:
+    """Run the partition campaign. Raises: AssertionError: a guarantee was violated."""
     report = PartitionReport(nodes)
     writes: list[Write] = []
     settings = {"reads": {"timeout_ms": READ_TIMEOUT_MS}}
@@ -69,12 +68,12 @@ def campaign(*, nodes: int = 3, count: int = 3, seed: int = 0, say: Any = print)
             cut, seen = _one_cut(cluster, max((write.serial for write in writes), default=0))
             report.cuts.append(cut)
             writes += seen
-            say(
+            log(
                 f"{number:>3} of {count}: node {cut.node} cut off, served again after {cut.gap_ms:.0f} ms"
             )
         report.serials = compare(cluster, writes)
         assert not cluster.panics(), cluster.panics()
-    assert report.serials.passed, f"a promise was broken: {report.serials}"
+    assert report.serials.passed, f"a guarantee was violated: {report.serials}"
     assert not any(cut.minority_acknowledged for cut in report.cuts), report.cuts
     return report
 
@@ -102,7 +101,7 @@ def _one_cut(cluster: Cluster, last_serial: int) -> tuple[Cut, list[Write]]:
         before_ns = time.monotonic_ns()
         cluster.isolate(old.id)
         cut_ns = time.monotonic_ns()
-        code, refused_ms = _refused_read(old)
+        code, rejected_ms = _rejected_read(old)
         _stale_read(old)
         new = cluster.wait_for_leader(other_than=old.id)
         with BoltConnection(new.bolt) as there:
@@ -114,8 +113,8 @@ def _one_cut(cluster: Cluster, last_serial: int) -> tuple[Cut, list[Write]]:
         writers.wait_for("acknowledged", more=300)
         writes = msgspec.convert(writers.stop()["writes"], list[Write])
     cluster.wait_converged()
-    assert held > 0, "nothing was held back on a wire: there was no partition"
-    acknowledged = [write for write in writes if write.told == "acknowledged"]
+    assert held > 0, "no traffic was blocked, so there was no partition"
+    acknowledged = [write for write in writes if write.outcome == "acknowledged"]
     cut = Cut(
         node=old.id,
         gap_ms=_gap_ms([w for w in acknowledged if w.group == "hasty"], before_ns, heal_ns),
@@ -127,16 +126,16 @@ def _one_cut(cluster: Cluster, last_serial: int) -> tuple[Cut, list[Write]]:
             for write in acknowledged
             if write.group == "minority"
             and cut_ns < write.called_ns
-            and write.answered_ns < heal_ns
+            and write.returned_ns < heal_ns
         ),
-        read_refused_ms=refused_ms,
+        read_rejected_ms=rejected_ms,
         read_code=code,
         healed_ms=(time.monotonic_ns() - heal_ns) / 1e6,
     )
     return cut, writes
 
 
-def _refused_read(node: Node) -> tuple[str, float]:
+def _rejected_read(node: Node) -> tuple[str, float]:
     """A linearizable read in the minority: it must fail, and in bounded time."""
     with BoltConnection(node.bolt, timeout_s=30.0) as connection:
         began = time.monotonic()
@@ -144,7 +143,7 @@ def _refused_read(node: Node) -> tuple[str, float]:
             seen = connection.run("MATCH (w:W) RETURN count(w)", mode="r").value
         except BoltFailure as error:
             return error.code, 1000 * (time.monotonic() - began)
-        raise AssertionError(f"node {node.id}, cut off, answered a linearizable read with {seen}")
+        raise AssertionError(f"isolated node {node.id} served a linearizable read: {seen}")
 
 
 def _stale_read(node: Node) -> int:
@@ -154,7 +153,7 @@ def _stale_read(node: Node) -> int:
 
 
 def _gap_ms(acknowledged: list[Write], begin_ns: int, end_ns: int) -> float:
-    moments = sorted(write.answered_ns for write in acknowledged)
+    moments = sorted(write.returned_ns for write in acknowledged)
     gaps = [
         later - earlier
         for earlier, later in itertools.pairwise(moments)
@@ -164,23 +163,23 @@ def _gap_ms(acknowledged: list[Write], begin_ns: int, end_ns: int) -> float:
 
 
 def compare(cluster: Cluster, writes: list[Write]) -> SerialsReport:
-    """What is there, the same on every node, against what clients were told."""
+    """Check that all nodes hold the same serials, and that these match the clients' outcomes."""
     found: dict[int, list[int]] = {}
     for node in cluster:
         with BoltConnection(node.bolt, timeout_s=60.0) as connection:
             rows = connection.run("MATCH (w:W) RETURN w.serial", mode="r").rows
             found[node.id] = sorted(row[0] for row in rows)
     first = next(iter(found.values()))
-    assert all(each == first for each in found.values()), "the nodes hold different serials"
+    assert all(serials == first for serials in found.values()), "the nodes hold different serials"
 
-    def told(what: str) -> list[int]:
-        return [write.serial for write in writes if write.told == what]
+    def serials_with(what: str) -> list[int]:
+        return [write.serial for write in writes if write.outcome == what]
 
     return check_serials(
         first,
-        acknowledged=told("acknowledged"),
-        unknown=told("unknown"),
-        rejected=told("rejected"),
+        acknowledged=serials_with("acknowledged"),
+        unknown=serials_with("unknown"),
+        rejected=serials_with("rejected"),
     )
 
 
@@ -188,28 +187,27 @@ def compare(cluster: Cluster, writes: list[Write]) -> SerialsReport:
 @click.option("--nodes", default=3, show_default=True)
 @click.option("--count", default=20, show_default=True)
 @click.option("--seed", default=0, show_default=True)
-@click.option("--json", "path", type=click.Path(path_type=Path), help="Write the report there.")
+@click.option("--json", "path", type=click.Path(path_type=Path), help="JSON report file.")
 def main(nodes: int, count: int, seed: int, path: Path | None) -> None:
-    """Cut the leader off again and again; measure when the majority serves, and that the minority acknowledges
-    nothing."""
+    """Repeatedly isolate the leader, measure recovery, and check that the minority acknowledges nothing."""
     console = Console()
-    report = campaign(nodes=nodes, count=count, seed=seed, say=Console(stderr=True).print)
+    report = campaign(nodes=nodes, count=count, seed=seed, log=Console(stderr=True).print)
     gaps = sorted(cut.gap_ms for cut in report.cuts)
     patient = sorted(cut.patient_gap_ms for cut in report.cuts)
-    reads = sorted(cut.read_refused_ms for cut in report.cuts)
+    reads = sorted(cut.read_rejected_ms for cut in report.cuts)
     serials = report.serials
-    assert serials is not None, "a finished campaign has compared"
+    assert serials is not None, "the comparison has not run"
     console.print(
         f"{nodes} nodes, leader cut off {count} times: the majority served again after "
-        f"{statistics.median(gaps):.0f} ms (median), {gaps[-1]:.0f} ms (worst); to clients that wait for what they "
-        f"had asked, {statistics.median(patient):.0f} and {patient[-1]:.0f} ms."
+        f"{statistics.median(gaps):.0f} ms (median), {gaps[-1]:.0f} ms (worst); for clients awaiting their "
+        f"request, {statistics.median(patient):.0f} and {patient[-1]:.0f} ms."
     )
     console.print(
-        f"Writes acknowledged by the minority: 0. Its linearizable reads were refused after {reads[-1]:.0f} ms at most "
+        f"Writes acknowledged by the minority: 0. Its linearizable reads were rejected after {reads[-1]:.0f} ms at most "
         f"(the limit is {READ_TIMEOUT_MS} ms), its stale reads worked."
     )
     console.print(
-        f"{serials.acknowledged} writes acknowledged, lost {len(serials.lost)}, doubled {len(serials.duplicated)}; "
+        f"{serials.acknowledged} writes acknowledged, lost {len(serials.lost)}, duplicated {len(serials.duplicated)}; "
         f"{serials.unknown} of unknown outcome. All graphs equal after each healing."
     )
     if path is not None:

@@ -1,13 +1,13 @@
-"""Clients on registers and counters, and a record of all they asked and saw. A worker's process.
+"""A worker process whose clients operate on registers and counters and record every operation.
 
-*Registers*: many nodes ``(:K {id, v})``; each value written is unique. Only a few are in use at a time, and after
-some hundred operations others take their place: the judge's search is short then. *Counters*: nodes ``(:C {id, n})``
-that are raised by one. With several databases, each key is a node with the same id in one of them: whoever saw a node
-of another database would break the history of a key.
+*Registers* are nodes ``(:K {id, v})``, and each written value is unique. A few are active at a time and are replaced
+after a few hundred operations, which keeps the checker's search short. *Counters* are nodes ``(:C {id, n})`` that
+are incremented. Several databases use the same node ids, so a read from the wrong database breaks that key's
+history.
 
-Clients are bare Bolt connections, most of them tied to one node (so that followers forward and read), some going
-wherever an answer is to be had; and some threads with the official driver. A client does one thing after another.
-What it asks is drawn from a seed; when is up to the machine.
+Most clients are raw Bolt connections pinned to one node, so that followers forward and serve reads. Others move
+between nodes or use the official driver. Each client is sequential. The seed determines its operations but not their
+timing.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost, Re
 
 __all__ = ["SETUP", "RegisterOperation", "RegisterSpecification", "setup_parameters"]
 
-#: Nodes are made before anybody asks: the work itself then never creates.
+#: Nodes are created up front, so the workload never creates any.
 SETUP = (
     "CREATE CONSTRAINT k_id IF NOT EXISTS FOR (k:K) REQUIRE k.id IS UNIQUE",
     "CREATE CONSTRAINT c_id IF NOT EXISTS FOR (c:C) REQUIRE c.id IS UNIQUE",
@@ -39,31 +39,31 @@ READ = "MATCH (k:K {id: $k}) RETURN k.v"
 WRITE = "MATCH (k:K {id: $k}) SET k.v = $v RETURN k.v"
 CAS = "MATCH (k:K {id: $k}) WHERE k.v = $old SET k.v = $v RETURN count(k)"
 ADD = "MATCH (c:C {id: $c}) SET c.n = c.n + 1 RETURN c.n"
-SEE = "MATCH (c:C {id: $c}) RETURN c.n"
+READ_COUNTER = "MATCH (c:C {id: $c}) RETURN c.n"
 
-KEYS_AT_ONCE = 8
+ACTIVE_KEYS = 8
 OPERATIONS_PER_KEY = 100
-ANSWER_TIMEOUT_S = 10.0
+RESPONSE_TIMEOUT_S = 10.0
 #: On the server; a partition must not stop a client for longer.
 TX_TIMEOUT_MS = 1_000
 
 
 class RegisterSpecification(msgspec.Struct, frozen=True):
-    """Who asks whom about which nodes of the graph."""
+    """The clients, server addresses and key ranges of a workload."""
 
     seed: int
-    #: By node id, host:port of Bolt.
+    #: The Bolt host:port of each node, by id.
     addresses: dict[str, str]
     key_from: int
     key_to: int
     counters: list[int]
     databases: tuple[str, ...] = ("neo4j",)
-    #: Clients tied to each node, clients tied to none, threads with the driver.
+    #: The numbers of clients pinned to each node, roaming clients, and driver threads.
     tied: int = 2
     roaming: int = 2
     driving: int = 2
 
-    def place_of(self, key: int, first: int) -> tuple[str, int]:
+    def locate(self, key: int, first: int) -> tuple[str, int]:
         """Return the database of a register or counter, and its id there. ``first`` is the first key of its kind."""
         group, number = divmod(key - first, len(self.databases))
         return self.databases[number], first + group * len(self.databases)
@@ -89,18 +89,18 @@ class RegisterOperation(msgspec.Struct, frozen=True, array_like=True):
     key: int
     value: Any
     client: str
-    #: The node that was asked; 0 if the driver chose.
+    #: The node that received the request; 0 if the driver chose.
     node: int
     #: Counts the connections of a client: a new one may be to a node that has been started again.
     connection: int
     called_ns: int
-    answered_ns: int
-    told: str
+    returned_ns: int
+    outcome: str
     code: str
 
 
 class _RegisterClient(threading.Thread, ABC):
-    """Chooses what to ask; how it is asked is up to the subclass."""
+    """Chooses operations. Subclasses send them."""
 
     CHOICES: tuple[str, ...] = (
         "read", "write", "cas", "add", "see", "stale", "bookmark", "transaction",
@@ -118,13 +118,13 @@ class _RegisterClient(threading.Thread, ABC):
     def run(self) -> None:
         while not self.work.stopping.is_set() and not self.work.exhausted():
             if self.connect():
-                self.turn(self.random.choices(self.CHOICES, self.WEIGHTS)[0])
+                self.step(self.random.choices(self.CHOICES, self.WEIGHTS)[0])
 
     def connect(self) -> bool:
-        """False: not now."""
+        """Return False if no connection is available yet."""
         return True
 
-    def turn(self, kind: str) -> None:
+    def step(self, kind: str) -> None:
         if kind in ("read", "write", "cas", "transaction"):
             self._on_register(kind, self.work.next_key(self.random))
         else:
@@ -132,94 +132,102 @@ class _RegisterClient(threading.Thread, ABC):
 
     def _on_register(self, kind: str, key: int) -> None:
         spec = self.work.specification
-        db, id = spec.place_of(key, spec.key_from)
+        db, id = spec.locate(key, spec.key_from)
         if kind == "read":
-            fresh = self._fresh()
-            read = lambda: self.ask(db, READ, {"k": id}, read=True, **fresh)  # noqa: E731
-            self.do("read", key, read, lambda v: v, None)
+            fresh = self._fresh_read_options()
+            read = lambda: self.query(db, READ, {"k": id}, read=True, **fresh)  # noqa: E731
+            self.perform("read", key, read, lambda v: v, None)
             return
         new = self.work.next_value()
         if kind == "cas" and key in self._last_seen:
             old = self._last_seen[key]
             parameters = {"k": id, "old": old, "v": new}
-            self.do(
+            self.perform(
                 "cas", key,
-                lambda: self.ask(db, CAS, parameters), lambda n: (old, new, n == 1), (old, new, None),
+                lambda: self.query(db, CAS, parameters), lambda n: (old, new, n == 1), (old, new, None),
             )  # fmt: skip
         else:
-            ask = self.ask_in_transaction if kind == "transaction" else self.ask
-            self.do("write", key, lambda: ask(db, WRITE, {"k": id, "v": new}), lambda v: v, new)
+            send = self.query_in_transaction if kind == "transaction" else self.query
+            self.perform(
+                "write", key, lambda: send(db, WRITE, {"k": id, "v": new}), lambda v: v, new
+            )
 
     def _on_counter(self, kind: str, key: int) -> None:
         spec = self.work.specification
-        db, id = spec.place_of(key, spec.counters[0])
+        db, id = spec.locate(key, spec.counters[0])
         parameters = {"c": id}
         if kind == "add":
-            self.do("add", key, lambda: self.ask(db, ADD, parameters), lambda n: (1, n), (1, None))
+            self.perform(
+                "add", key, lambda: self.query(db, ADD, parameters), lambda n: (1, n), (1, None)
+            )
         elif kind == "bookmark":
             held = self.work.bookmarks.get(key)
             if held is not None:
                 at_least, bookmark = held
                 extra = {"bookmarks": [bookmark], "tx_metadata": {"samyama.read": "bookmark"}}
-                ask = lambda: self.ask(db, SEE, parameters, read=True, **extra)  # noqa: E731
-                self.do("bookmark", key, ask, lambda n: (at_least, n), None)
+                send = lambda: self.query(db, READ_COUNTER, parameters, read=True, **extra)  # noqa: E731
+                self.perform("bookmark", key, send, lambda n: (at_least, n), None)
         else:
-            extra = {"tx_metadata": {"samyama.read": "stale"}} if kind == "stale" else self._fresh()
-            ask = lambda: self.ask(db, SEE, parameters, read=True, **extra)  # noqa: E731
-            self.do(kind, key, ask, lambda n: n, None)
+            extra = (
+                {"tx_metadata": {"samyama.read": "stale"}}
+                if kind == "stale"
+                else self._fresh_read_options()
+            )
+            send = lambda: self.query(db, READ_COUNTER, parameters, read=True, **extra)  # noqa: E731
+            self.perform(kind, key, send, lambda n: n, None)
 
-    def _fresh(self) -> dict[str, Any]:
-        """What a read needs that must not be old. Half of them rely on the leader's lease."""
+    def _fresh_read_options(self) -> dict[str, Any]:
+        """Return the options for an up-to-date read. Half of these reads use the leader's lease."""
         return {"tx_metadata": {"samyama.read": self.random.choice(("linearizable", "lease"))}}
 
-    def do(
+    def perform(
         self,
         kind: str,
         key: int,
-        ask: Callable[[], tuple[Any, str | None]],
-        seen: Callable[[Any], Any],
-        unseen: Any,
+        send: Callable[[], tuple[Any, str | None]],
+        to_value: Callable[[Any], Any],
+        fallback: Any,
     ) -> None:
-        """Ask and record. ``seen`` makes the value of the answer, ``unseen`` is it when there is none."""
+        """Run and record an operation. ``to_value`` converts the result; ``fallback`` is recorded without one."""
         called_ns = time.monotonic_ns()
         code, lost = "", False
         try:
-            answer, bookmark = ask()
-            value, told = seen(answer), "acknowledged"
+            result, bookmark = send()
+            value, outcome = to_value(result), "acknowledged"
         except Exception as error:
-            told, code = classify_error(error)
-            value, bookmark, lost = unseen, None, isinstance(error, ConnectionLost)
-        answered_ns = time.monotonic_ns()
+            outcome, code = classify_error(error)
+            value, bookmark, lost = fallback, None, isinstance(error, ConnectionLost)
+        returned_ns = time.monotonic_ns()
         self.records.append(
             RegisterOperation(
                 kind, key, value, self.name, self.node, self.connection_number,
-                called_ns, answered_ns, told, code,
+                called_ns, returned_ns, outcome, code,
             )
         )  # fmt: skip
-        if kind in ("read", "write") and told == "acknowledged":
+        if kind in ("read", "write") and outcome == "acknowledged":
             self._last_seen[key] = value
-        if kind == "add" and told == "acknowledged" and bookmark is not None:
+        if kind == "add" and outcome == "acknowledged" and bookmark is not None:
             self.work.bookmarks[key] = (value[1], bookmark)
         if lost:
             self.disconnect()
 
     @abstractmethod
-    def ask(
+    def query(
         self, db: str, query: str, parameters: dict[str, Any], *, read: bool = False, **extra: Any
     ) -> tuple[Any, str | None]:
-        """The only value of the answer, and the bookmark."""
+        """Return the single result value and the bookmark."""
 
-    def ask_in_transaction(
+    def query_in_transaction(
         self, db: str, query: str, parameters: dict[str, Any]
     ) -> tuple[Any, str | None]:
-        return self.ask(db, query, parameters)
+        return self.query(db, query, parameters)
 
     def disconnect(self) -> None:
-        """The connection is lost."""
+        """Discard a lost connection."""
 
 
-class _Bare(_RegisterClient):
-    """``tied`` to one node, or going from node to node."""
+class _BoltClient(_RegisterClient):
+    """A client that is pinned to one node or moves between nodes."""
 
     def __init__(self, work: Registers, name: str, tied: int | None) -> None:
         super().__init__(work, name)
@@ -229,15 +237,17 @@ class _Bare(_RegisterClient):
     def connect(self) -> bool:
         if self._connection is not None:
             if self._tied is None and self.random.random() < 0.02:
-                self.disconnect()  # elsewhere, without a reason
+                self.disconnect()  # switch nodes at random
             else:
                 return True
         addresses = self.work.specification.addresses
         self.node = self._tied or self.random.choice([int(id) for id in addresses])
         try:
-            self._connection = BoltConnection(addresses[str(self.node)], timeout_s=ANSWER_TIMEOUT_S)
+            self._connection = BoltConnection(
+                addresses[str(self.node)], timeout_s=RESPONSE_TIMEOUT_S
+            )
         except ConnectionLost:
-            self.work.stopping.wait(0.01)  # the node is down: no storm
+            self.work.stopping.wait(0.01)  # the node is down, so back off
             return False
         self.connection_number += 1
         return True
@@ -247,20 +257,20 @@ class _Bare(_RegisterClient):
             self._connection.close()
             self._connection = None
 
-    def ask(
+    def query(
         self, db: str, query: str, parameters: dict[str, Any], *, read: bool = False, **extra: Any
     ) -> tuple[Any, str | None]:
-        assert self._connection is not None, "connected before asking"
+        assert self._connection is not None, "not connected"
         mode = {"db": db} | ({"mode": "r"} if read else {})
         reply = self._connection.run(query, parameters, tx_timeout=TX_TIMEOUT_MS, **mode, **extra)
         return reply.value, reply.bookmark
 
-    def ask_in_transaction(
+    def query_in_transaction(
         self, db: str, query: str, parameters: dict[str, Any]
     ) -> tuple[Any, str | None]:
-        """BEGIN, RUN, COMMIT, each waiting for its answer. What fails before COMMIT is undone, whatever it was."""
+        """Send BEGIN, RUN and COMMIT without pipelining. Any failure before COMMIT means a rollback."""
         connection = self._connection
-        assert connection is not None, "connected before asking"
+        assert connection is not None, "not connected"
         try:
             connection.begin(db=db, tx_timeout=TX_TIMEOUT_MS)
             reply: Reply = connection.run(query, parameters)
@@ -271,7 +281,7 @@ class _Bare(_RegisterClient):
         return reply.value, connection.commit()
 
 
-class _Driving(_RegisterClient):
+class _DriverClient(_RegisterClient):
     """The official driver, with its retries. It sends bookmarks of its own, and no level weaker than the default."""
 
     CHOICES = ("read", "write", "cas", "add", "see")
@@ -281,7 +291,7 @@ class _Driving(_RegisterClient):
         super().__init__(work, name)
         self._driver = work.driver()
 
-    def ask(
+    def query(
         self, db: str, query: str, parameters: dict[str, Any], *, read: bool = False, **_: Any
     ) -> tuple[Any, str | None]:
         routing = "r" if read else "w"
@@ -290,7 +300,7 @@ class _Driving(_RegisterClient):
 
 
 class Registers:
-    """The work of this module."""
+    """The workload that the worker runs."""
 
     def __init__(self, document: dict[str, Any]) -> None:
         self.specification = msgspec.convert(document, RegisterSpecification)
@@ -302,15 +312,15 @@ class Registers:
         self._driver: Any = None
         spec = self.specification
         self.clients: list[_RegisterClient] = [
-            _Bare(self, f"tied-{id}-{n}", int(id))
+            _BoltClient(self, f"tied-{id}-{n}", int(id))
             for id in spec.addresses
             for n in range(spec.tied)
         ]
-        self.clients += [_Bare(self, f"roaming-{n}", None) for n in range(spec.roaming)]
-        self.clients += [_Driving(self, f"driving-{n}") for n in range(spec.driving)]
+        self.clients += [_BoltClient(self, f"roaming-{n}", None) for n in range(spec.roaming)]
+        self.clients += [_DriverClient(self, f"driving-{n}") for n in range(spec.driving)]
 
     def driver(self) -> Any:
-        """One for all: a driver is a pool."""
+        """Return the shared driver, which pools connections."""
         if self._driver is None:
             import neo4j
 
@@ -333,15 +343,15 @@ class Registers:
         return next(self._values)
 
     def next_key(self, random: random.Random) -> int:
-        """One of a few; others when these have been used enough."""
+        """Return one of the active keys, which rotate after enough operations."""
         self._operations = next(self._key_operations)
-        first = KEYS_AT_ONCE * (self._operations // (KEYS_AT_ONCE * OPERATIONS_PER_KEY))
-        return self.specification.key_from + first + random.randrange(KEYS_AT_ONCE)
+        first = ACTIVE_KEYS * (self._operations // (ACTIVE_KEYS * OPERATIONS_PER_KEY))
+        return self.specification.key_from + first + random.randrange(ACTIVE_KEYS)
 
     def exhausted(self) -> bool:
-        """No register is left that was not used enough."""
+        """Return whether all registers are used up."""
         keys = self.specification.key_to - self.specification.key_from + 1
-        return self._operations >= (keys - KEYS_AT_ONCE) * OPERATIONS_PER_KEY
+        return self._operations >= (keys - ACTIVE_KEYS) * OPERATIONS_PER_KEY
 
     def start(self) -> None:
         for client in self.clients:

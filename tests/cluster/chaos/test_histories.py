@@ -22,15 +22,15 @@ HISTORIES_MAX = 5
 
 
 @pytest.mark.parametrize(("classes", "nodes", "snapshots", "databases"), PLAN)
-def test_a_history_keeps_every_promise(
+def test_a_history_has_no_violations(
     classes: str, nodes: int, snapshots: int, databases: int
 ) -> None:
     with Cluster(nodes, links=True, settings=settings_for(snapshots)) as cluster:
         for number in range(HISTORIES_MAX):
             verdict = run_history(cluster, number, [classes], seed=number, databases=databases)
             print(verdict)
-            assert verdict.broken == []
-            assert len(verdict.faults) == 2, "a history without its faults shows nothing"
+            assert verdict.violations == []
+            assert len(verdict.faults) == 2, "a history without its faults proves nothing"
             taken = max(status.snapshot_index for status in cluster.statuses().values())
             if taken > 0 or snapshots == 0:
                 break

@@ -1,4 +1,4 @@
-"""Faults that need several databases. Each is judged by itself (see :mod:`tests.cluster.chaos.histories`)."""
+"""Faults that need several databases. Each is checked separately (see :mod:`tests.cluster.chaos.histories`)."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Callable
 
 import pytest
-from tests.cluster.chaos.histories import judge, record_history
+from tests.cluster.chaos.histories import check_history, record_history
 
 from samyama.testing import Cluster, Node, wait_until
 from samyama.testing.bolt import BoltConnection
@@ -39,22 +39,26 @@ def kill(node: Node) -> Kill:
     return Kill(one_node)
 
 
-def check(cluster: Cluster, databases: list[str], disturb: Callable[[Nemesis], object]) -> None:
-    verdict = judge("many databases", 0, *record_history(cluster, 0, 0, databases, disturb))
+def check(
+    cluster: Cluster, databases: list[str], inject_faults: Callable[[Nemesis], object]
+) -> None:
+    verdict = check_history(
+        "many databases", 0, *record_history(cluster, 0, 0, databases, inject_faults)
+    )
     print(verdict)
-    assert verdict.broken == []
+    assert verdict.violations == []
 
 
 def test_databases_lose_their_leaders_one_by_one_and_together() -> None:
     with Cluster(3) as cluster:
 
-        def disturb(nemesis: Nemesis) -> None:
+        def inject_faults(nemesis: Nemesis) -> None:
             for node in cluster:
                 nemesis.inject(kill(node), 0.3)
                 node.wait_ready()
             nemesis.inject(Kill(pick_all), 0.0)
 
-        check(cluster, list(create(cluster, each=1)), disturb)
+        check(cluster, list(create(cluster, each=1)), inject_faults)
 
 
 @pytest.mark.long
@@ -67,23 +71,25 @@ def test_a_node_that_leads_forty_databases_dies() -> None:
 def test_the_members_of_one_database_change_while_others_are_under_load() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
 
-        def copies() -> list[str]:
+        def replicas() -> list[str]:
             statuses = cluster.statuses().values()
-            return sorted(one.role for s in statuses for one in s.databases if one.name == "moved")
+            return sorted(
+                replica.role for s in statuses for replica in s.databases if replica.name == "moved"
+            )
 
-        def disturb(_: Nemesis) -> None:
+        def inject_faults(_: Nemesis) -> None:
             for topology, roles in (
                 ("1 PRIMARY", ["leader"]),
                 ("1 PRIMARY 2 SECONDARIES", ["leader", "learner", "learner"]),
                 ("3 PRIMARIES", ["follower", "follower", "leader"]),
             ):
                 driver.execute_query(f"ALTER DATABASE moved SET TOPOLOGY {topology}")
-                wait_until(topology, lambda roles=roles: copies() == roles, 60)
+                wait_until(topology, lambda roles=roles: replicas() == roles, 60)
                 driver.execute_query("CREATE (:Step)", database_="moved")
 
         loaded = list(create(cluster, each=1))
         driver.execute_query("CREATE DATABASE moved WAIT")
-        check(cluster, loaded, disturb)
+        check(cluster, loaded, inject_faults)
         for node in cluster:
             with BoltConnection(node.bolt) as connection:
                 assert connection.run("MATCH (s:Step) RETURN count(s)", db="moved").value == 3

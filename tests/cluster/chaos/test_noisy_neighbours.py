@@ -1,4 +1,4 @@
-"""A slow query on every node, and twenty clients that never read: no election, and small writes go on."""
+"""A slow query on every node, and twenty clients that never read: no election, and small writes continue."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from samyama.testing import Cluster
 pytestmark = pytest.mark.cluster
 
 
-def nobody_was_elected(found: Disturbance) -> None:
+def assert_no_election(found: Disturbance) -> None:
     print(found)
     assert found.term_after == found.term_before
     assert found.elections == 0
-    assert found.writes > 100, "small writes hardly went on"
+    assert found.writes > 100, "small writes made almost no progress"
 
 
-def test_ten_seconds_of_processor_on_every_node_cost_no_election() -> None:
+def test_ten_seconds_of_cpu_load_on_every_node_cause_no_election() -> None:
     with Cluster(3) as cluster:
-        nobody_was_elected(measure(cluster, "slow queries", slow_queries(cluster, CPU_SECONDS)))
+        assert_no_election(measure(cluster, "slow queries", slow_queries(cluster, CPU_SECONDS)))
 
 
-def test_twenty_clients_that_never_read_cost_no_election() -> None:
+def test_twenty_clients_that_never_read_cause_no_election() -> None:
     with Cluster(3) as cluster:
-        nobody_was_elected(measure(cluster, "unread answers", never_read(cluster, count=20)))
+        assert_no_election(measure(cluster, "unread results", never_read(cluster, count=20)))

@@ -1,5 +1,4 @@
-"""Partitions, one-way silences, slow links, hung processes: who serves, who refuses, and that all agree
-afterwards."""
+"""Availability and convergence under partitions, one-way links, slow links and hung processes."""
 
 from __future__ import annotations
 
@@ -23,18 +22,18 @@ pytestmark = pytest.mark.cluster
 SETTINGS = {"reads": {"timeout_ms": READ_TIMEOUT_MS}}
 
 
-def test_a_minority_acknowledges_nothing_and_the_majority_goes_on() -> None:
-    report = campaign(count=2, say=lambda _: None)
+def test_a_minority_acknowledges_nothing_and_the_majority_continues() -> None:
+    report = campaign(count=2, log=lambda _: None)
     assert all(cut.minority_acknowledged == 0 for cut in report.cuts)
     assert all(cut.read_code.startswith("Neo.TransientError") for cut in report.cuts)
-    # Bounds of seconds, not measurements.
+    # Loose sanity bounds, not measurements.
     assert all(cut.gap_ms < 10_000 for cut in report.cuts)
-    assert all(cut.read_refused_ms < READ_TIMEOUT_MS + 5_000 for cut in report.cuts)
+    assert all(cut.read_rejected_ms < READ_TIMEOUT_MS + 5_000 for cut in report.cuts)
 
 
 @contextlib.contextmanager
-def while_it_lasts(cluster: Cluster, fault: Fault, seed: int = 0) -> Iterator[None]:
-    """The fault begins, something is shown, it ends, and it must have happened."""
+def during_fault(cluster: Cluster, fault: Fault, seed: int = 0) -> Iterator[None]:
+    """Run a check during a fault, then heal the fault and verify that it took effect."""
     fault.begin(cluster, random.Random(seed))
     try:
         yield
@@ -44,15 +43,17 @@ def while_it_lasts(cluster: Cluster, fault: Fault, seed: int = 0) -> Iterator[No
 
 
 def acknowledged(writes: list[Write], from_ns: int, to_ns: int) -> list[Write]:
-    """The writes that were asked for and acknowledged between two moments."""
+    """Return the writes that were sent and acknowledged within the interval."""
     return [
         write
         for write in writes
-        if write.told == "acknowledged" and from_ns < write.called_ns and write.answered_ns < to_ns
+        if write.outcome == "acknowledged"
+        and from_ns < write.called_ns
+        and write.returned_ns < to_ns
     ]
 
 
-def judged(cluster: Cluster, writes: list[Write]) -> None:
+def check_writes(cluster: Cluster, writes: list[Write]) -> None:
     cluster.wait_converged()
     report = compare(cluster, writes)
     assert report.passed, report
@@ -71,19 +72,19 @@ def judged(cluster: Cluster, writes: list[Write]) -> None:
     ],
     ids=lambda value: str(value) if isinstance(value, int) else value.name.replace(" ", "-"),
 )
-def test_writes_go_on_while_a_majority_sees_each_other(nodes: int, fault: Fault) -> None:
+def test_writes_continue_while_a_majority_is_connected(nodes: int, fault: Fault) -> None:
     with Cluster(nodes, links=True, settings=SETTINGS) as cluster:
         with writers_of({"all": cluster.nodes}, count=nodes) as writers:
             writers.wait_for("acknowledged", more=200)
-            with while_it_lasts(cluster, fault):
-                # More than what was under way: somebody leads, and its entries reach a quorum.
+            with during_fault(cluster, fault):
+                # More than the writes in flight, so there is a leader whose entries reach a quorum.
                 writers.wait_for("acknowledged", more=300)
             writers.wait_for("acknowledged", more=200)
             writes = msgspec.convert(writers.stop()["writes"], list[Write])
-        judged(cluster, writes)
+        check_writes(cluster, writes)
 
 
-def test_two_of_five_refuse_and_three_serve() -> None:
+def test_two_of_five_reject_and_three_serve() -> None:
     with Cluster(5, links=True, settings=SETTINGS) as cluster:
         leader = cluster.leader()
         small = [leader, next(node for node in cluster if node is not leader)]
@@ -99,26 +100,26 @@ def test_two_of_five_refuse_and_three_serve() -> None:
             writers.wait_for("acknowledged", more=200)
             writes = msgspec.convert(writers.stop()["writes"], list[Write])
         assert {write.group for write in acknowledged(writes, cut_ns, heal_ns)} == {"large"}
-        judged(cluster, writes)
+        check_writes(cluster, writes)
 
 
-def test_without_any_majority_nobody_acknowledges_and_all_recover() -> None:
+def test_without_a_quorum_no_write_is_acknowledged_and_all_nodes_recover() -> None:
     with Cluster(3, links=True, settings=SETTINGS) as cluster:
         with writers_of({"all": cluster.nodes}) as writers:
             writers.wait_for("acknowledged", more=200)
             cluster.partition([1], [2], [3])
             cut_ns = time.monotonic_ns()
             for node in cluster:
-                assert refused(node), f"node {node.id}, alone, answered a linearizable read"
+                assert rejected(node), f"isolated node {node.id} served a linearizable read"
             heal_ns = time.monotonic_ns()
             cluster.heal()
             writers.wait_for("acknowledged", more=300)
             writes = msgspec.convert(writers.stop()["writes"], list[Write])
         assert acknowledged(writes, cut_ns, heal_ns) == []
-        judged(cluster, writes)
+        check_writes(cluster, writes)
 
 
-def test_a_leader_that_is_alone_answers_every_write_in_bounded_time() -> None:
+def test_an_isolated_leader_responds_to_every_write_in_bounded_time() -> None:
     with Cluster(3, links=True) as cluster:
         leader = cluster.leader()
         with contextlib.ExitStack() as stack:
@@ -135,7 +136,7 @@ def test_a_leader_that_is_alone_answers_every_write_in_bounded_time() -> None:
 
 
 def failure_of(client: BoltConnection) -> str:
-    """The code of the failure that answers what was asked. Raises: ConnectionLost: no answer in time."""
+    """Return the error code of the pending request. Raises: ConnectionLost: no response in time."""
     try:
         client.summary()
         client.summary()
@@ -144,7 +145,7 @@ def failure_of(client: BoltConnection) -> str:
     return ""
 
 
-def refused(node: Node) -> bool:
+def rejected(node: Node) -> bool:
     with BoltConnection(node.bolt, timeout_s=20.0) as connection:
         try:
             connection.run("MATCH (w:W) RETURN count(w)", mode="r")
@@ -154,8 +155,8 @@ def refused(node: Node) -> bool:
 
 
 @pytest.mark.parametrize("level", ["linearizable", "lease"])
-def test_a_leader_that_hung_does_not_answer_with_the_past(level: str) -> None:
-    """It wakes up and believes that it leads. Asked at once, it must answer with the present, or not at all."""
+def test_a_resumed_leader_does_not_serve_stale_reads(level: str) -> None:
+    """It still believes that it leads, but must return current data or fail."""
     with Cluster(3, settings=SETTINGS) as cluster:
         with BoltConnection(cluster.leader().bolt) as connection:
             connection.run("CREATE (:Counter {n: 0})")
@@ -166,34 +167,34 @@ def test_a_leader_that_hung_does_not_answer_with_the_past(level: str) -> None:
                 wait_until(f"a read to be {level}", lambda: _level_of(asleep, level) == level)
                 old.pause()
                 new = cluster.wait_for_leader(other_than=old.id)
-                value = raised(new, value)
-                # The question lies in the socket when the process wakes up.
+                value = increment(new, value)
+                # The request is already in the socket when the process resumes.
                 extra = {"mode": "r", "tx_metadata": {"samyama.read": level}}
                 asleep.send((0x10, "MATCH (c:Counter) RETURN c.n", {}, extra), (0x3F, {"n": -1}))
-                assert old.is_suspended(), "it was to sleep until now"
+                assert old.is_suspended(), "the node resumed too early"
                 old.resume()
                 rows: list[list[int]] = []
-                refusal = ""
+                rejection = ""
                 try:
                     asleep.summary()
                     asleep.summary(rows)
                 except BoltFailure as error:
-                    refusal = error.code
-                assert refusal.startswith("Neo.TransientError") or rows == [[value]], (
-                    f"node {old.id} woke up and answered {refusal or rows} instead of {value}"
+                    rejection = error.code
+                assert rejection.startswith("Neo.TransientError") or rows == [[value]], (
+                    f"node {old.id} woke up and returned {rejection or rows} instead of {value}"
                 )
             cluster.wait_converged()
         assert not cluster.panics()
 
 
-def _level_of(connection: BoltConnection, wanted: str) -> Any:
-    """What a read promises in fact that wants this level. A leader without a lease asks the others."""
-    reply = connection.run("RETURN 1", mode="r", tx_metadata={"samyama.read": wanted})
+def _level_of(connection: BoltConnection, expected: str) -> Any:
+    """Return the level that a read actually gets. A leader without a lease contacts a quorum."""
+    reply = connection.run("RETURN 1", mode="r", tx_metadata={"samyama.read": expected})
     return reply.record["_samyama_level"]
 
 
-def raised(node: Node, value: int) -> int:
-    """The counter, raised by the majority; what is not known to be done is looked up."""
+def increment(node: Node, value: int) -> int:
+    """Increment the counter on the majority side, resolving an unknown outcome with a read."""
 
     def done() -> int | None:
         try:
@@ -214,11 +215,11 @@ def test_a_slow_follower_neither_stops_writes_nor_causes_an_election() -> None:
         term = cluster.leader().status().term
         with writers_of({"all": cluster.nodes}) as writers:
             writers.wait_for("acknowledged", more=200)
-            with while_it_lasts(cluster, Slow(delay_ms=60, jitter_ms=20)):
+            with during_fault(cluster, Slow(delay_ms=60, jitter_ms=20)):
                 writers.wait_for("acknowledged", more=500)
             writes = msgspec.convert(writers.stop()["writes"], list[Write])
-        assert cluster.leader().status().term == term, "a slow link cost an election"
-        judged(cluster, writes)
+        assert cluster.leader().status().term == term, "a slow link caused an election"
+        check_writes(cluster, writes)
 
 
 def test_entries_may_take_longer_than_a_heartbeat_interval() -> None:

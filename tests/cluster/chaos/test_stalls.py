@@ -1,4 +1,4 @@
-"""A host that stalls all its nodes again and again, as an overloaded one does, causes no election."""
+"""A host that stalls all its nodes repeatedly, as an overloaded one does, causes no election."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ def terms(cluster: Cluster) -> dict[str, int]:
     """Return the highest term of each database."""
     found = {}
     for status in cluster.statuses("system").values():
-        for one in (status.system, *status.databases):
-            found[one.name] = max(one.term, found.get(one.name, 0))
+        for replica in (status.system, *status.databases):
+            found[replica.name] = max(replica.term, found.get(replica.name, 0))
     return found
 
 
-def test_time_in_which_no_node_ran_is_not_the_silence_of_a_leader() -> None:
+def test_a_host_stall_does_not_count_toward_the_election_timeout() -> None:
     with Cluster(3) as cluster:
         with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
             for number in range(3):

@@ -1,10 +1,10 @@
-"""Writers of serial numbers: every write creates a node with a number that no other write has. A worker's process.
+"""A worker process whose clients create nodes with unique serial numbers.
 
-Two kinds. *Light* clients speak Bolt themselves, hold one connection each, try the next node when it breaks, and are
-there to measure: they add a few hundredths of a millisecond. *Drivers* are the official one, routed (``neo4j://``) or
-tied to one node (``bolt://``), with all its retries and pauses, as an application has them.
+*Light* clients are for measurement and add only tens of microseconds: each holds one raw Bolt connection and moves
+to the next node when it breaks. *Driver* clients use the official driver, routed (``neo4j://``) or direct
+(``bolt://``), with its normal retries and backoff.
 
-A write whose outcome is not known is not repeated: its number may be there once or never, and the judge knows.
+A write with an unknown outcome is not retried. The checker allows its number at most once.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ QUERY = "CREATE (:W {serial: $serial})"
 
 
 class LightClients(msgspec.Struct, frozen=True, tag="light"):
-    """``count`` of them, spread over the addresses. ``pause_ms``: from an answer to the next request.
+    """``count`` clients, spread over the addresses. ``pause_ms`` is the delay between requests.
 
-    Who gets no answer for ``timeout_ms`` gives up on the connection and asks another node.
+    A client that gets no response within ``timeout_ms`` reconnects to another node.
     """
 
     addresses: list[str]
@@ -39,7 +39,7 @@ class LightClients(msgspec.Struct, frozen=True, tag="light"):
 
 
 class DriverClients(msgspec.Struct, frozen=True, tag="driver"):
-    """``count`` threads with one driver. ``known``: addresses that a routed driver may ask."""
+    """``count`` threads with one driver. ``known``: addresses that a routed driver may contact."""
 
     uri: str
     known: list[str]
@@ -54,13 +54,13 @@ class WriterSpecification(msgspec.Struct, frozen=True):
 
 
 class Write(msgspec.Struct, frozen=True, array_like=True):
-    """One write, by whom, when (``CLOCK_MONOTONIC`` nanoseconds), and what the client was told."""
+    """One write, with its client group, times (``CLOCK_MONOTONIC`` nanoseconds) and outcome."""
 
     serial: int
     group: str
     called_ns: int
-    answered_ns: int
-    told: str
+    returned_ns: int
+    outcome: str
     code: str
 
 
@@ -73,31 +73,31 @@ class _WriterClient(threading.Thread):
 
     def run(self) -> None:
         while not self.work.stopping.is_set():
-            self.turn()
+            self.step()
 
     @abstractmethod
-    def turn(self) -> None: ...
+    def step(self) -> None: ...
 
-    def record(self, serial: int, called_ns: int, told: str, code: str) -> None:
-        answered_ns = time.monotonic_ns()
-        self.writes.append(Write(serial, self.group, called_ns, answered_ns, told, code))
-        self.acknowledged += told == "acknowledged"
+    def record(self, serial: int, called_ns: int, outcome: str, code: str) -> None:
+        returned_ns = time.monotonic_ns()
+        self.writes.append(Write(serial, self.group, called_ns, returned_ns, outcome, code))
+        self.acknowledged += outcome == "acknowledged"
 
 
-class _Light(_WriterClient):
+class _LightClient(_WriterClient):
     def __init__(self, work: Writers, group: str, setting: LightClients, number: int) -> None:
         super().__init__(work, group)
         self.pause_s, self.timeout_s = setting.pause_ms / 1000, setting.timeout_ms / 1000
-        turned = number % len(setting.addresses)
-        self.addresses = itertools.cycle(setting.addresses[turned:] + setting.addresses[:turned])
+        rotated = number % len(setting.addresses)
+        self.addresses = itertools.cycle(setting.addresses[rotated:] + setting.addresses[:rotated])
         self.connection: BoltConnection | None = None
 
-    def turn(self) -> None:
+    def step(self) -> None:
         if self.connection is None:
             try:
                 self.connection = BoltConnection(next(self.addresses), timeout_s=self.timeout_s)
             except ConnectionLost:
-                time.sleep(0.001)  # not a storm of connection attempts while a node is down
+                time.sleep(0.001)  # back off while a node is down
                 return
         serial, called_ns = self.work.next_serial(), time.monotonic_ns()
         try:
@@ -113,12 +113,12 @@ class _Light(_WriterClient):
             time.sleep(self.pause_s)
 
 
-class _Driver(_WriterClient):
+class _DriverClient(_WriterClient):
     def __init__(self, work: Writers, group: str, driver: Any) -> None:
         super().__init__(work, group)
         self.driver = driver
 
-    def turn(self) -> None:
+    def step(self) -> None:
         serial, called_ns = self.work.next_serial(), time.monotonic_ns()
         try:
             self.driver.execute_query(QUERY, serial=serial)
@@ -129,7 +129,7 @@ class _Driver(_WriterClient):
 
 
 class Writers:
-    """The work of this module."""
+    """The workload that the worker runs."""
 
     def __init__(self, document: dict[str, Any]) -> None:
         specification = msgspec.convert(document, WriterSpecification)
@@ -140,10 +140,12 @@ class Writers:
         self.clients: list[_WriterClient] = []
         for group, setting in specification.groups.items():
             if isinstance(setting, LightClients):
-                self.clients += [_Light(self, group, setting, n) for n in range(setting.count)]
+                self.clients += [
+                    _LightClient(self, group, setting, n) for n in range(setting.count)
+                ]
             else:
                 driver = self._connect(setting)
-                self.clients += [_Driver(self, group, driver) for _ in range(setting.count)]
+                self.clients += [_DriverClient(self, group, driver) for _ in range(setting.count)]
 
     def _connect(self, setting: DriverClients) -> Any:
         import neo4j
@@ -183,7 +185,7 @@ class Writers:
 
 
 class _Retries(logging.Handler):
-    """Counts what the driver retries: it says so in its log, and is not disturbed."""
+    """Counts the driver's retries from its log messages."""
 
     def __init__(self) -> None:
         super().__init__(logging.WARNING)

@@ -1,4 +1,4 @@
-"""The measuring measures: counts add up, parameters arrive, a missed floor is seen. No figure is judged here."""
+"""The benchmark tooling: counts, parameters and regression detection. Performance itself is not checked."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from samyama.testing import Cluster
 
 
 @pytest.mark.cluster
-def test_a_load_is_what_it_says() -> None:
+def test_a_load_runs_as_specified() -> None:
     with Cluster(1) as cluster:
         leader = cluster.leader()
         writes = Load(
@@ -50,10 +50,10 @@ def test_a_load_is_what_it_says() -> None:
         assert list(record)[:4] == [500, 100, 599, [10]], (
             "each request is made once, with the next number"
         )
-        assert record[4] == 19, "from 18 until before 20"
+        assert record[4] == 19, "in the range [18, 20)"
         assert leader.pid is not None
         assert sum(cpu_seconds(leader.pid).values()) > 0, (
-            "the threads of a process that lives are seen"
+            "the threads of a live process are sampled"
         )
 
         options = [
@@ -73,7 +73,7 @@ def test_a_load_is_what_it_says() -> None:
         assert done.exit_code == 0, done.output
         assert "operations per second" in done.output
         failed = CliRunner().invoke(run, ["RETURN $missing", *options])
-        assert failed.exit_code == 1, "errors are no figures"
+        assert failed.exit_code == 1, "errors are not counted as samples"
         assert "ParameterMissing" in failed.output
 
 
@@ -87,14 +87,14 @@ def test_a_plan_is_found_only_after_its_query_was_run() -> None:
         assert found > 0
         assert db._node.plan_hit_ns(query, {"a": "x"}, 10) is None, "another type is another plan"
         with samyama.open() as other:
-            assert other._node.plan_hit_ns(query, {"a": 1}, 10) is None, "a cache of its own"
+            assert other._node.plan_hit_ns(query, {"a": 1}, 10) is None, "a separate cache"
 
 
 @pytest.mark.cluster
-def test_partitions_give_the_answer_of_the_whole_and_their_growth_is_worked_out(
+def test_partitioned_results_match_the_full_result_and_scaling_is_computed(
     tmp_path: Path,
 ) -> None:
-    # It raises an error if the answers differ.
+    # It raises an error if the results differ.
     found = measure_partitions(tmp_path, 4_000, partitions=4, rounds=1, told=lambda _: None)
     assert found.sales == 4_000
     assert min(found.whole, found.joined, found.one, found.asking) > 0
@@ -105,14 +105,14 @@ def test_partitions_give_the_answer_of_the_whole_and_their_growth_is_worked_out(
     assert len(list(chart(steady))) == 1 + len(MACHINES)
 
 
-def test_a_wrong_load_is_refused_in_words(tmp_path: Path) -> None:
+def test_an_invalid_load_is_rejected_with_a_message(tmp_path: Path) -> None:
     nobody = ["--address", "127.0.0.1:1", "--seconds", "0.1"]
     assert CliRunner().invoke(run, ["RETURN 1", *nobody]).exit_code == 2
     done = CliRunner().invoke(run, ["RETURN 1", "--param", "id"])
     assert "NAME=VALUE" in done.output
     floor = sync_floor(tmp_path, 0.05)
     assert 0 < floor.p50_us <= floor.p99_us <= floor.max_us
-    assert list(tmp_path.iterdir()) == [], "nothing stays behind"
+    assert list(tmp_path.iterdir()) == [], "nothing is left behind"
 
 
 def test_a_ratio_is_the_time_of_one_operation_over_its_yardstick() -> None:

@@ -1,4 +1,4 @@
-"""Bulk writes take their own ways through the writer and the executor. ``python -m benchmarks.bulk`` measures them."""
+"""Bulk writes have dedicated paths through the writer and the executor. ``python -m benchmarks.bulk`` measures them."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def test_the_command_prints_figures_of_every_part() -> None:
         assert name in done.output
 
 
-def test_a_large_write_takes_effect_wholly_or_not_at_all_and_leaves_reserved_ids_alone(
+def test_a_large_write_is_atomic_and_preserves_reserved_ids(
     tmp_path: Path,
 ) -> None:
     rows = [{"id": id} for id in range(5_000)]

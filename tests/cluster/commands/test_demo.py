@@ -1,4 +1,4 @@
-"""The demonstration runs, in a pipe, and leaves nothing behind."""
+"""The demo runs with piped output and cleans up after itself."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 pytestmark = pytest.mark.cluster
 
 
-def test_the_demonstration_keeps_its_promises_and_cleans_up() -> None:
+def test_the_demo_succeeds_and_cleans_up() -> None:
     done = subprocess.run(
         [sys.executable, "-m", "samyama", "demo"],
         capture_output=True,

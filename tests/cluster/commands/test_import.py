@@ -1,4 +1,4 @@
-"""``samyama import`` into a directory: what the files mean, and what becomes of bad ones."""
+"""``samyama import`` into a directory: file formats and error handling."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def run(arguments: str, code: int = 0, **contents: str) -> str:
     return done.output
 
 
-def ask(query: str) -> list[list[Any]]:
+def run_query(query: str) -> list[list[Any]]:
     with samyama.open("db") as database:
         return database.execute(query).values()
 
@@ -51,11 +51,11 @@ def rejects() -> list[tuple[str, int, str]]:
 
 def assert_properties(node: int, literals: list[str]) -> None:
     pairs = ", ".join(f"[n.p{at}, {literal}]" for at, literal in enumerate(literals))
-    [row] = ask(f"MATCH (n) WHERE id(n) = {node} RETURN {pairs}")
+    [row] = run_query(f"MATCH (n) WHERE id(n) = {node} RETURN {pairs}")
     assert [repr(found) for found, _ in row] == [repr(expected) for _, expected in row]
 
 
-def test_every_type_of_a_header_gives_what_cypher_gives() -> None:
+def test_every_header_type_imports_the_same_value_as_cypher() -> None:
     cases = [
         ("", '"ä, ""b""\nc"', "'ä, \"b\"\\nc'"),
         ("", '""', "''"),
@@ -86,7 +86,7 @@ def test_every_type_of_a_header_gives_what_cypher_gives() -> None:
     row = ",".join(case[1] for case in cases)
     run("--nodes n.csv --multiline-fields", n=f"\ufeff{header},b:byte[]\r\n{row},1;-1\r\n")
     assert_properties(0, [case[2] for case in cases])
-    assert ask("MATCH (n) RETURN n.b") == [[b"\x01\xff"]]
+    assert run_query("MATCH (n) RETURN n.b") == [[b"\x01\xff"]]
 
 
 @pytest.mark.parametrize("suffix", ["parquet", "arrow", "arrows"])
@@ -124,7 +124,7 @@ def test_columns_keep_their_types(suffix: str, monkeypatch: pytest.MonkeyPatch) 
     run(f"--nodes n.{suffix}")
     assert_properties(3, ["null"] * len(cases))
     assert_properties(4, [case[2] for case in cases])
-    assert ask("MATCH (n:A:B) RETURN n.v, n.d") == [[[4.0, 1.0], "1.50"]]
+    assert run_query("MATCH (n:A:B) RETURN n.v, n.d") == [[[4.0, 1.0], "1.50"]]
 
 
 def test_relationships_find_nodes_by_any_key_across_formats() -> None:
@@ -138,15 +138,15 @@ def test_relationships_find_nodes_by_any_key_across_formats() -> None:
         header=":START_ID(Person.email)|:END_ID(T)",
         knows=":END_ID(P)|:TYPE|since:int|:START_ID(P)\n07||2020|7\n7|LIKES||7\n",
     )
-    assert ask(
+    assert run_query(
         "MATCH (a)-[r]->(b) RETURN a.id, type(r), r.since, b.id, labels(b) ORDER BY id(r)"
     ) == [
         ["07", "BOUGHT", None, 7, ["Thing"]],
         ["7", "KNOWS", 2020, "07", ["Person", "Admin"]],
         ["7", "LIKES", None, "7", ["Person"]],
     ]
-    assert ask("CREATE (n:Thing)-[r:NEW]->(n) RETURN id(n), id(r)") == [[3, 3]]
-    assert ask("MATCH (n:Thing) RETURN count(n)") == [[2]]
+    assert run_query("CREATE (n:Thing)-[r:NEW]->(n) RETURN id(n), id(r)") == [[3, 3]]
+    assert run_query("MATCH (n:Thing) RETURN count(n)") == [[2]]
     with open_snapshot(next(Path("db/groups/1/snapshots").iterdir())) as snapshot:
         assert snapshot.scan(lambda *_: None).fingerprint == snapshot.header.fingerprint
 
@@ -156,20 +156,22 @@ def test_the_second_line_of_a_header_names_the_columns() -> None:
     pyarrow.parquet.write_table(table, "1.parquet")
     pyarrow.parquet.write_table(pa.table({"key": ["n"], "film": ["Nosferatu"]}), "2.parquet")
     run("--nodes h.csv,1.parquet,2.parquet", h="id:ID,title\nkey,film\n")
-    assert ask("MATCH (n) RETURN properties(n) ORDER BY n.id") == [
+    assert run_query("MATCH (n) RETURN properties(n) ORDER BY n.id") == [
         [{"id": "m", "title": "Metropolis"}],
         [{"id": "n", "title": "Nosferatu"}],
     ]
 
 
 @given(st.text('a,"\r\n', max_size=30), st.integers(1, 9))
-def test_quotes_are_refused_where_a_strict_reader_refuses_them(text: str, piece_bytes: int) -> None:
-    class Pieces(io.BytesIO):
+def test_quotes_are_rejected_where_a_strict_reader_rejects_them(
+    text: str, piece_bytes: int
+) -> None:
+    class ChunkedReader(io.BytesIO):
         def read(self, _: int | None = None) -> bytes:
             return super().read(piece_bytes)
 
     def check() -> None:
-        quotes.check_quotes(Pieces(text.encode()), ",", '"', multiline=True, block_bytes=99)
+        quotes.check_quotes(ChunkedReader(text.encode()), ",", '"', multiline=True, block_bytes=99)
 
     try:
         list(csv.reader(io.StringIO(text, newline=""), strict=True))
@@ -180,7 +182,7 @@ def test_quotes_are_refused_where_a_strict_reader_refuses_them(text: str, piece_
         check()
 
 
-def test_bad_rows_are_listed_and_only_left_out_if_that_is_allowed(
+def test_bad_rows_are_listed_and_only_skipped_if_that_is_allowed(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(files, "BLOCK_BYTES", 48)
@@ -199,7 +201,7 @@ def test_bad_rows_are_listed_and_only_left_out_if_that_is_allowed(
         ("r.csv", 4, ":END_ID(N.name): several nodes have the key 'x'"),
         ("r.csv", 5, "the type is missing"),
     ]
-    assert ask("MATCH (n) RETURN n.age, [(n)-->(m) | m.id] ORDER BY n.age") == [
+    assert run_query("MATCH (n) RETURN n.age, [(n)-->(m) | m.id] ORDER BY n.age") == [
         [1, ["e"]],
         [5, []],
         [6, []],
@@ -215,14 +217,14 @@ def test_duplicate_nodes_and_bad_relationships_are_skipped_each_by_its_own_optio
     both = f"{arguments} --skip-duplicate-nodes --skip-bad-relationships"
     assert "'x' is not a 64-bit integer" in run(f"{both} --nodes m.csv", 1, m="n:int\nx\n")
     assert "Rejected rows: 2" in run(both)
-    assert ask("MATCH (a)-->(b) RETURN a.n, b.n, COUNT { () }") == [[1, 3, 2]]
+    assert run_query("MATCH (a)-->(b) RETURN a.n, b.n, COUNT { () }") == [[1, 3, 2]]
 
 
 def test_spaces_are_trimmed_from_fields_keys_labels_and_items() -> None:
     nodes = 'id:ID,s,l:string[],:LABEL\n a ,"\tx y ", p ; q, A ; B\nb,  ,,\nc,"",,\n'
     links = ":START_ID,:END_ID,:TYPE\na, b , R\n"
     run("--nodes n.csv --relationships r.csv --trim-strings", n=nodes, r=links)
-    assert ask(
+    assert run_query(
         "MATCH (n) RETURN n.id, n.s, n.l, labels(n), [(n)-[:R]->(m) | m.id] ORDER BY n.id"
     ) == [
         ["a", "x y", ["p", "q"], ["A", "B"], ["b"]],
@@ -234,14 +236,14 @@ def test_spaces_are_trimmed_from_fields_keys_labels_and_items() -> None:
 @pytest.mark.parametrize(
     "shapes", ["sss", "fsfsl", "slssfffffflfsfsdffffssssssssssssssssssssffd", "fffffffffffffs"]
 )
-def test_short_rows_keep_their_place(shapes: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_short_rows_keep_their_position(shapes: str, monkeypatch: pytest.MonkeyPatch) -> None:
     """Each letter is a row: full, short, long, or short with the id of the first row."""
     monkeypatch.setattr(files, "BLOCK_BYTES", 48)
     forms = {"f": "{0},x,y", "s": '{0},"a,b"', "l": "{0},x,y,z", "d": "0"}
     text = "".join(forms[shape].format(at) + "\n" for at, shape in enumerate(shapes))
     run("--nodes n.csv --short-rows --bad-tolerance 9", n="id:ID,a,b\n" + text)
     stored = {"f": ["x", "y"], "s": ["a,b", None]}
-    assert ask("MATCH (n) RETURN n.id, n.a, n.b ORDER BY id(n)") == [
+    assert run_query("MATCH (n) RETURN n.id, n.a, n.b ORDER BY id(n)") == [
         [str(at), *stored[shape]] for at, shape in enumerate(shapes) if shape in stored
     ]
     bad = [at + 2 for at, shape in enumerate(shapes) if shape not in stored]
@@ -250,7 +252,7 @@ def test_short_rows_keep_their_place(shapes: str, monkeypatch: pytest.MonkeyPatc
 
 def test_an_empty_field_at_the_end_of_a_file_without_a_line_break_sets_no_property() -> None:
     run("--nodes n.csv", n='a,b\n"x",')
-    assert ask("MATCH (n) RETURN properties(n)") == [[{"a": "x"}]]
+    assert run_query("MATCH (n) RETURN properties(n)") == [[{"a": "x"}]]
 
 
 def test_several_columns_form_one_id_and_give_labels() -> None:
@@ -264,7 +266,7 @@ def test_several_columns_form_one_id_and_give_labels() -> None:
         ("n.csv", 5, "a:ID,b:ID{id-type:int}: duplicate node id 'y\x1f2'"),
         ("n.csv", 6, "a:ID,b:ID{id-type:int}: the id is missing"),
     ]
-    assert ask(
+    assert run_query(
         "MATCH (n)-[r]->(m) RETURN n.a, n.b, labels(n), type(r), m.a, labels(m) ORDER BY n.a"
     ) == [
         ["x", 11, ["A", "B", "C"], "P", "x1", ["A"]],
@@ -279,18 +281,18 @@ def test_a_vector_must_have_its_dimensions_and_its_type() -> None:
         "the vector has 3 dimensions, expected 2",
         "the coordinates of a vector must be finite",
     ]
-    stored = ask("MATCH (n) RETURN n.v ORDER BY n.k")
+    stored = run_query("MATCH (n) RETURN n.v ORDER BY n.k")
     assert stored == [[samyama.Vector("FLOAT32", (1.0, 2.5))], [None]]
 
 
-def test_uuids_of_arrow_keep_their_type() -> None:
+def test_arrow_uuids_keep_their_type() -> None:
     ids = pa.array([UUID(int=7).bytes, None], pa.uuid())
     lists = pa.ListArray.from_arrays([0, 1, 1], ids[:1])
     table = pa.table({"a": ids, "b:uuid": ids, "c:string": ids, "d": lists})
     with pa.ipc.new_file("n.arrow", table.schema) as writer:
         writer.write_table(table)
     run("--nodes n.arrow")
-    assert ask("MATCH (n) RETURN n.a, n.b, n.c, n.d ORDER BY n.a") == [
+    assert run_query("MATCH (n) RETURN n.a, n.b, n.c, n.d ORDER BY n.a") == [
         [UUID(int=7), UUID(int=7), str(UUID(int=7)), [UUID(int=7)]],
         [None, None, None, []],
     ]
@@ -356,7 +358,9 @@ def test_values_that_no_property_can_have_are_rejected() -> None:
         ("--relationships R=f.csv", ":START_ID,:END_ID(X)\n", "names neither"),
     ],
 )
-def test_a_bad_file_is_named_and_nothing_is_made(arguments: str, text: str, message: str) -> None:
+def test_a_bad_file_is_reported_and_nothing_is_created(
+    arguments: str, text: str, message: str
+) -> None:
     pyarrow.parquet.write_table(pa.table({"a": [{"b": 1}]}), "map.parquet")
     pyarrow.parquet.write_table(pa.table({"b": [1]}), "other.parquet")
     pyarrow.parquet.write_table(pa.table({"a": [1], "b": [2]}), "pair.parquet")
@@ -367,4 +371,4 @@ def test_a_bad_file_is_named_and_nothing_is_made(arguments: str, text: str, mess
 def test_a_directory_that_exists_is_not_touched() -> None:
     run("--nodes n.csv", n="a\n1\n")
     again = CliRunner().invoke(main, ["import", "--to", "db", "--nodes", "n.csv,n.csv"])
-    assert (again.exit_code, ask("MATCH (n) RETURN n.a")) == (2, [["1"]])
+    assert (again.exit_code, run_query("MATCH (n) RETURN n.a")) == (2, [["1"]])

@@ -87,13 +87,13 @@ def test_one_difference_is_found(
     # Neo4j sends such a map in place of a value that the negotiated Bolt version lacks.
     [{"originalType": "VECTOR(2, INTEGER64)", "reason": "UNKNOWN_TYPE"}, [1, "a"], [None]],
 )
-def test_an_invalid_property_is_named(value: Any) -> None:
+def test_an_invalid_property_is_reported(value: Any) -> None:
     with pytest.raises(BadInput, match="cannot copy node 7: property `x`"):
         SeedEncoder(1, BytesIO()).add_rows([(7, [], {"x": value})], of_nodes=True)
 
 
 @pytest.mark.parametrize(
-    ("statement", "told"),
+    ("statement", "message"),
     [
         ("CREATE (:Intruder)", "unsupported index"),
         ("", "unsupported index"),
@@ -104,12 +104,12 @@ def test_an_invalid_property_is_named(value: Any) -> None:
     ],
 )
 def test_a_definition_that_cannot_be_created_is_a_problem(
-    database: samyama.Database, statement: str, told: str
+    database: samyama.Database, statement: str, message: str
 ) -> None:
     trial, schema = Endpoint("a test", database), [Definition("index", "i", "", statement)]
     created, (finding,) = try_schema(schema, [], trial)
     assert (created, finding.is_problem) == ([], True)
-    assert told in finding.message
+    assert message in finding.message
     assert not has_problems(try_schema(schema, ["i"], trial)[1])
     assert database.execute("MATCH (n:Intruder) RETURN n").value() == read_schema(trial) == []
 
@@ -145,7 +145,7 @@ def test_a_privilege_is_narrowed_or_left_out(command: str, copied: str | None) -
     assert not has_problems(plan.findings)
 
 
-def test_what_public_had_goes_to_every_role() -> None:
+def test_privileges_of_public_are_copied_to_every_role() -> None:
     source = ["GRANT ACCESS ON HOME DATABASE TO `PUBLIC`", "DENY WRITE ON GRAPH * TO `PUBLIC`"]
     # The built-in roles of the target lack the DENY.
     assert has_problems(roles_for(source).findings)
@@ -174,7 +174,7 @@ def test_the_same_privilege_on_home_can_mean_more_in_the_target(
     assert has_problems(plan.findings) == is_problem
 
 
-def test_a_grant_on_home_in_the_target_is_named() -> None:
+def test_a_grant_on_home_in_the_target_is_reported() -> None:
     (finding,) = roles_for([], ("GRANT TRAVERSE ON HOME GRAPH NODE * TO `PUBLIC`",)).findings
     assert str(finding).endswith("for each user whose home it becomes: PUBLIC")
 
@@ -222,10 +222,10 @@ def test_files_of_queries_are_checked(tmp_path: Path) -> None:
     log.write_text('{"query": "RETURN 1"}\n{"event": "commit"}\n{"query": "RETURN nothing(1)"}\n')
     done = CliRunner().invoke(main, ["migrate", "check", str(script), str(log), "--json"])
     assert done.exit_code == Exit.FAILED, done.output
-    answer = json.loads(done.stdout)
-    places = [Path(finding["subject"]).name for finding in answer["findings"]]
+    response = json.loads(done.stdout)
+    places = [Path(finding["subject"]).name for finding in response["findings"]]
     assert places == ["app.cypher:3", "app.cypher:8", "app.cypher:9", "query.log:3"]
-    assert answer["queries"] == 10
+    assert response["queries"] == 10
     assert "hunter22" not in done.output
 
 
@@ -252,7 +252,7 @@ def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "code", "told"),
+    ("arguments", "code", "message"),
     [
         ("neo4j://me:hunter22@host --to data", Exit.USAGE, "must not contain credentials"),
         ("neo4j://host --to neo4j://host", Exit.USAGE, "together with --database"),
@@ -267,13 +267,13 @@ def test_queries_and_patterns_in_strings_are_checked(tmp_path: Path) -> None:
         ("bolt://127.0.0.1:1 --to data", Exit.UNREACHABLE, "comes from the source"),
     ],
 )
-def test_mistakes_are_explained(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: str, code: Exit, told: str
+def test_usage_errors_are_explained(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, arguments: str, code: Exit, message: str
 ) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("NEO4J_PASSWORD", raising=False)
     Path("empty.cypher").touch()
     done = CliRunner().invoke(main, ["migrate", *arguments.split()])
-    assert (done.exit_code, told in done.output) == (code, True), done.output
+    assert (done.exit_code, message in done.output) == (code, True), done.output
     assert "hunter22" not in done.output
     assert not Path("data").exists()

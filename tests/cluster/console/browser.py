@@ -13,7 +13,16 @@ from tests.support.paths import ROOT
 import samyama
 from samyama.testing import Node
 
-__all__ = ["BUILT", "CHROMIUM", "DESK", "PHONE", "PICTURES", "Console", "open_console", "open_page"]
+__all__ = [
+    "BUILT",
+    "CHROMIUM",
+    "DESKTOP",
+    "PHONE",
+    "PICTURES",
+    "Console",
+    "open_console",
+    "open_page",
+]
 
 BUILT = Path(samyama.__file__).parent / "_engine/console"
 PICTURES = ROOT / "target/pictures"
@@ -21,9 +30,9 @@ CHROMIUM = next(
     filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None
 )
 
-DESK: ViewportSize = {"width": 1400, "height": 900}
+DESKTOP: ViewportSize = {"width": 1400, "height": 900}
 PHONE: ViewportSize = {"width": 400, "height": 800}
-#: Without these, Chromium asks its maker's servers for many things.
+#: Without these flags, Chromium makes background requests to Google.
 _QUIET = [
     "--disable-gpu",
     "--disable-quic",
@@ -32,25 +41,25 @@ _QUIET = [
     "--disable-component-update",
     "--disable-sync",
 ]
-#: Machines that run tests can be slow. Nothing waits so long if it works.
+#: Generous, for slow machines. A passing test never waits this long.
 TIMEOUT_MS = 60_000
 expect.set_options(timeout=TIMEOUT_MS)
 
 
 class Console:
-    """The page of one node, and what went wrong in it."""
+    """One node's console page and its errors."""
 
     def __init__(self, page: Page, node: Node) -> None:
         self.page = page
         self.address = f"http://{node.http}/"
         #: Uncaught errors of the page, and requests to anything but this machine.
-        self.faults: list[str] = []
-        page.on("pageerror", lambda error: self.faults.append(str(error)))
+        self.errors: list[str] = []
+        page.on("pageerror", lambda error: self.errors.append(str(error)))
         page.on("request", lambda request: self._check_host(request.url))
 
     def _check_host(self, url: str) -> None:
         if not url.startswith((self.address, "data:", "blob:")):
-            self.faults.append(f"a request to {url}")
+            self.errors.append(f"a request to {url}")
 
     def sign_in(self, user: str, password: str) -> None:
         self.page.get_by_label("User").fill(user)
@@ -70,7 +79,7 @@ class Console:
         self.page.keyboard.press("ControlOrMeta+Enter")
 
     def show(self, view: str) -> None:
-        """Shows the answer as Graph, Table, Plan or JSON."""
+        """Shows the result as Graph, Table, Plan or JSON."""
         self.page.get_by_role("tab", name=view, exact=True).click()
 
 
@@ -79,7 +88,7 @@ def open_page() -> Iterator[Page]:
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=CHROMIUM, args=_QUIET)
         try:
-            page = browser.new_page(viewport=DESK, color_scheme="light", locale="en-GB")
+            page = browser.new_page(viewport=DESKTOP, color_scheme="light", locale="en-GB")
             page.set_default_timeout(TIMEOUT_MS)
             yield page
         finally:

@@ -1,4 +1,4 @@
-"""Takes the pictures of the README and the tutorial, and of all pages in two widths, light and dark, into a folder.
+"""Takes screenshots for the README and the tutorial, and of all pages in two widths and both themes.
 
 ``python -m tests.cluster.console.pictures`` is what ``make pictures`` runs.
 """
@@ -9,16 +9,16 @@ import sys
 from collections.abc import Iterator
 
 from playwright.sync_api import Page, ViewportSize, expect
-from tests.cluster.console.browser import CHROMIUM, DESK, PHONE, PICTURES, Console, open_console
+from tests.cluster.console.browser import CHROMIUM, DESKTOP, PHONE, PICTURES, Console, open_console
 from tests.support.paths import ROOT
 
 from samyama.testing import Cluster
 
 TUTORIAL = ROOT / "docs/tutorial/pictures"
 IN_TUTORIAL = ("graph", "plan", "cluster")
-#: Narrower than a desk, so that the texts can be read in a document.
+#: Narrower than a desktop, so that the text is legible in a document.
 DOCUMENT: ViewportSize = {"width": 1280, "height": 860}
-#: Low enough that the commands below the picture are on the first screen of the README.
+#: Short enough that the commands below the picture are on the first screen of the README.
 README: ViewportSize = {"width": 1400, "height": 680}
 PROFILE = """PROFILE MATCH (a:Person)-[:KNOWS]-(friend)-[:KNOWS]-(other)
 RETURN a.name AS name, count(DISTINCT other) AS others ORDER BY others DESC LIMIT 3"""
@@ -28,7 +28,7 @@ AFTER_FRAMES = (
 
 
 def queries(console: Console) -> Iterator[str]:
-    """Goes through the pages Query and Schema, and yields a name whenever there is something to see."""
+    """Steps through the Query and Schema pages, and yields a name for each screenshot."""
     page = console.page
     load = page.get_by_role("button", name="Load the example")
     load.wait_for()
@@ -57,7 +57,7 @@ def queries(console: Console) -> Iterator[str]:
 
 
 def failures(console: Console, cluster: Cluster) -> Iterator[str]:
-    """The same for the page Cluster, while one node after the other dies."""
+    """Steps through the Cluster page while nodes are killed one by one."""
     page = console.page
     page.get_by_role("link", name="Cluster").click()
     expect(page.get_by_role("heading", name="Healthy")).to_be_visible()
@@ -90,7 +90,7 @@ def take(page: Page, name: str) -> None:
         page.set_viewport_size(README)
         settle(page)
         page.screenshot(path=ROOT / "docs/pictures/console.png")
-    for size in (PHONE, DESK):
+    for size in (PHONE, DESKTOP):
         page.set_viewport_size(size)
         for colours in ("dark", "light"):
             page.emulate_media(color_scheme=colours)
@@ -106,7 +106,7 @@ def main() -> int:
         for tour in (queries(console), failures(console, cluster)):
             for name in tour:
                 take(console.page, name)
-    print(f"Pictures of the tutorial: {TUTORIAL}; of all pages, to look at: {PICTURES}")
+    print(f"Tutorial screenshots: {TUTORIAL}; all pages: {PICTURES}")
     return 0
 
 

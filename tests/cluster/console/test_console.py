@@ -41,13 +41,13 @@ def console(cluster: Cluster) -> Iterator[Console]:
         console.page.get_by_role("button", name="Load the example").click()
         expect(console.page.get_by_role("button", name="Remove the example")).to_be_visible()
         yield console
-        assert console.faults == []
+        assert console.errors == []
 
 
-def test_a_newcomer_changes_the_first_password_draws_a_graph_and_does_without_neo4j() -> None:
+def test_a_new_user_changes_the_initial_password_draws_a_graph_and_works_without_neo4j() -> None:
     with Cluster(1, settings={"security": {"authentication": "on"}}) as cluster:
         node = cluster.nodes[0]
-        told = wait_until(
+        match = wait_until(
             "the first password", lambda: re.search(r"with the password (\S+)", node.log_text())
         )
         with open_console(node) as console:
@@ -55,7 +55,7 @@ def test_a_newcomer_changes_the_first_password_draws_a_graph_and_does_without_ne
             page.get_by_label("Password").fill("a guess")
             page.get_by_role("button", name="Sign in").click()
             expect(page.get_by_role("alert")).to_contain_text("the password is wrong")
-            page.get_by_label("Password").fill(told[1])
+            page.get_by_label("Password").fill(match[1])
             page.get_by_role("button", name="Sign in").click()
             page.get_by_label("New password").fill("a password to remember")
             page.get_by_role("button", name="Change and go on").click()
@@ -85,14 +85,14 @@ def test_a_newcomer_changes_the_first_password_draws_a_graph_and_does_without_ne
                 expect(page.get_by_label("Database", exact=True)).to_have_value(chosen)
             page.get_by_role("link", name="Cluster").click()
             expect(page.get_by_label("Node 1", exact=True)).to_contain_text("leads system")
-            assert console.faults == []
+            assert console.errors == []
 
 
 def test_one_click_loads_a_graph_and_draws_it(console: Console) -> None:
     expect(console.page.get_by_text("18 nodes, 25 relationships")).to_be_visible()
 
 
-def test_an_answer_is_a_table_and_files(console: Console) -> None:
+def test_a_result_is_shown_as_a_table_and_can_be_downloaded(console: Console) -> None:
     page = console.page
     console.run(
         "MATCH (p:Person) WHERE p.born < 1760 RETURN p.name AS name, p.born AS born ORDER BY born"
@@ -112,11 +112,11 @@ def test_an_answer_is_a_table_and_files(console: Console) -> None:
     }
 
 
-def test_a_double_click_brings_the_neighbours(console: Console) -> None:
+def test_a_double_click_expands_the_neighbours(console: Console) -> None:
     page = console.page
     console.run("MATCH (p:Person {name: 'William Herschel'}) RETURN p")
     expect(page.get_by_text("1 node, 0 relationships")).to_be_visible()
-    # A single node stands in the middle of the picture.
+    # A single node is centred on the canvas.
     page.get_by_role("application").dblclick()
     expect(page.get_by_text("2 neighbours added.")).to_be_visible()
     expect(page.get_by_role("heading", name="William Herschel")).to_be_visible()
@@ -135,7 +135,7 @@ def test_a_plan_says_where_the_time_goes(console: Console) -> None:
     expect(page.get_by_role("region", name="Plan")).to_contain_text("on the disk of node")
 
 
-def test_a_mistake_is_underlined_at_its_place(console: Console) -> None:
+def test_an_error_is_underlined_at_its_position(console: Console) -> None:
     console.write("MATCH (n) RETRN n")
     expect(console.page.locator(".cm-lintRange-error")).to_have_text("RETRN")
     console.page.keyboard.press("ControlOrMeta+Enter")
@@ -159,7 +159,7 @@ def test_the_editor_completes_names(console: Console, typed: str, offered: str) 
     console.page.keyboard.press("Escape")
 
 
-def test_queries_are_kept_and_a_link_brings_one(console: Console) -> None:
+def test_queries_are_saved_and_can_be_opened_from_a_link(console: Console) -> None:
     page = console.page
     editor = page.get_by_label("Cypher statements")
     console.run("RETURN 'kept'")
@@ -178,7 +178,7 @@ def test_queries_are_kept_and_a_link_brings_one(console: Console) -> None:
         page.get_by_text(section, exact=True).click()
 
 
-def test_a_node_is_chosen_fixed_and_hidden_without_a_mouse(console: Console) -> None:
+def test_a_node_is_selected_pinned_and_hidden_without_a_mouse(console: Console) -> None:
     page = console.page
     console.run("MATCH (m:Machine) RETURN m")
     page.get_by_label("Find a node").fill("Difference")
@@ -215,7 +215,7 @@ def test_several_statements_use_parameters(console: Console) -> None:
     expect(page.get_by_role("cell")).to_have_text(["1816"])
 
 
-def test_the_past_shows_what_was_deleted_and_the_graph_before(console: Console) -> None:
+def test_the_history_page_shows_deletions_and_the_earlier_graph(console: Console) -> None:
     page = console.page
     page.get_by_text("The past", exact=True).click()
     console.run("CREATE (:Lost {name: 'left'})-[:WITH]->(:Other); MATCH (n:Lost) DETACH DELETE n")
@@ -232,14 +232,14 @@ def test_the_past_shows_what_was_deleted_and_the_graph_before(console: Console) 
     page.get_by_text("The past", exact=True).click()
 
 
-def test_a_statement_that_runs_for_long_can_be_ended(console: Console) -> None:
+def test_a_long_running_statement_can_be_terminated(console: Console) -> None:
     page = console.page
     console.run("UNWIND range(1, 1000000) AS a UNWIND range(1, 1000000) AS b RETURN count(a + b)")
     page.get_by_role("button", name="Stop").click()
     expect(page.get_by_role("alert")).to_contain_text("terminated", ignore_case=True)
 
 
-def test_the_cluster_page_ends_a_transaction_on_any_node(
+def test_the_cluster_page_terminates_a_transaction_on_any_node(
     cluster: Cluster, console: Console
 ) -> None:
     page = console.page
@@ -257,9 +257,7 @@ def test_the_cluster_page_ends_a_transaction_on_any_node(
             transaction.run("RETURN 1").consume()
 
 
-def test_the_cluster_page_sees_a_leader_die_and_another_appear(
-    cluster: Cluster, console: Console
-) -> None:
+def test_the_cluster_page_shows_a_failover(cluster: Cluster, console: Console) -> None:
     page = console.page
     health = page.get_by_role("status", name="Health")
     # The page rightly reports it if the disk of this machine is slow or almost full, for the rest of the test.

@@ -35,7 +35,7 @@ def page() -> Iterator[Page]:
     with ThreadingHTTPServer(("127.0.0.1", 0), files) as server, open_page() as page:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
-            # NeoDash asks other sites for fonts.
+            # NeoDash loads fonts from other sites.
             page.route(re.compile("^https:"), lambda route: route.abort())
             page.goto(f"http://127.0.0.1:{server.server_port}/")
             yield page
@@ -68,7 +68,7 @@ def test_neodash_draws_reports_and_saves_its_dashboard(page: Page, nodes: int) -
         table = cards.nth(2)
         table.locator("button[aria-label=settings]").click()
         table.locator(".cm-content").fill("MATCH (p:Person) RETURN p.name AS name, p.born AS born")
-        # NeoDash takes the text over a moment after it was typed.
+        # NeoDash debounces its input.
         page.wait_for_function("Object.values(localStorage).join().includes('AS born')")
         table.locator("button[aria-label=run]").click()
         expect(table.get_by_role("gridcell")).to_contain_text(["Ada", "1815-12-10"])

@@ -1,4 +1,4 @@
-"""An operator's command arrives in the middle of a client's work. The client is told truly what is committed."""
+"""Clients get the correct commit outcome when an administration command interrupts their work."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ COMMIT_FAILED = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
 READ_ONLY = "Neo.ClientError.General.WriteOnReadOnlyAccessDatabase"
 #: With these options a statement needs no majority.
 STALE: dict[str, Any] = {"tx_metadata": {"samyama.read": "stale"}}
-#: It commits one node after the other, and does not end by itself.
+#: Commits one node per batch and runs until it is stopped.
 BATCHES = "UNWIND range(1, 100000000) AS i CALL () { CREATE () } IN TRANSACTIONS OF 1 ROW"
 
 
@@ -77,7 +77,7 @@ def failure_of_pull(client: BoltConnection) -> BoltFailure:
 
 
 @pytest.mark.parametrize("at", ["leader", "follower"])
-def test_a_write_that_is_terminated_while_its_rows_are_read_is_not_called_undone(
+def test_a_write_that_is_terminated_while_its_rows_are_read_is_not_reported_as_rolled_back(
     cluster: Cluster, at: str
 ) -> None:
     node = cluster.leader() if at == "leader" else cluster.followers()[0]
@@ -88,14 +88,14 @@ def test_a_write_that_is_terminated_while_its_rows_are_read_is_not_called_undone
         client.summary([])
         terminate(node.bolt, query)
         with BoltConnection(node.bolt, timeout_s=TIMEOUT_S) as other:
-            wait_until("its end", lambda: not running(other, query), TIMEOUT_S)
+            wait_until("the transaction to end", lambda: not running(other, query), TIMEOUT_S)
             client.send((PULL, {"n": -1}))
             assert failure_of_pull(client).code == COMMIT_FAILED
             assert other.run(f"MATCH (n:{at}) RETURN count(n)").value == 5000
 
 
 @pytest.mark.parametrize("by", ["operator", "client"])
-def test_a_write_that_is_ended_while_it_is_replicated_is_not_called_undone(
+def test_a_write_that_is_terminated_while_it_is_replicated_is_not_reported_as_rolled_back(
     cluster: Cluster, client: BoltConnection, by: str
 ) -> None:
     leader, followers, query = cluster.leader(), cluster.followers(), "CREATE (:Replicated)"
@@ -105,13 +105,13 @@ def test_a_write_that_is_ended_while_it_is_replicated_is_not_called_undone(
         for follower in followers:
             follower.pause()
         client.send((RUN, query, {}, {}), (PULL, {"n": -1}))
-        wait_until("its entry", lambda: leader.status().last_log_index > before, TIMEOUT_S)
+        wait_until("the log entry", lambda: leader.status().last_log_index > before, TIMEOUT_S)
         if by == "operator":
             terminate(leader.bolt, query)
         else:
             client.send((RESET,))
             with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as other:
-                # This round trip lets the node read the RESET before the followers go on.
+                # This round trip lets the node read the RESET before the followers resume.
                 running(other, query)
     finally:
         for follower in followers:
@@ -120,7 +120,7 @@ def test_a_write_that_is_ended_while_it_is_replicated_is_not_called_undone(
     try:
         client.summary([])
     except BoltFailure as failure:
-        # On a slow machine the time for the commit may be over.
+        # On a slow machine, the commit may have timed out.
         if failure.code != COMMIT_FAILED:
             raise
 
@@ -151,7 +151,7 @@ def test_nothing_is_committed_after_a_database_has_become_read_only(
     keyed = {"db": "one", "tx_metadata": {"samyama.idempotency_key": "first"}}
     admin.run("CREATE ()", **keyed)
     # A transfer to the preferred leader would end the open transaction. On a slow machine, it can come after WAIT.
-    (listed,) = (one for one in cluster.leader().status().listed if one.name == "one")
+    (listed,) = (entry for entry in cluster.leader().status().listed if entry.name == "one")
     wait_until(
         "the preferred leader",
         lambda: cluster.database_leaders().get("one") == listed.preferred_leader,
@@ -169,7 +169,7 @@ def test_nothing_is_committed_after_a_database_has_become_read_only(
         client.commit()
     before = count(admin, "one")
     admin.run("CREATE ()", **keyed)
-    assert count(admin, "one") == before, "a key that was committed is answered again"
+    assert count(admin, "one") == before, "a committed key still returns its result"
     with pytest.raises(BoltFailure, match=READ_ONLY):
         admin.run("CREATE ()", db="one", tx_metadata={"samyama.idempotency_key": "second"})
 
@@ -186,7 +186,7 @@ def test_a_transaction_on_a_composite_database_does_not_follow_a_changed_alias(
         client.run("USE whole.part CREATE (:Misplaced)")
 
 
-def test_use_is_obeyed_or_refused(admin: BoltConnection) -> None:
+def test_use_is_obeyed_or_rejected(admin: BoltConnection) -> None:
     for query in (
         "CALL apoc.cypher.run('USE one MATCH (n) RETURN count(n)', {})",
         "USE one CREATE () RETURN 1 AS x UNION ALL CREATE () RETURN 1 AS x",
@@ -244,22 +244,22 @@ def test_each_step_of_a_restore_waits_for_a_database_that_is_unavailable(
         assert len(failures) >= 3
 
 
-def test_of_two_restores_that_have_both_found_the_database_empty_one_is_refused(
+def test_one_of_two_concurrent_restores_into_an_empty_database_is_rejected(
     cluster: Cluster, admin: BoltConnection, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Each is held up after it has found no nodes in the transaction that creates its first ones."""
-    both_have_looked = threading.Barrier(2, timeout=TIMEOUT_S)
+    """Each is paused between its emptiness check and its first write, which share a transaction."""
+    both_checked = threading.Barrier(2, timeout=TIMEOUT_S)
 
     source = BackupSource(write_backup(tmp_path / "file", [{"n": 1, "l": [], "p": {}}]))
     require_no_nodes, waited = cypher_sink._require_no_nodes, set()
 
-    def look_and_wait(runner: Any) -> None:
+    def check_and_wait(runner: Any) -> None:
         require_no_nodes(runner)
         if isinstance(runner, samyama.Transaction) and threading.get_ident() not in waited:
             waited.add(threading.get_ident())
-            both_have_looked.wait()
+            both_checked.wait()
 
-    monkeypatch.setattr(cypher_sink, "_require_no_nodes", look_and_wait)
+    monkeypatch.setattr(cypher_sink, "_require_no_nodes", check_and_wait)
 
     def restore(_: int) -> bool:
         with samyama.connect(cluster.uri) as client:

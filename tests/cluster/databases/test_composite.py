@@ -19,7 +19,7 @@ from samyama.testing.bolt.connection import PULL, RUN
 
 pytestmark = pytest.mark.cluster
 
-STORY = Path(__file__).with_name("composite.md")
+SCENARIO = Path(__file__).with_name("composite.md")
 #: Adds up a property of all counters in each graph.
 SUMS = """
 UNWIND graph.names() AS g
@@ -28,7 +28,7 @@ RETURN g, value ORDER BY g
 """
 
 
-def shown(result: neo4j.Result) -> list[str]:
+def format_result(result: neo4j.Result) -> list[str]:
     """Return the rows of a result as a table, and its counters."""
     keys, rows = result.keys(), [list(record) for record in result]
     table = [keys, ["---"] * len(keys), *([literal(value) for value in row] for row in rows)]
@@ -50,16 +50,16 @@ def run(driver: neo4j.Driver, block: Block) -> str:
             if others == ["transaction"]:
                 with session.begin_transaction() as transaction:
                     for text in texts:
-                        lines = shown(transaction.run(text))  # type: ignore[arg-type]
+                        lines = format_result(transaction.run(text))  # type: ignore[arg-type]
             else:
                 for text in texts:
-                    lines = shown(session.run(text))  # type: ignore[arg-type]
+                    lines = format_result(session.run(text))  # type: ignore[arg-type]
     except Neo4jError as error:
         lines = [str(error.code), *str(error.message).splitlines()]
     return "".join(f"{line}\n" for line in lines or ["(nothing)"])
 
 
-def test_four_databases_are_asked_as_one(update: bool) -> None:
+def test_four_databases_are_queried_as_one(update: bool) -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
 
         def leader_of(name: str) -> int | None:
@@ -71,7 +71,7 @@ def test_four_databases_are_asked_as_one(update: bool) -> None:
             }
             return led.get(name)
 
-        def answer(block: Block) -> list[Block]:
+        def attempt(block: Block) -> list[Block]:
             if block.language == "kill":
                 name = block.text.split()[-1]
                 id = wait_until(f"a leader of {name}", lambda: leader_of(name))
@@ -79,13 +79,13 @@ def test_four_databases_are_asked_as_one(update: bool) -> None:
                 return [block]
             return [block, Block("result", run(driver, block))]
 
-        now = markdown.with_results(STORY, ["result"], answer)
-        markdown.compare(STORY, now, update)
+        now = markdown.with_results(SCENARIO, ["result"], attempt)
+        markdown.compare(SCENARIO, now, update)
         assert cluster.panics() == []
 
 
 def test_a_transaction_reads_each_part_at_one_index_while_others_write() -> None:
-    """Writers add 1 to both counters of a part at once, so that every state has an even sum."""
+    """Writers add 1 to both counters of a part atomically, so that every state has an even sum."""
     with Cluster(3) as cluster, cluster.driver() as driver:
         parts = ["left", "right"]
         driver.execute_query("CREATE COMPOSITE DATABASE both WAIT")
@@ -124,7 +124,7 @@ def test_a_transaction_reads_each_part_at_one_index_while_others_write() -> None
             for writer in writers:
                 writer.join()
 
-        # The bookmark of the session covers both parts: what was read is read again, wherever the next session goes.
+        # The session's bookmark covers both parts, so reads are monotonic on any node.
         bookmarks = session.last_bookmarks()
         text = ",".join(bookmarks.raw_values)
         assert all(f"samyama:{name}/" in text for name in parts), text
@@ -157,7 +157,7 @@ def test_a_write_fails_if_what_was_read_in_its_part_has_changed() -> None:
             assert session.run(read).single(strict=True)[0] == 0  # type: ignore[arg-type]
 
 
-def test_an_open_result_does_not_see_later_writes_and_a_bookmark_forgets_no_database() -> None:
+def test_an_open_result_does_not_see_later_writes_and_a_bookmark_covers_every_database() -> None:
     with Cluster(1) as cluster, cluster.driver() as driver:
         for text in (
             "CREATE DATABASE one WAIT",
@@ -168,7 +168,7 @@ def test_an_open_result_does_not_see_later_writes_and_a_bookmark_forgets_no_data
             driver.execute_query(text)  # type: ignore[arg-type]
         with driver.session(database="whole") as session:
             with session.begin_transaction() as transaction:
-                # The first branch has more rows than the node makes in advance, so the second has not begun.
+                # The first branch has more rows than the node prefetches, so the second has not begun.
                 result = transaction.run(
                     "USE whole.two UNWIND range(1, 30000) AS i RETURN i"
                     " UNION ALL USE whole.one MATCH (n) RETURN n.i AS i"
@@ -177,7 +177,9 @@ def test_an_open_result_does_not_see_later_writes_and_a_bookmark_forgets_no_data
                 transaction.run("USE whole.one CREATE ({i: 0})").consume()
                 assert len(result.value()) == 30_000
             written = session.last_bookmarks()
-        [part] = [one for text in written.raw_values for one in text.split(",") if ":one/" in one]
+        [part] = [
+            part for text in written.raw_values for part in text.split(",") if ":one/" in part
+        ]
         for name, text in (
             ("whole", "USE whole.two RETURN 1"),
             ("whole", "RETURN 1"),
@@ -203,7 +205,7 @@ def test_writes_to_a_part_fail_cleanly_and_are_seen_by_later_reads() -> None:
         )
         assert connection.run(repeated, db="whole").rows == [[1], [2]]
 
-        # A result that is still open can be read on after a write to its part.
+        # An open result is still readable after a write to its part.
         connection.begin(db="whole")
         rows: list[list[object]] = []
         long_read = "USE whole.p UNWIND range(1, 50000) AS x RETURN x"
@@ -216,7 +218,7 @@ def test_writes_to_a_part_fail_cleanly_and_are_seen_by_later_reads() -> None:
         connection.commit()
         assert len(rows) == 50_000
 
-        # A failed write once kept a thread busy for ever, and there is at most one for each core.
+        # A failed write once kept a thread busy forever, and there is at most one for each core.
         for _ in range(1 + (os.cpu_count() or 1)):
             with pytest.raises(BoltFailure, match="by zero"):
                 connection.run("USE whole.p UNWIND [0] AS x CREATE (:P {v: 1 / x})", db="whole")
@@ -224,15 +226,15 @@ def test_writes_to_a_part_fail_cleanly_and_are_seen_by_later_reads() -> None:
         assert cluster.nodes[0].stop() == 0
 
 
-def test_parts_on_different_nodes_are_asked_from_every_node() -> None:
+def test_parts_on_different_nodes_are_queried_from_every_node() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         driver.execute_query("CREATE COMPOSITE DATABASE spread WAIT")
         parts = [f"part{i}" for i in range(4)]
         for name in parts:
             driver.execute_query(f"CREATE DATABASE {name} TOPOLOGY 1 PRIMARY WAIT")
             driver.execute_query(f"CREATE ALIAS spread.{name} FOR DATABASE {name}")
-        keepers = driver.execute_query("SHOW DATABASES YIELD name, address").records
-        assert len({row["address"] for row in keepers if row["name"] in parts}) > 1
+        hosts = driver.execute_query("SHOW DATABASES YIELD name, address").records
+        assert len({row["address"] for row in hosts if row["name"] in parts}) > 1
         for number, node in enumerate(cluster):
             with cluster.driver(node) as direct, direct.session(database="spread") as session:
                 for name in parts:
@@ -253,7 +255,7 @@ def test_parts_on_different_nodes_are_asked_from_every_node() -> None:
                     with session.begin_transaction() as transaction:
                         assert transaction.run(some).value() == [1, 2]
                         transaction.run(f"CALL {{ USE spread.{name} CREATE (:Other) }}").consume()
-        address = next(row["address"] for row in keepers if row["name"] == "part0")
+        address = next(row["address"] for row in hosts if row["name"] == "part0")
         other = next(node for node in cluster if node.bolt != address)
         with BoltConnection(other.bolt, timeout_s=60) as connection:
             # The failure is in rows that were read ahead. It has ended the transaction of that part.
@@ -272,7 +274,7 @@ def test_parts_on_different_nodes_are_asked_from_every_node() -> None:
         assert cluster.panics() == []
 
 
-def test_users_ask_the_parts_that_they_may_use() -> None:
+def test_users_query_only_the_parts_that_they_can_access() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         with BoltConnection(node.bolt) as admin:

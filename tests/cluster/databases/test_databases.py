@@ -1,4 +1,4 @@
-"""Several databases in one cluster: each has its own leader, log and graph, and survives what the cluster survives."""
+"""Several databases in one cluster: each has its own leader, log and graph, and tolerates the same failures."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def data(node: Node) -> Path:
     return node.directory / "data"
 
 
-def test_databases_have_leaders_of_their_own_and_a_dead_node_stops_none() -> None:
+def test_each_database_has_its_own_leader_and_survives_a_node_failure() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         for name in NAMES:
             driver.execute_query(f"CREATE DATABASE `{name}` WAIT")
@@ -85,7 +85,7 @@ def test_databases_have_leaders_of_their_own_and_a_dead_node_stops_none() -> Non
         assert cluster.panics() == []
 
 
-def test_an_idle_leader_that_hangs_is_replaced_and_finds_its_way_back() -> None:
+def test_an_idle_leader_that_hangs_is_replaced_and_rejoins() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         for name in NAMES[:3]:
             driver.execute_query(f"CREATE DATABASE `{name}` WAIT")
@@ -116,7 +116,7 @@ def test_an_idle_leader_that_hangs_is_replaced_and_finds_its_way_back() -> None:
         assert cluster.panics() == []
 
 
-def test_a_slow_node_gives_its_databases_away_until_it_has_recovered() -> None:
+def test_a_slow_node_sheds_leadership_until_it_has_recovered() -> None:
     # With these timeouts no pause below causes an election, so only the node itself can move a leader.
     raft = {
         "election_timeout_ms_min": 2_000,
@@ -140,7 +140,7 @@ def test_a_slow_node_gives_its_databases_away_until_it_has_recovered() -> None:
         wait_until_spread(cluster, NAMES, most=2)
 
 
-def test_a_killed_node_comes_back_with_its_databases_and_without_dropped_ones() -> None:
+def test_a_killed_node_restarts_with_its_databases_and_without_dropped_ones() -> None:
     with Cluster(1) as cluster, cluster.driver() as driver:
         node = cluster.nodes[0]
         for name in ("kept", "read", "stopped", "dropped"):
@@ -159,7 +159,7 @@ def test_a_killed_node_comes_back_with_its_databases_and_without_dropped_ones() 
             write(driver, "read", 2)
         with pytest.raises(ClientError, match="dropped"):
             sales(driver, "dropped")
-        # Drivers would try this again and again, because the database may be started soon.
+        # Drivers would try this repeatedly, because the database may be started soon.
         with (
             BoltConnection(node.bolt) as connection,
             pytest.raises(BoltFailure, match="START DATABASE"),
@@ -167,7 +167,7 @@ def test_a_killed_node_comes_back_with_its_databases_and_without_dropped_ones() 
             connection.run("USE stopped MATCH (s:Sale) RETURN s")
         driver.execute_query("START DATABASE stopped WAIT")
         assert sales(driver, "stopped") == [("stopped", 1)]
-        # A new database of an old name has nothing of the old one.
+        # A new database that reuses a name starts empty.
         driver.execute_query("CREATE DATABASE dropped WAIT")
         assert sales(driver, "dropped") == []
 
@@ -192,7 +192,7 @@ def test_databases_follow_the_members_of_the_cluster() -> None:
         new = cluster.join()
 
         def has_all() -> bool:
-            return {one.name for one in new.status().databases} >= set(NAMES[:3])
+            return {replica.name for replica in new.status().databases} >= set(NAMES[:3])
 
         wait_until("the new member to have all databases", has_all)
         for number in range(1, 4):
@@ -205,7 +205,7 @@ def test_databases_follow_the_members_of_the_cluster() -> None:
         cluster.wait_converged()
 
 
-def test_a_database_on_one_node_is_found_from_all() -> None:
+def test_a_database_on_one_node_is_reachable_from_all() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         driver.execute_query("CREATE DATABASE small TOPOLOGY 1 PRIMARY WAIT")
         write(driver, "small", 0)
@@ -220,9 +220,13 @@ def test_a_database_on_one_node_is_found_from_all() -> None:
         assert "Sale" in dumped.stdout, dumped.stderr
         driver.execute_query("ALTER DATABASE small SET TOPOLOGY 1 PRIMARY 1 SECONDARY")
         wait_until(
-            "a second copy",
+            "a second replica",
             lambda: (
-                sum(one.name == "small" for s in cluster.statuses().values() for one in s.databases)
+                sum(
+                    replica.name == "small"
+                    for s in cluster.statuses().values()
+                    for replica in s.databases
+                )
                 == 2
             ),
         )
@@ -241,7 +245,9 @@ def test_secondaries_serve_reads_and_no_write_waits_for_them() -> None:
             def routed(role: str) -> set[str]:
                 connection.send((ROUTE, {}, [], {"db": "wide"}))
                 servers = connection.summary()["rt"]["servers"]
-                return {at for one in servers if one["role"] == role for at in one["addresses"]}
+                return {
+                    at for server in servers if server["role"] == role for at in server["addresses"]
+                }
 
             wait_until("two readers", lambda: routed("READ") >= {n.bolt for n in secondaries}, 60)
             assert routed("WRITE") == {primary.bolt}
@@ -265,7 +271,7 @@ def test_a_secondary_that_restarts_learns_the_commit_index_of_an_idle_database()
         def is_idle() -> bool:
             return primary.metrics()['samyama_raft_is_idle{database="wide"}'] == 1
 
-        # Whether the restart shows the fault depends on which of two tasks of the secondary runs first.
+        # Whether the restart triggers the bug depends on which of two tasks of the secondary runs first.
         for i in range(1, 4):
             write(driver, "wide", i)
             cluster.wait_converged()
@@ -283,7 +289,7 @@ def test_the_benchmark_of_databases_prints_all_figures() -> None:
     assert "kill -9 of the node that leads 1:" in done.output
 
 
-def test_users_begin_in_their_home_database_and_see_what_they_may() -> None:
+def test_users_start_in_their_home_database_and_see_only_accessible_ones() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         with BoltConnection(node.bolt) as admin:
@@ -296,10 +302,10 @@ def test_users_begin_in_their_home_database_and_see_what_they_may() -> None:
             admin.run(
                 "CREATE USER eve SET PASSWORD 'password' CHANGE NOT REQUIRED SET HOME DATABASE cinema"
             )
-            # From the first administrator on, clients have to log on.
+            # From the first administrator on, clients have to log in.
             admin.run("CREATE USER root SET PASSWORD 'password'")
             admin.run("GRANT ROLE admin TO root")
-        # Everybody may access the home database, also if it was set by an alias, and only that one.
+        # Every user may access the home database, even if it was set by an alias, and only that one.
         with cluster.driver(auth=("eve", "password")) as driver:
             assert driver.execute_query("RETURN 1 AS one").records[0]["one"] == 1
             with pytest.raises(ClientError, match="access"):

@@ -1,4 +1,4 @@
-"""``samyama import`` with real nodes: every member gets the graph, and none ever begins without it."""
+"""``samyama import`` with real nodes: every member gets the graph, and none ever starts without it."""
 
 from __future__ import annotations
 
@@ -47,10 +47,10 @@ def seed(tmp_path: Path) -> EncodedSeed:
     )
 
 
-def ask(node: Node, database: str, query: str, **parameters: Any) -> list[list[Any]]:
-    """Run a statement. It is repeated while the database opens or has no leader."""
+def run_query(node: Node, database: str, query: str, **parameters: Any) -> list[list[Any]]:
+    """Run a statement. Retry while the database opens or has no leader."""
 
-    def answer() -> Any:
+    def attempt() -> Any:
         try:
             with BoltConnection(node.bolt, timeout_s=120) as connection:
                 return connection.run(query, parameters, db=database)
@@ -58,7 +58,7 @@ def ask(node: Node, database: str, query: str, **parameters: Any) -> list[list[A
             if "Transient" not in failure.code and "NotALeader" not in failure.code:
                 raise
 
-    return wait_until(f"an answer to {query}", answer, 120).rows
+    return wait_until(f"a response to {query}", attempt, 120).rows
 
 
 def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
@@ -70,38 +70,38 @@ def test_the_graph_is_on_all_members_and_outlives_the_one_that_received_it(
     done = samyama_command(*arguments)
     assert done.returncode == 0, done.stderr
     for node in three:
-        [copy] = [one for one in node.status().databases if one.name == "social"]
+        [copy] = [replica for replica in node.status().databases if replica.name == "social"]
         assert (copy.relationships, copy.fingerprint) == (
             20_000,
             json.loads(done.stdout)["fingerprint"],
         )
     three.node(1).kill()
-    ask(three.node(2), "social", "MATCH (p:Person {id: 1}) MERGE (p)-[:NEW]->(p)")
+    run_query(three.node(2), "social", "MATCH (p:Person {id: 1}) MERGE (p)-[:NEW]->(p)")
     for node in three:
         node.kill()
     three.start()
     for node in three:
-        assert ask(node, "social", "MATCH ()-[r]->() RETURN count(r)") == [[20_001]]
+        assert run_query(node, "social", "MATCH ()-[r]->() RETURN count(r)") == [[20_001]]
     again = samyama_command(*arguments)
     assert (again.returncode, "exists" in again.stderr) == (4, True)
 
 
-def test_no_write_is_taken_while_a_member_lacks_the_graph(
+def test_no_write_is_accepted_while_a_member_lacks_the_graph(
     three: Cluster, seed: EncodedSeed
 ) -> None:
     first = three.node(1)
     id = Admin(first.http).send_seed(seed.pieces(), seed.size_bytes, 60)
     three.node(2).kill()
-    ask(first, "system", CREATE, name="late", id=id)
-    assert ask(first, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+    run_query(first, "system", CREATE, name="late", id=id)
+    assert run_query(first, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
     with pytest.raises(BoltFailure, match="ReadOnly"):
-        ask(first, "late", "CREATE ()")
+        run_query(first, "late", "CREATE ()")
     first.kill()
     three.start()
     for node in three:
-        assert ask(node, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+        assert run_query(node, "late", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
     with pytest.raises(BoltFailure, match="Another database has this seed"):
-        ask(first, "system", CREATE, name="twin", id=id)
+        run_query(first, "system", CREATE, name="twin", id=id)
 
 
 def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
@@ -130,10 +130,10 @@ def test_a_lost_seed_is_reported_and_no_empty_database_takes_its_place(
         with pytest.raises(Unavailable, match=r"lost the graph.*\n`lost` has been dropped"):
             target.load(seed, (), print)
     NewDatabase(target.client, "lost", 120).load(seed, (), print)
-    assert ask(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+    assert run_query(three.node(3), "lost", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
 
 
-def test_damaged_seeds_and_other_uses_of_the_option_are_refused(
+def test_damaged_seeds_and_other_uses_of_the_option_are_rejected(
     three: Cluster, seed: EncodedSeed
 ) -> None:
     whole = b"".join(seed.pieces())
@@ -146,10 +146,10 @@ def test_damaged_seeds_and_other_uses_of_the_option_are_refused(
         ("CREATE DATABASE bad OPTIONS {seedURI: 'x'}", "not supported"),
     ):
         with pytest.raises(BoltFailure, match=message):
-            ask(three.node(1), "system", statement)
+            run_query(three.node(1), "system", statement)
 
 
-def test_a_graph_that_does_not_fit_is_refused_and_the_node_goes_on(tmp_path: Path) -> None:
+def test_a_graph_that_does_not_fit_is_rejected_and_the_node_continues(tmp_path: Path) -> None:
     # A boolean in a list has one byte in the seed, and 24 in memory.
     table = pa.table({"flags": pa.FixedSizeListArray.from_arrays(pa.repeat(True, 10**7), 1000)})
     with pa.ipc.new_file(tmp_path / "n.arrow", table.schema) as writer:
@@ -168,7 +168,7 @@ def test_a_graph_that_does_not_fit_is_refused_and_the_node_goes_on(tmp_path: Pat
         )
         assert (done.returncode, "does not fit" in done.stderr) == (4, True), done.stderr
         assert node.metrics()['samyama_memory_refusals_total{wanted_by="graph"}'] == 1
-        assert [one.name for one in node.status().databases] == ["neo4j"]
+        assert [replica.name for replica in node.status().databases] == ["neo4j"]
 
 
 def test_an_imported_directory_grows_into_a_cluster(seed: EncodedSeed) -> None:
@@ -176,7 +176,7 @@ def test_an_imported_directory_grows_into_a_cluster(seed: EncodedSeed) -> None:
     NewDirectory(cluster.node(1).directory / "data").load(seed, (), print)
     with cluster:
         for node in (cluster.join(), cluster.join()):
-            assert ask(node, "neo4j", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
+            assert run_query(node, "neo4j", "MATCH (n:N) RETURN sum(n.n)") == [[3]]
 
 
 def test_a_seed_never_replaces_a_database(seed: EncodedSeed, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""A write that is sent behind another one, without waiting, is admitted like any other."""
+"""A pipelined write goes through the same admission checks as any other."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def counts(connection: BoltConnection, label: str) -> dict[str, int]:
     return {name: connection.run(query, db=name).value for name in ("neo4j", "films")}
 
 
-def test_it_runs_in_the_database_behind_use(connection: BoltConnection) -> None:
+def test_it_runs_in_the_database_named_by_use(connection: BoltConnection) -> None:
     delete = "USE films MATCH (n:Keep) DETACH DELETE n"
     connection.run("CREATE (:Keep), (:First)")
     connection.run(delete)
@@ -53,7 +53,7 @@ def test_it_runs_in_the_home_database_of_its_user(connection: BoltConnection) ->
     assert counts(connection, "Home") == {"neo4j": 2, "films": 1}
 
 
-def test_it_is_refused_after_a_command_before_it_has_taken_the_right(
+def test_it_is_rejected_if_a_preceding_command_revoked_the_privilege(
     connection: BoltConnection,
 ) -> None:
     create, as_tina = "CREATE (:Late)", {"imp_user": "tina", **IN_DEFAULT}
@@ -65,7 +65,7 @@ def test_it_is_refused_after_a_command_before_it_has_taken_the_right(
     assert counts(connection, "Late") == {"neo4j": 1, "films": 0}
 
 
-def test_after_reset_exactly_the_writes_that_were_answered_are_committed(
+def test_after_reset_exactly_the_writes_that_were_acknowledged_are_committed(
     connection: BoltConnection,
 ) -> None:
     write = "CREATE (:Reset {i: $i})"
@@ -80,12 +80,12 @@ def test_after_reset_exactly_the_writes_that_were_answered_are_committed(
             client.send((RESET,))
             tags += [client.receive().tag for _ in range(8)]
             assert set(tags) <= {SUCCESS, IGNORED}
-            answered = [i for i, tag in zip(numbers, tags[1::2], strict=True) if tag == SUCCESS]
+            completed = [i for i, tag in zip(numbers, tags[1::2], strict=True) if tag == SUCCESS]
             find = "MATCH (n:Reset) WHERE n.i >= $first RETURN n.i ORDER BY n.i"
-            assert connection.run(find, {"first": first}).rows == [[i] for i in answered]
+            assert connection.run(find, {"first": first}).rows == [[i] for i in completed]
 
 
-def test_it_does_not_run_behind_a_write_whose_key_is_misused(connection: BoltConnection) -> None:
+def test_it_does_not_run_after_a_write_whose_key_is_misused(connection: BoltConnection) -> None:
     keyed: dict[str, Any] = {"db": "neo4j", "tx_metadata": {"samyama.idempotency_key": "once"}}
     connection.run("CREATE (:Keyed)", **keyed)
     connection.run("CREATE (:Behind)")

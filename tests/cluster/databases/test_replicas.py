@@ -1,4 +1,4 @@
-"""The life cycle of a database's copies, and the verdicts of the tools about them, with real processes."""
+"""The lifecycle of database replicas, and what the tools report about them."""
 
 from __future__ import annotations
 
@@ -51,13 +51,13 @@ def wait_healthy(cluster: Cluster) -> None:
     assert done.exit_code == 0, done.output
 
 
-def copies(node: Node) -> set[str]:
+def replica_directories(node: Node) -> set[str]:
     """Return the groups that have a directory on a node, except that of ``neo4j``."""
     return {path.name for path in (node.directory / "data/groups").glob("*")} - {"1"}
 
 
-def shown(cluster: Cluster, name: str) -> dict[str, str]:
-    """Return the status of each copy in SHOW DATABASES, by the id of its node."""
+def replica_statuses(cluster: Cluster, name: str) -> dict[str, str]:
+    """Return the status of each replica in SHOW DATABASES, by node id."""
     return dict(run(cluster, f"SHOW DATABASE {name} YIELD serverID, currentStatus"))
 
 
@@ -75,24 +75,24 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
             run(cluster, "CREATE (:Sale)", name)
             assert run(cluster, "MATCH (n) RETURN count(n)", name) == [[count]], name
 
-    def wait_for_one_copy_each() -> None:
+    def wait_for_one_replica_each() -> None:
         def is_done() -> bool:
-            return sum(len(copies(node)) for node in cluster) == len(names)
+            return sum(len(replica_directories(node)) for node in cluster) == len(names)
 
-        wait_until("the other copies to be deleted", is_done, TIMEOUT_S)
+        wait_until("the other replicas to be deleted", is_done, TIMEOUT_S)
 
     for name in names:
         run(cluster, f"CREATE DATABASE {name} TOPOLOGY 3 PRIMARIES WAIT")
         run(cluster, "UNWIND range(1, 100) AS i CREATE (:Sale {i: i})", name)
     alter("1 PRIMARY WAIT")
-    wait_for_one_copy_each()
+    wait_for_one_replica_each()
     alter("3 PRIMARIES WAIT")
     check(101)
     cluster.wait_converged()
-    assert shown(cluster, names[0]) == {"1": "online", "2": "online", "3": "online"}
+    assert replica_statuses(cluster, names[0]) == {"1": "online", "2": "online", "3": "online"}
 
     alter("1 PRIMARY WAIT")
-    wait_for_one_copy_each()
+    wait_for_one_replica_each()
     for name in names:
         run(cluster, f"STOP DATABASE {name} WAIT")
     with pytest.raises(Rejected, match="shop0 is stopped"):
@@ -106,7 +106,7 @@ def test_databases_keep_their_data_when_they_shrink_grow_and_move_while_stopped(
     for name in names:
         run(cluster, f"START DATABASE {name} WAIT {TIMEOUT_S} SECONDS")
     check(102)
-    assert copies(new), "a database has moved to the new node, or the test proves less"
+    assert replica_directories(new), "a database has moved to the new node, or the test proves less"
     wait_healthy(cluster)
     assert cluster.panics() == []
     cluster.node(1).stop()
@@ -118,19 +118,19 @@ def test_a_node_can_be_stopped_only_if_every_database_keeps_its_majority(cluster
     run(cluster, "CREATE DATABASE three TOPOLOGY 3 PRIMARIES WAIT")
     run(cluster, "CREATE DATABASE single TOPOLOGY 1 PRIMARY WAIT")
     wait_healthy(cluster)
-    [only] = shown(cluster, "single")
-    refused = tool(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S))
-    assert refused.exit_code == 1
-    assert "database single would be unavailable: it has only 1 primary" in refused.output
+    [only] = replica_statuses(cluster, "single")
+    rejected = tool(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S))
+    assert rejected.exit_code == 1
+    assert "database single would be unavailable: it has only 1 primary" in rejected.output
     allowed = tool(cluster, "can-stop", only, "--allow-downtime", "--timeout-s", str(TIMEOUT_S))
     assert allowed.exit_code == 0, allowed.output
     assert tool(cluster, "can-stop", "9").exit_code == 4
 
     cluster.node(int(only)).kill()
     found = json.loads(tool(cluster, "status", "--json").output)["findings"]
-    assert any("database single has no leader" in one["text"] for one in found)
+    assert any("database single has no leader" in entry["text"] for entry in found)
     assert tool(cluster, "wait", "--leader", "--timeout-s", "0").exit_code == 1
-    assert shown(cluster, "single") == {only: "unknown"}
+    assert replica_statuses(cluster, "single") == {only: "unknown"}
     with pytest.raises(DatabaseError, match=r"has taken effect, but .* it has no leader"):
         run(cluster, "START DATABASE single WAIT 0 SECONDS")
     cluster.node(int(only)).start()
@@ -138,11 +138,11 @@ def test_a_node_can_be_stopped_only_if_every_database_keeps_its_majority(cluster
     wait_healthy(cluster)
     assert tool(cluster, "can-stop", only, "--timeout-s", str(TIMEOUT_S)).exit_code == 0
 
-    down, other, _ = sorted(shown(cluster, "three"))
+    down, other, _ = sorted(replica_statuses(cluster, "three"))
     cluster.node(int(down)).kill()
-    refused = tool(cluster, "can-stop", other)
-    assert refused.exit_code == 1
-    assert "database three would be unavailable" in refused.output
+    rejected = tool(cluster, "can-stop", other)
+    assert rejected.exit_code == 1
+    assert "database three would be unavailable" in rejected.output
 
 
 def replace_in_files(directory: Path, pattern: str, old: bytes, new: bytes) -> None:
@@ -152,7 +152,7 @@ def replace_in_files(directory: Path, pattern: str, old: bytes, new: bytes) -> N
         file.write_bytes(file.read_bytes().replace(old, new))
 
 
-def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuilt(
+def test_divergent_or_corrupt_replicas_are_quarantined_until_rebuilt(
     cluster: Cluster,
 ) -> None:
     assert crc32c(WRITTEN.encode()) == crc32c(CORRUPTED.encode())
@@ -174,7 +174,7 @@ def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuil
 
     def quarantined() -> set[str]:
         status = victim.try_status()
-        return {one.name for one in status.listed if one.quarantined} if status else set()
+        return {entry.name for entry in status.listed if entry.quarantined} if status else set()
 
     for _ in ("at the first start", "and after a restart"):
         victim.kill()
@@ -197,7 +197,11 @@ def test_copies_that_differ_or_are_damaged_are_quarantined_until_they_are_rebuil
     wait_until(
         "not ready", lambda: "database damaged: the local replica is quar" in ready()[1], TIMEOUT_S
     )
-    assert shown(cluster, "differs") == {"1": "online", "2": "quarantined", "3": "online"}
+    assert replica_statuses(cluster, "differs") == {
+        "1": "online",
+        "2": "quarantined",
+        "3": "online",
+    }
     for verdict in (tool(cluster, "status"), tool(cluster, "verify")):
         assert verdict.exit_code == 1
         assert "its graph differs" in " ".join(verdict.output.split())
@@ -227,7 +231,7 @@ def test_a_transaction_that_outlives_its_database_reads_no_empty_graph() -> None
             assert failure.value.code.startswith("Neo.TransientError"), level
 
 
-def test_a_changed_alias_holds_on_every_node_when_the_command_returns() -> None:
+def test_a_changed_alias_applies_on_every_node_when_the_command_returns() -> None:
     with Cluster(3, links=True, settings=STEADY) as cluster:
         for name in ("one", "two"):
             run(cluster, f"CREATE DATABASE {name} WAIT")
@@ -252,12 +256,12 @@ def test_a_node_that_has_missed_a_change_of_an_alias_does_not_write_to_the_old_d
     with Cluster(3, links=True, settings={**STEADY, "reads": {"timeout_ms": 1_000}}) as cluster:
         run(cluster, "CREATE DATABASE old TOPOLOGY 1 PRIMARY WAIT")
         run(cluster, "CREATE ALIAS current FOR DATABASE old")
-        [behind] = [cluster.node(int(id)) for id in shown(cluster, "old")]
+        [lagging] = [cluster.node(int(id)) for id in replica_statuses(cluster, "old")]
         wait_healthy(cluster)
-        cluster.isolate(behind.id)
-        with BoltConnection(cluster.wait_for_leader(other_than=behind.id).bolt) as admin:
+        cluster.isolate(lagging.id)
+        with BoltConnection(cluster.wait_for_leader(other_than=lagging.id).bolt) as admin:
             admin.run("ALTER ALIAS current SET DATABASE TARGET neo4j")
-        with BoltConnection(behind.bolt, timeout_s=TIMEOUT_S) as client:
+        with BoltConnection(lagging.bolt, timeout_s=TIMEOUT_S) as client:
             for query, db in (("CREATE ()", "current"), ("USE current CREATE ()", "old")):
                 with pytest.raises(BoltFailure, match="TransientError"):
                     client.run(query, db=db)
@@ -265,7 +269,7 @@ def test_a_node_that_has_missed_a_change_of_an_alias_does_not_write_to_the_old_d
             assert client.run("MATCH (n) RETURN count(n)", db="current", **stale).value == 0
 
 
-def test_a_bookmark_of_a_new_database_is_not_answered_from_the_one_that_it_has_replaced() -> None:
+def test_a_bookmark_of_a_new_database_is_not_served_from_the_one_that_it_has_replaced() -> None:
     with Cluster(3, links=True, settings=STEADY) as cluster:
         run(cluster, "CREATE DATABASE films WAIT")
         far = cluster.followers()[0]
@@ -285,7 +289,7 @@ def test_wait_fails_while_a_node_that_is_cut_off_can_still_accept_writes() -> No
     with Cluster(3, links=True, settings=STEADY) as cluster:
         run(cluster, "CREATE DATABASE everywhere WAIT")
         run(cluster, "CREATE DATABASE solo TOPOLOGY 1 PRIMARY WAIT")
-        [far] = [cluster.node(int(id)) for id in shown(cluster, "solo")]
+        [far] = [cluster.node(int(id)) for id in replica_statuses(cluster, "solo")]
         cluster.isolate(far.id)
         leader = cluster.wait_for_leader(other_than=far.id)
         with BoltConnection(leader.bolt, timeout_s=TIMEOUT_S) as admin:

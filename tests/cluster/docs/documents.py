@@ -1,22 +1,21 @@
-"""Documents as things to run: their blocks, their readers' commands, their addresses.
+"""Parses documentation pages into executable blocks and commands.
 
 A fenced block is run by its language:
 
 - ``python``: executed, all blocks of a page in one namespace, in an empty directory.
 - ``console``: lines that begin with ``$ `` are commands; what follows is their output, in which ``...`` stands for
-  anything. Without output only success is asked for. ``# exit N`` behind a command: it ends with that code.
-- ``cypher``: executed on a database of the page's own.
-- ``toml``: has to be a configuration that is accepted; ``json`` has to parse.
+  anything. Without output only success is checked. ``# exit N`` after a command: it exits with that code.
+- ``cypher``: executed on a separate database for each page.
+- ``toml``: has to be a valid configuration; ``json`` has to parse.
 - ``sh``: not executed (it runs on other machines, or does not end); its ``samyama`` commands and options must exist.
-- anything else, or nothing: not touched.
+- anything else, or nothing: ignored.
 
-``file=NAME`` behind the language: the block is written to that file in the page's directory, and not run.
+``file=NAME`` after the language: the block is written to that file in the page's directory, and not run.
 
 A page says what it needs in a comment, ``<!-- needs: node -->`` or ``<!-- needs: cluster -->``: a real one, whose
-addresses take the place of those that the page shows (ports 7687 and 7474; 7697 and 7484, 7707 and 7494 for the nodes
-two and three).
-``<!-- run by: PATH -->`` leaves a page to that test, which provides more than a cluster.
-``<!-- not run: REASON -->`` in front of a block spares it.
+addresses replace those that the page shows (ports 7687 and 7474; 7697 and 7484, 7707 and 7494 for the nodes two and
+three). ``<!-- run by: PATH -->`` leaves a page to that test, which provides more than a cluster.
+``<!-- not run: REASON -->`` before a block skips it.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ from tests.support import markdown
 
 __all__ = ["PORTS", "Block", "Page"]
 
-#: What pages write for node 1, 2 and 3: Bolt and HTTP.
+#: The Bolt and HTTP ports that pages use for nodes 1, 2 and 3.
 PORTS = (("7687", "7474"), ("7697", "7484"), ("7707", "7494"))
 
 _FILE = re.compile(r" file=(\S+)")
@@ -40,12 +39,12 @@ _NOT_RUN = re.compile(r"<!-- not run: (.+) -->")
 
 @dataclass(frozen=True)
 class Block:
-    """``line`` of its first line of text, from 1. ``spared``: why it is not run. ``file``: where it is written."""
+    """A fenced block. ``line`` is its first line, from 1, and ``file`` is where it is written."""
 
     language: str
     text: str
     line: int
-    spared: str | None = None
+    skip_reason: str | None = None
     file: str | None = None
 
 
@@ -86,7 +85,7 @@ class Page:
 
 @dataclass(frozen=True)
 class ConsoleCommand:
-    """One line of a console with what it should print."""
+    """A console command and its expected output."""
 
     line: str
     expected: str
@@ -95,7 +94,7 @@ class ConsoleCommand:
 
 
 def commands(block: Block) -> list[ConsoleCommand]:
-    """The commands of a ``console`` block; a ``\\`` at the end of a line goes on on the next."""
+    """The commands of a ``console`` block; a ``\\`` continues a line."""
     found: list[ConsoleCommand] = []
     output: list[str] = []
     current: tuple[str, int] | None = None

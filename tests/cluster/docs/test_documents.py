@@ -1,4 +1,4 @@
-"""Every block of code in the documents for users does what the page says."""
+"""Runs every code block in the user documentation and checks its output."""
 
 from __future__ import annotations
 
@@ -39,8 +39,8 @@ LANGUAGES = {"python", "console", "cypher", "toml", "json", "sh", "text", "yaml"
 COMMAND_TIMEOUT_S = 400
 
 
-class Reader:
-    """Somebody who types what a page says, in an empty directory."""
+class PageRunner:
+    """Runs the blocks of a page in an empty directory."""
 
     def __init__(self, page: Page, directory: Path, addresses: dict[str, str]) -> None:
         self.page = page
@@ -68,24 +68,24 @@ class Reader:
         if self._database is not None:
             self._database.close()
 
-    def do(self, block: Block) -> None:
+    def run_block(self, block: Block) -> None:
         if block.file is not None:
             (self.directory / block.file).write_text(self.substitute(block.text), "utf-8")
             return
         getattr(self, f"_{block.language or 'text'}", lambda _: None)(block)
 
-    def place(self, line: int) -> str:
+    def location(self, line: int) -> str:
         return f"{self.page.path.relative_to(ROOT)}:{line}"
 
     def _python(self, block: Block) -> None:
         if block.text.lstrip().startswith(">>>"):
-            return  # A docstring: run where it stands.
+            return  # A docstring example, which is tested in its own module.
         # Lines are counted as in the page, so that a traceback points into it.
         source = "\n" * (block.line - 1) + self.substitute(block.text)
         try:
             exec(compile(source, str(self.page.path), "exec"), self.namespace)
         except Exception:
-            pytest.fail(f"{self.place(block.line)}\n{traceback.format_exc()}")
+            pytest.fail(f"{self.location(block.line)}\n{traceback.format_exc()}")
 
     def _console(self, block: Block) -> None:
         for command in commands(block):
@@ -102,13 +102,13 @@ class Reader:
             # Only a slow machine prints progress lines.
             printed = re.sub(r"(?m)^\[\d+ s\] .*\n", "", self.restore(done.stdout))
             assert done.returncode == command.exit_code, (
-                f"{self.place(command.at)}: $ {command.line}\nexit code {done.returncode}:\n{printed}"
+                f"{self.location(command.at)}: $ {command.line}\nexit code {done.returncode}:\n{printed}"
             )
             if command.expected.strip():
                 options = doctest.ELLIPSIS | doctest.NORMALIZE_WHITESPACE
                 checker = doctest.OutputChecker()
                 assert checker.check_output(command.expected + "\n", printed + "\n", options), (
-                    f"{self.place(command.at)}: $ {command.line}\nprints\n{printed}\ninstead of\n{command.expected}"
+                    f"{self.location(command.at)}: $ {command.line}\nprints\n{printed}\ninstead of\n{command.expected}"
                 )
 
     def _cypher(self, block: Block) -> None:
@@ -119,7 +119,7 @@ class Reader:
                 try:
                     self._database.execute(statement).consume()
                 except samyama.SamyamaError as error:
-                    pytest.fail(f"{self.place(block.line)}: {error}")
+                    pytest.fail(f"{self.location(block.line)}: {error}")
 
     def _toml(self, block: Block) -> None:
         document = tomllib.loads(block.text)
@@ -134,7 +134,7 @@ class Reader:
     def _sh(self, block: Block) -> None:
         for line in block.text.replace("\\\n", " ").splitlines():
             words = shlex.split(line, comments=True)
-            # What the shell does with the command is not the command's.
+            # Ignore shell syntax such as pipes and redirections.
             end = next((i for i, word in enumerate(words) if word in ("|", ">", "<", "&&")), None)
             words = words[:end]
             while words and ("=" in words[0] or words[0] == "sudo"):
@@ -143,7 +143,7 @@ class Reader:
                 try:
                     check_usage(words[1:])
                 except click.ClickException as error:
-                    pytest.fail(f"{self.place(block.line)}: {line}: {error.format_message()}")
+                    pytest.fail(f"{self.location(block.line)}: {line}: {error.format_message()}")
 
 
 def check_usage(words: list[str]) -> None:
@@ -155,10 +155,10 @@ def check_usage(words: list[str]) -> None:
         try:
             context = command.make_context(name, list(words), parent=context)
         except click.exceptions.Exit:
-            return  # --help and --version end there.
+            return  # --help and --version exit here.
         except click.BadParameter as error:
             if "does not exist" in error.format_message():
-                return  # A file of the reader's.
+                return  # A file that the user would supply.
             raise
         if not isinstance(command, click.Group):
             return
@@ -177,7 +177,7 @@ def environment() -> dict[str, str]:
 
 
 @pytest.fixture
-def reader(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
+def runner(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PageRunner]:
     monkeypatch.chdir(tmp_path)
     if page.path.is_relative_to(ROOT / "examples"):
         # The commands of an example run in a copy of its folder, without the output of earlier runs.
@@ -185,14 +185,14 @@ def reader(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Itera
         shutil.copytree(page.path.parent, tmp_path, ignore=output, dirs_exist_ok=True)
     addresses: dict[str, str] = {}
     if page.needs is None:
-        found = Reader(page, tmp_path, addresses)
+        found = PageRunner(page, tmp_path, addresses)
         yield found
         found.close()
         return
     with Cluster(3 if page.needs == "cluster" else 1) as cluster:
         for node, (bolt, http) in zip(cluster, PORTS, strict=False):
             addresses |= {f"127.0.0.1:{bolt}": node.bolt, f"127.0.0.1:{http}": node.http}
-        found = Reader(page, tmp_path, addresses)
+        found = PageRunner(page, tmp_path, addresses)
         yield found
         found.close()
 
@@ -200,16 +200,16 @@ def reader(page: Page, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Itera
 @pytest.mark.parametrize(
     "page", [Page.read(path) for path in PATHS], ids=lambda page: str(page.path.relative_to(ROOT))
 )
-def test_what_the_page_says_is_so(page: Page, reader: Reader) -> None:
+def test_page_examples_work(page: Page, runner: PageRunner) -> None:
     if page.path.parent == ROOT / "examples/retrieval" and sys.version_info >= (3, 15):
         pytest.skip("onnxruntime has no wheel for this version of Python")
     if page.run_by is not None:
         assert page.path.name in (ROOT / page.run_by).read_text("utf-8")
         return
     for block in page.blocks:
-        assert block.language in LANGUAGES, f"{reader.place(block.line)}: {block.language}"
-        if block.spared is None:
-            reader.do(block)
+        assert block.language in LANGUAGES, f"{runner.location(block.line)}: {block.language}"
+        if block.skip_reason is None:
+            runner.run_block(block)
 
 
 def test_a_wrong_command_in_a_document_is_found() -> None:
@@ -220,7 +220,7 @@ def test_a_wrong_command_in_a_document_is_found() -> None:
 
 
 def test_the_examples_in_recipes_are_lines_of_the_files_that_they_name() -> None:
-    """A recipe in docs/contributing.md names a file and shows a line of it. Both get old when the code changes."""
+    """A recipe in docs/contributing.md names a file and shows a line of it. Both go stale when the code changes."""
 
     def bare(text: str) -> str:
         """Formatters break long lines, and add a comma at the end of each list."""

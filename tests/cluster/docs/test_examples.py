@@ -1,4 +1,4 @@
-"""The examples in docstrings do what they show.
+"""Runs the examples in docstrings.
 
 An example may use ``db``, an empty database, and ``cluster``, three nodes that all examples share.
 """
@@ -46,7 +46,9 @@ def _names_for(example: doctest.DocTest) -> dict[str, Any]:
     for module in map(importlib.import_module, PUBLIC_MODULES):
         public = {name: getattr(module, name) for name in module.__all__}
         owners = tuple(
-            f"{one.__module__}.{one.__name__}." for one in public.values() if callable(one)
+            f"{member.__module__}.{member.__name__}."
+            for member in public.values()
+            if callable(member)
         )
         if f"{example.name}.".startswith(owners):
             return {"samyama": samyama} | ({} if module is samyama else public)
@@ -76,7 +78,7 @@ def names(example: doctest.DocTest, request: pytest.FixtureRequest) -> Iterator[
 
 
 @pytest.mark.parametrize("example", _examples(), ids=lambda test: test.name)
-def test_the_example_shows_what_happens(
+def test_docstring_example(
     example: doctest.DocTest, names: dict[str, Any], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

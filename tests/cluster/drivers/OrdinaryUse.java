@@ -1,6 +1,6 @@
-// Ordinary use of the Neo4j Java driver, as an application has it. Run as: java -cp 'jars/*' OrdinaryUse.java HOST:PORT
+// Ordinary use of the Neo4j Java driver by an application. Run as: java -cp 'jars/*' OrdinaryUse.java HOST:PORT
 //
-// Knows nothing of Samyama but an address. Each check prints one line of JSON.
+// Needs only the server's address. Each check prints one line of JSON.
 
 import java.time.*;
 import java.util.*;
@@ -64,7 +64,7 @@ public class OrdinaryUse {
                     });
                     throw new AssertionError("the function's own error was due");
                 } catch (IllegalStateException planted) {
-                    // as it should be
+                    // expected
                 }
                 long sum = session.executeRead(tx -> tx.run("MATCH (n:" + name + ") RETURN sum(n.i)").single().get(0).asLong());
                 expect(sum == 10, sum);
@@ -98,7 +98,7 @@ public class OrdinaryUse {
                 }
             }
         });
-        CHECKS.put("many_rows_in_small_helpings", driver -> {
+        CHECKS.put("many_rows_with_a_small_fetch_size", driver -> {
             try (Session session = driver.session(SessionConfig.builder().withFetchSize(10).build())) {
                 long next = 1;
                 for (Result result = session.run("UNWIND range(1, 10000) AS i RETURN i"); result.hasNext(); next++) {
@@ -130,7 +130,7 @@ public class OrdinaryUse {
                 expect(error.code().contains("TransactionTimedOut"), error.code());
             }
         });
-        CHECKS.put("every_value_comes_back_as_it_was", driver -> {
+        CHECKS.put("values_round_trip", driver -> {
             List<Object> values = new ArrayList<>(List.of(
                 true, false, 0L, -17L, 1L << 40, Long.MIN_VALUE, 1.5, "", "naïve \0 𝒳", List.of(1L, "x"), Map.of("a", List.of(1L)),
                 LocalDate.of(2024, 2, 29), LocalTime.of(23, 59, 59, 999_999_999), OffsetTime.of(12, 0, 0, 1, ZoneOffset.ofHours(2)),

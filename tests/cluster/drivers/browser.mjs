@@ -1,4 +1,4 @@
-// Runs something that lives in a browser, in a real one: node browser.mjs WHAT HOST:PORT
+// Runs a web application in a real browser: node browser.mjs WHAT HOST:PORT
 //
 // Prints what its page writes to the console. The page says that it is done with `finish(failures)`.
 
@@ -15,7 +15,7 @@ const TIME_MAX_MS = 120_000
 
 const FINISH = 'globalThis.finish = failures => { globalThis.failures = failures };'
 
-// What a program for Node finds in a page instead of Node's own modules.
+// Browser replacements for Node's built-in modules.
 const MODULES = {
   'node:assert/strict': `
     const text = value => JSON.stringify(value)

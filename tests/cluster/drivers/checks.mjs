@@ -1,9 +1,9 @@
-// What the JavaScript programs in this directory have in common.
+// Shared helpers for the JavaScript programs.
 
 import assert from 'node:assert/strict'
 import { createRequire } from 'node:module'
 
-// The driver lies in the directory that this is started from.
+// The driver is installed in the working directory.
 const require = createRequire(process.cwd() + '/')
 export const neo4j = require('neo4j-driver')
 
@@ -17,7 +17,7 @@ export async function raised (work) {
   assert.fail(`an error was due, there came ${JSON.stringify(result)}`)
 }
 
-/** Runs all checks, and prints a line of JSON about each. Returns how many have failed. */
+/** Runs all checks, and prints a line of JSON about each. Returns the number of failures. */
 export async function run (checks, ...given) {
   const { version } = require('neo4j-driver/package.json')
   console.log(JSON.stringify({ driver: `neo4j-driver ${version}`, checks: Object.keys(checks) }))

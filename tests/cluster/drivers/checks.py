@@ -1,4 +1,4 @@
-"""What the scripts in this directory have in common. Imports nothing but the standard library."""
+"""Shared helpers for the driver scripts. Imports nothing but the standard library."""
 
 from __future__ import annotations
 
@@ -8,20 +8,20 @@ import traceback
 from collections.abc import Callable, Mapping
 from typing import Any
 
-__all__ = ["raised", "run"]
+__all__ = ["expect_error", "run"]
 
 
-def raised(kind: type[Exception], work: Callable[[], Any]) -> Any:
+def expect_error(kind: type[Exception], work: Callable[[], Any]) -> Any:
     """The error that ``work`` raises, which must be of this kind."""
     try:
         result = work()
     except kind as error:
         return error
-    raise AssertionError(f"{kind.__name__} was due, there came {result!r}")
+    raise AssertionError(f"expected {kind.__name__}, got {result!r}")
 
 
 def run(driver: str, checks: Mapping[str, Callable[..., None]], *arguments: Any) -> int:
-    """Run all checks, and print a line of JSON about each. Returns how many have failed."""
+    """Run all checks, and print a line of JSON about each. Returns how many failed."""
     failed = 0
     print(json.dumps({"driver": driver, "checks": list(checks)}))
     for name, function in checks.items():

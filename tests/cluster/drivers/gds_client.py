@@ -1,7 +1,7 @@
-"""What a notebook does with ``graphdatascience`` 1 or 2. The argument is the URI of an empty database.
+"""Typical notebook use of ``graphdatascience`` 1 or 2. The argument is the URI of an empty database.
 
 NetworkX gives the expected values where it defines them as GDS does. The others are those of the procedure, called
-without the client; ``make long NAME=against-gds`` judges these.
+without the client; ``make long NAME=against-gds`` checks these.
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ import networkx as nx
 import numpy as np
 import pandas as pd
 import pytest
-from checks import raised, run
+from checks import expect_error, run
 from graphdatascience import GraphDataScience
 
 VERSION = version("graphdatascience")
-IS_FIRST = VERSION.startswith("1.")
+IS_VERSION_1 = VERSION.startswith("1.")
 #: Zachary's karate club, and a second component.
 CLUB = nx.karate_club_graph()
 CLUB.add_edge(34, 35, weight=2)
@@ -70,7 +70,7 @@ def snake_case(name: str) -> str:
 
 def field(result: Any, name: str) -> Any:
     """Version 1 returns a series, and version 2 an object."""
-    return result[name] if IS_FIRST else getattr(result, snake_case(name))
+    return result[name] if IS_VERSION_1 else getattr(result, snake_case(name))
 
 
 class Session:
@@ -84,7 +84,7 @@ class Session:
             "UNWIND $all AS one MATCH (a {k: one[0]}), (b {k: one[1]}) CREATE (a)-[:R {w: 1.0 * one[2]}]->(b)",
             {"all": list(CLUB.edges(data="weight"))},
         )
-        project = self.gds.graph.project if IS_FIRST else self.gds.graph.project.native
+        project = self.gds.graph.project if IS_VERSION_1 else self.gds.graph.project.native
         self.graph, self.projected = project(
             "club",
             {"N": {"properties": ["k", "square"]}},
@@ -94,7 +94,7 @@ class Session:
     def call(self, path: str, *arguments: Any, **keys: Any) -> Any:
         """Call a method on the projection. ``path`` and ``keys`` are spelled as in version 1."""
         names = path.split(".")
-        if not IS_FIRST:
+        if not IS_VERSION_1:
             names = [RENAMED.get(name, snake_case(name)) for name in names]
             keys = {snake_case(key): value for key, value in keys.items()}
         return reduce(getattr, names, self.gds)(self.graph, *arguments, **keys)
@@ -129,9 +129,9 @@ def describes_a_projection(session: Session) -> None:
     assert graph.size_in_bytes() > doubled
     assert graph.creation_time() <= graph.modification_time()
     listed = session.gds.graph.list()
-    assert (list(listed["graphName"]) if IS_FIRST else [one.graph_name for one in listed]) == [
-        "club"
-    ]
+    assert (
+        list(listed["graphName"]) if IS_VERSION_1 else [entry.graph_name for entry in listed]
+    ) == ["club"]
 
 
 def runs_all_modes(name: str, session: Session) -> None:
@@ -148,11 +148,13 @@ def runs_all_modes(name: str, session: Session) -> None:
     mutated = session.call(f"{name}.mutate", mutateProperty=name, **keys)
     assert field(mutated, "nodePropertiesWritten") == len(CLUB)
     streamed = session.call("graph.nodeProperties.stream", [name])
-    assert_close(session.by_key(streamed, "propertyValue" if IS_FIRST else name), found)
+    assert_close(session.by_key(streamed, "propertyValue" if IS_VERSION_1 else name), found)
     written = session.call(f"{name}.write", writeProperty=name, **keys)
     assert field(written, "nodePropertiesWritten") == len(CLUB)
     assert_close(session.stored(name), found)
-    estimate = session.call(f"{name}.stream.estimate" if IS_FIRST else f"{name}.estimate", **keys)
+    estimate = session.call(
+        f"{name}.stream.estimate" if IS_VERSION_1 else f"{name}.estimate", **keys
+    )
     assert field(estimate, "nodeCount") == len(CLUB)
     assert field(estimate, "bytesMax") >= field(estimate, "bytesMin") > 0
 
@@ -220,7 +222,7 @@ def reads_and_writes_properties(session: Session) -> None:
     session.call("degree.mutate", mutateProperty="strength", relationshipWeightProperty="w")
     session.call("graph.nodeProperties.write", ["strength"])
     assert_close(session.stored("strength"), dict(CLUB.degree(weight="weight")))
-    as_node = session.gds.util.asNode if IS_FIRST else session.gds.util.as_node
+    as_node = session.gds.util.asNode if IS_VERSION_1 else session.gds.util.as_node
     assert as_node(session.ids[5])["k"] == 5
     assert session.call("util.nodeProperty", session.ids[5], "square") == 25
 
@@ -240,7 +242,7 @@ def constructs_a_graph_from_tables(session: Session) -> None:
 
 
 def projects_a_query(session: Session) -> None:
-    project = session.gds.graph.cypher.project if IS_FIRST else session.gds.graph.project.cypher
+    project = session.gds.graph.cypher.project if IS_VERSION_1 else session.gds.graph.project.cypher
     graph, _ = project("MATCH (a {k: 0})-[:R]-(b) RETURN gds.graph.project('star', a, b)")
     assert (graph.node_count(), graph.relationship_count()) == (CLUB.degree[0] + 1, CLUB.degree[0])
     graph.drop()
@@ -250,7 +252,7 @@ def drops_a_projection(session: Session) -> None:
     assert session.graph.exists()
     session.graph.drop()
     assert not session.graph.exists()
-    assert "does not exist" in str(raised(Exception, lambda: session.call("wcc.stream")))
+    assert "does not exist" in str(expect_error(Exception, lambda: session.call("wcc.stream")))
 
 
 CHECKS: dict[str, Callable[[Session], None]] = {

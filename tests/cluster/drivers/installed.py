@@ -19,7 +19,7 @@ __all__ = [
     "JAVASCRIPT",
     "NETWORKIT",
     "PYTHON",
-    "NotFetched",
+    "FetchError",
     "browser",
     "cypher_shell",
     "go_program",
@@ -36,36 +36,36 @@ JAVASCRIPT = "6.3.0"
 JAVA = "6.2.1"
 GO = "v5.28.4"
 CYPHER_SHELL = "5.26.30"
-#: Controls a browser, and what runs in it besides the driver.
+#: The browser automation library, and the web libraries that run in the browser.
 PLAYWRIGHT, NEOVIS = "1.66.1", "2.1.0"
 NEO4J_BROWSER = "5.24.0"
 GDS_CLIENTS = ("1.22", "2.2")
 NETWORKIT = "11.3"
 
 
-class NotFetched(RuntimeError):
-    """A driver could not be had: the tool is missing, or the registry does not answer. The message says which."""
+class FetchError(RuntimeError):
+    """A download failed because a tool is missing or the registry is unreachable."""
 
 
 def run(*command: str, cwd: Path | None = None, timeout_s: float = 240.0) -> str:
-    """The standard output of a command. Raises: NotFetched: it is missing, took too long, or failed."""
+    """The standard output of a command. Raises: FetchError: it is missing, took too long, or failed."""
     if shutil.which(command[0]) is None:
-        raise NotFetched(f"{command[0]} is not installed")
+        raise FetchError(f"{command[0]} is not installed")
     try:
         done = subprocess.run(
             command, cwd=cwd, capture_output=True, text=True, timeout=timeout_s, check=False
         )
     except subprocess.TimeoutExpired:
-        raise NotFetched(f"{' '.join(command)}: no end after {timeout_s:g} s") from None
+        raise FetchError(f"{' '.join(command)}: timed out after {timeout_s:g} s") from None
     if done.returncode != 0:
-        raise NotFetched(f"{' '.join(command)}: {done.stdout[-1500:]}{done.stderr[-1500:]}")
+        raise FetchError(f"{' '.join(command)}: {done.stdout[-1500:]}{done.stderr[-1500:]}")
     return done.stdout
 
 
 def python_driver(version: str) -> dict[str, str]:
     """The environment in which ``import neo4j`` gives this version.
 
-    Raises: NotFetched: it cannot be installed.
+    Raises: FetchError: it cannot be installed.
     """
     import neo4j
 
@@ -76,7 +76,7 @@ def python_driver(version: str) -> dict[str, str]:
 
 
 def python_packages(name: str, *packages: str) -> Path:
-    """The directory from which Python imports these packages. Raises: NotFetched."""
+    """The directory from which Python imports these packages. Raises: FetchError."""
     place = CACHE / name
     if not place.is_dir():
         fresh = workspace(f"{name}.new")
@@ -95,20 +95,20 @@ def workspace(name: str) -> Path:
 
 
 def javascript_driver() -> Path:
-    """The directory from which Node finds ``neo4j-driver``. Raises: NotFetched."""
+    """The directory from which Node finds ``neo4j-driver``. Raises: FetchError."""
     return node_packages(f"javascript-{JAVASCRIPT}", f"neo4j-driver@{JAVASCRIPT}")
 
 
 def browser() -> tuple[Path, dict[str, str]]:
     """The directory from which Node controls a browser, and the environment that names the browser.
 
-    Raises: NotFetched: there is no browser, or a package cannot be had.
+    Raises: FetchError: there is no browser, or a package cannot be fetched.
     """
     found = next(
         filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome"))), None
     )
     if found is None:
-        raise NotFetched("chromium is not installed")
+        raise FetchError("chromium is not installed")
     packages = (
         f"neo4j-driver@{JAVASCRIPT}",
         f"neovis.js@{NEOVIS}",
@@ -119,7 +119,7 @@ def browser() -> tuple[Path, dict[str, str]]:
 
 
 def node_packages(name: str, *packages: str) -> Path:
-    """The directory from which Node finds these packages. Raises: NotFetched."""
+    """The directory from which Node finds these packages. Raises: FetchError."""
     place = CACHE / name
     if not (place / "package-lock.json").is_file():
         fresh = workspace(f"{name}.new")
@@ -129,12 +129,12 @@ def node_packages(name: str, *packages: str) -> Path:
         shutil.rmtree(place, ignore_errors=True)
         fresh.rename(place)
     if shutil.which("node") is None:
-        raise NotFetched("node is not installed")
+        raise FetchError("node is not installed")
     return place
 
 
 def go_program(source: Path) -> Path:
-    """The program built from ``source`` with the Go driver. Raises: NotFetched."""
+    """The program built from ``source`` with the Go driver. Raises: FetchError."""
     place = CACHE / f"go-{GO}"
     place.mkdir(parents=True, exist_ok=True)
     (place / "main.go").write_text(source.read_text("utf-8"), "utf-8")
@@ -154,20 +154,20 @@ def go_program(source: Path) -> Path:
 
 
 def java_command(source: Path) -> list[str]:
-    """What runs ``source`` with the Java driver. Raises: NotFetched."""
+    """The command that runs ``source`` with the Java driver. Raises: FetchError."""
     libraries = jars(f"java-{JAVA}", "org.neo4j.driver", "neo4j-java-driver", JAVA)
     return ["java", "-cp", libraries, str(source)]
 
 
 def cypher_shell() -> list[str]:
-    """What runs Neo4j's own shell. Raises: NotFetched."""
+    """The command that runs Neo4j's own shell. Raises: FetchError."""
     place = f"cypher-shell-{CYPHER_SHELL}"
     libraries = jars(place, "org.neo4j", "cypher-shell", CYPHER_SHELL)
     return ["java", "-cp", libraries, "org.neo4j.shell.Main"]
 
 
 def neo4j_browser() -> str:
-    """The directory with the web page of Neo4j Browser. Raises: NotFetched."""
+    """The directory with the web page of Neo4j Browser. Raises: FetchError."""
     libraries = jars(
         f"neo4j-browser-{NEO4J_BROWSER}", "org.neo4j.client", "neo4j-browser", NEO4J_BROWSER
     )
@@ -180,9 +180,9 @@ def neo4j_browser() -> str:
 
 
 def jars(name: str, group: str, artifact: str, version: str) -> str:
-    """The class path of a package from Maven Central with all that it needs. Raises: NotFetched."""
+    """The class path of a package from Maven Central with its dependencies. Raises: FetchError."""
     if shutil.which("java") is None:
-        raise NotFetched("java is not installed")
+        raise FetchError("java is not installed")
     place = CACHE / name
     if not (place / "jars").is_dir():
         fresh = workspace(f"{name}.new")

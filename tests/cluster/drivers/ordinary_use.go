@@ -1,6 +1,6 @@
-// Ordinary use of the Neo4j Go driver, as an application has it. Run as: ordinary_use HOST:PORT
+// Ordinary use of the Neo4j Go driver by an application. Run as: ordinary_use HOST:PORT
 //
-// Knows nothing of Samyama but an address. Each check prints one line of JSON.
+// Needs only the server's address. Each check prints one line of JSON.
 package main
 
 import (
@@ -149,7 +149,7 @@ var checks = []check{
 		}
 		return nil
 	}},
-	{"many_rows_in_small_helpings", func(ctx context.Context, d neo4j.DriverWithContext) error {
+	{"many_rows_with_a_small_fetch_size", func(ctx context.Context, d neo4j.DriverWithContext) error {
 		session := d.NewSession(ctx, neo4j.SessionConfig{FetchSize: 10})
 		defer session.Close(ctx)
 		result, err := session.Run(ctx, "UNWIND range(1, 10000) AS i RETURN i", nil)
@@ -200,7 +200,7 @@ var checks = []check{
 		}
 		return expect(err != nil && strings.Contains(err.Error(), "TransactionTimedOut"), "%v", err)
 	}},
-	{"every_value_comes_back_as_it_was", func(ctx context.Context, d neo4j.DriverWithContext) error {
+	{"values_round_trip", func(ctx context.Context, d neo4j.DriverWithContext) error {
 		stockholm, err := time.LoadLocation("Europe/Stockholm")
 		if err != nil {
 			return err

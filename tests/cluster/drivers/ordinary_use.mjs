@@ -1,6 +1,6 @@
-// Ordinary use of the Neo4j JavaScript driver, as an application has it. Run as: node ordinary_use.mjs HOST:PORT
+// Ordinary use of the Neo4j JavaScript driver by an application. Run as: node ordinary_use.mjs HOST:PORT
 //
-// Knows nothing of Samyama but an address: the same script runs against a single node and against a cluster. Each check
+// Needs only the server's address: the same script runs against a single node and against a cluster. Each check
 // prints one line of JSON.
 
 import assert from 'node:assert/strict'
@@ -115,7 +115,7 @@ checks.metadata_of_a_transaction = async driver => {
   await session.close()
 }
 
-checks.a_write_in_read_mode_is_refused = async driver => {
+checks.a_write_in_read_mode_is_rejected = async driver => {
   const session = driver.session({ defaultAccessMode: neo4j.session.READ })
   const error = await raised(() => session.run('CREATE (:Never)'))
   assert.equal(error.code, 'Neo.ClientError.Statement.AccessMode')
@@ -153,7 +153,7 @@ checks.a_bookmark_manager_chains_queries = async driver => {
 
 // --- results
 
-checks.many_rows_in_small_helpings = async driver => {
+checks.many_rows_with_a_small_fetch_size = async driver => {
   for (const [fetchSize, rows] of [[1, 500], [10, 10000], [1000, 30000], [-1, 30000]]) {
     const session = driver.session({ fetchSize })
     let next = 1
@@ -199,7 +199,7 @@ checks.a_stream_by_subscription = async driver => {
 
 // --- summaries
 
-checks.counters_tell_what_changed = async driver => {
+checks.counters_report_changes = async driver => {
   const name = label()
   let { summary } = await driver.executeQuery(
     `CREATE (a:${name}:Extra {x: 1, y: 2})-[:R {z: 3}]->(b:${name})`
@@ -256,7 +256,7 @@ checks.errors_have_code_status_and_place = async driver => {
   }
 }
 
-checks.a_broken_constraint = async driver => {
+checks.a_constraint_violation = async driver => {
   const name = label()
   await driver.executeQuery(`CREATE CONSTRAINT FOR (n:${name}) REQUIRE n.k IS UNIQUE`)
   await driver.executeQuery(`CREATE (:${name} {k: 1})`)
@@ -288,7 +288,7 @@ const SCALARS = [
 ]
 const text = value => (value === null ? 'null' : `${value.constructor.name} ${value.toString()}`)
 
-checks.every_scalar_comes_back_as_it_was = async driver => {
+checks.scalars_round_trip = async driver => {
   for (const value of SCALARS) {
     assert.equal(text(await one(driver, 'RETURN $value', { value })), text(value))
     if (value === null) continue

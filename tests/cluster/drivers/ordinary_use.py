@@ -1,6 +1,6 @@
-"""Ordinary use of the Neo4j Python driver, as an application has it. Run as a script: ``ordinary_use.py HOST:PORT``.
+"""Typical application use of the Neo4j Python driver. Run as a script: ``ordinary_use.py HOST:PORT``.
 
-Knows nothing of Samyama but an address, and imports only the driver and ``checks.py``: the same script runs against a
+Needs only the server's address, and imports only the driver and ``checks.py``: the same script runs against a
 single node and against a cluster, with whichever version of the driver is on the path. Each check prints one line of
 JSON.
 """
@@ -20,7 +20,7 @@ from typing import Any
 
 import neo4j
 import pytz  # type: ignore[import-untyped]  # the driver's own; its Time takes no other offsets
-from checks import raised, run
+from checks import expect_error, run
 from neo4j import (
     READ_ACCESS,
     WRITE_ACCESS,
@@ -43,7 +43,7 @@ from neo4j.spatial import CartesianPoint, Point, WGS84Point
 from neo4j.time import Date, DateTime, Duration, Time
 
 CHECKS: dict[str, Callable[[Driver, str], None]] = {}
-#: Long enough to be stopped, whatever stops it; it ends by itself after some minutes.
+#: Runs for minutes, so it can always be interrupted.
 SLOW = "UNWIND range(1, 100000) AS a UNWIND range(1, 100000) AS b WITH a * b AS c WHERE c < 0 RETURN count(c) AS n"
 
 
@@ -56,7 +56,7 @@ HAS_BOLT_6 = not neo4j.__version__.startswith("5.")
 
 
 def label() -> str:
-    """One that nobody else uses."""
+    """Return a unique label."""
     return "L" + uuid.uuid4().hex
 
 
@@ -101,7 +101,7 @@ def credentials_are_accepted_where_none_are_needed(_: Driver, address: str) -> N
 def databases_by_name(driver: Driver, _: str) -> None:
     result = driver.execute_query("RETURN 1 AS one", database_="neo4j")
     assert result.summary.database == "neo4j"
-    error = raised(ClientError, lambda: driver.execute_query("RETURN 1", database_="nowhere"))
+    error = expect_error(ClientError, lambda: driver.execute_query("RETURN 1", database_="nowhere"))
     assert error.code == "Neo.ClientError.Database.DatabaseNotFound", error.code
     with driver.session(database="system") as session:
         assert any(record["name"] == "neo4j" for record in session.run("SHOW DATABASES"))
@@ -158,7 +158,7 @@ def managed_transactions(driver: Driver, _: str) -> None:
 
 
 @check
-def an_exception_in_the_function_undoes_its_work(driver: Driver, _: str) -> None:
+def an_exception_rolls_the_transaction_back(driver: Driver, _: str) -> None:
     name = label()
 
     def fail(transaction: neo4j.ManagedTransaction) -> None:
@@ -166,7 +166,7 @@ def an_exception_in_the_function_undoes_its_work(driver: Driver, _: str) -> None
         raise ZeroDivisionError
 
     with driver.session() as session:
-        raised(ZeroDivisionError, lambda: session.execute_write(fail))
+        expect_error(ZeroDivisionError, lambda: session.execute_write(fail))
         assert session.run(f"MATCH (n:{name}) RETURN count(n) AS n").single(strict=True)["n"] == 0
 
 
@@ -214,19 +214,19 @@ def explicit_transactions(driver: Driver, _: str) -> None:
             transaction.run(f"CREATE (:{name} {{i: 2}})")
             transaction.rollback()
         with session.begin_transaction() as transaction:
-            transaction.run(f"CREATE (:{name} {{i: 3}})")  # leaving in order commits
+            transaction.run(f"CREATE (:{name} {{i: 3}})")  # a normal exit commits
         with session.begin_transaction() as transaction:
             transaction.run(f"CREATE (:{name} {{i: 4}})")
-            raised(CypherSyntaxError, lambda: transaction.run("NONSENSE").consume())
-            raised(TransactionError, lambda: transaction.run("RETURN 1"))  # it has ended
+            expect_error(CypherSyntaxError, lambda: transaction.run("NONSENSE").consume())
+            expect_error(TransactionError, lambda: transaction.run("RETURN 1"))  # already closed
             transaction.close()
 
-        def leave_by_an_error() -> None:
+        def exit_with_error() -> None:
             with session.begin_transaction() as transaction:
                 transaction.run(f"CREATE (:{name} {{i: 5}})").consume()
                 raise ZeroDivisionError
 
-        raised(ZeroDivisionError, leave_by_an_error)
+        expect_error(ZeroDivisionError, exit_with_error)
         found = session.run(f"MATCH (n:{name}) RETURN collect(n.i) AS i").single(strict=True)["i"]
     assert sorted(found) == [1, 3], found
 
@@ -269,9 +269,9 @@ def metadata_of_a_transaction(driver: Driver, _: str) -> None:
 
 
 @check
-def a_write_in_read_mode_is_refused(driver: Driver, _: str) -> None:
+def a_write_in_read_mode_is_rejected(driver: Driver, _: str) -> None:
     with driver.session(default_access_mode=READ_ACCESS) as session:
-        error = raised(ClientError, lambda: session.run("CREATE (:Never)").consume())
+        error = expect_error(ClientError, lambda: session.run("CREATE (:Never)").consume())
     assert error.code == "Neo.ClientError.Statement.AccessMode", error.code
 
 
@@ -305,10 +305,10 @@ def a_bookmark_manager_chains_queries(driver: Driver, _: str) -> None:
 
 
 @check
-def a_foreign_bookmark_is_refused(driver: Driver, _: str) -> None:
+def a_foreign_bookmark_is_rejected(driver: Driver, _: str) -> None:
     foreign = neo4j.Bookmarks.from_raw_values(["FB:kcwQmGq"])
     with driver.session(bookmarks=foreign) as session:
-        error = raised(ClientError, lambda: session.run("RETURN 1").consume())
+        error = expect_error(ClientError, lambda: session.run("RETURN 1").consume())
     assert error.code == "Neo.ClientError.Transaction.InvalidBookmark", error.code
 
 
@@ -316,7 +316,7 @@ def a_foreign_bookmark_is_refused(driver: Driver, _: str) -> None:
 
 
 @check
-def many_rows_in_small_helpings(driver: Driver, _: str) -> None:
+def many_rows_with_a_small_fetch_size(driver: Driver, _: str) -> None:
     for size, rows in ((1, 500), (10, 10_000), (1000, 30_000), (-1, 30_000)):
         with driver.session(fetch_size=size) as session:
             values = [r["i"] for r in session.run("UNWIND range(1, $n) AS i RETURN i", n=rows)]
@@ -337,9 +337,7 @@ def results_that_are_not_read_to_the_end(driver: Driver, _: str) -> None:
         assert next(iter(result))["i"] == 1
         result.consume()
         assert session.run("RETURN 'next' AS x").single(strict=True)["x"] == "next"
-        session.run(
-            "UNWIND range(1, 2000) AS i RETURN i"
-        )  # never looked at: the driver fetches it all
+        session.run("UNWIND range(1, 2000) AS i RETURN i")  # never read, so the driver buffers it
         assert session.run("RETURN 'after' AS x").single(strict=True)["x"] == "after"
     with driver.session(fetch_size=5) as session:
         session.run("UNWIND range(1, 1000000) AS i RETURN i").peek()
@@ -347,7 +345,7 @@ def results_that_are_not_read_to_the_end(driver: Driver, _: str) -> None:
 
 
 @check
-def ways_to_look_at_a_result(driver: Driver, _: str) -> None:
+def result_accessors(driver: Driver, _: str) -> None:
     with driver.session() as session:
 
         def run() -> neo4j.Result:
@@ -361,7 +359,7 @@ def ways_to_look_at_a_result(driver: Driver, _: str) -> None:
         assert result.peek()["i"] == 1  # type: ignore[index]
         assert [record["i"] for record in result.fetch(2)] == [1, 2]
         assert result.single(strict=True)["i"] == 3
-        raised(neo4j.exceptions.ResultNotSingleError, lambda: run().single(strict=True))
+        expect_error(neo4j.exceptions.ResultNotSingleError, lambda: run().single(strict=True))
         assert len(run().to_eager_result().records) == 3
 
 
@@ -380,7 +378,7 @@ def a_result_as_a_graph(driver: Driver, _: str) -> None:
 
 
 @check
-def counters_tell_what_changed(driver: Driver, _: str) -> None:
+def counters_report_changes(driver: Driver, _: str) -> None:
     name = label()
     counters = driver.execute_query(
         f"CREATE (a:{name}:Extra {{x: 1, y: 2}})-[:R {{z: 3}}]->(b:{name})"
@@ -420,7 +418,7 @@ def summaries_name_type_server_database_and_times(driver: Driver, _: str) -> Non
 
 
 @check
-def statuses_tell_success_no_data_and_no_result(driver: Driver, _: str) -> None:
+def statuses_report_success_no_data_and_no_result(driver: Driver, _: str) -> None:
     expected = {
         "RETURN 1 AS x": "00000",
         "UNWIND [] AS x RETURN x": "02000",
@@ -430,7 +428,7 @@ def statuses_tell_success_no_data_and_no_result(driver: Driver, _: str) -> None:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # a preview feature of 5.28
             objects = driver.execute_query(query).summary.gql_status_objects
-            statuses = [each.gql_status for each in objects]
+            statuses = [item.gql_status for item in objects]
         assert status in statuses, f"{query}: {statuses}"
 
 
@@ -449,8 +447,8 @@ def plans_and_profiles(driver: Driver, _: str) -> None:
 
 
 @check
-def errors_have_class_code_status_and_place(driver: Driver, _: str) -> None:
-    error = raised(CypherSyntaxError, lambda: driver.execute_query("RETRUN 1"))
+def errors_have_class_code_status_and_position(driver: Driver, _: str) -> None:
+    error = expect_error(CypherSyntaxError, lambda: driver.execute_query("RETRUN 1"))
     assert error.code == "Neo.ClientError.Statement.SyntaxError"
     assert error.message.startswith("Invalid input")
     if neo4j.__version__ >= "5.26":
@@ -467,26 +465,28 @@ def errors_have_class_code_status_and_place(driver: Driver, _: str) -> None:
         "RETURN undefined": "Neo.ClientError.Statement.SyntaxError",
         "CALL no.such.procedure()": "Neo.ClientError.Procedure.ProcedureNotFound",
     }.items():
-        error = raised(Neo4jError, lambda: driver.execute_query(query))  # noqa: B023
+        error = expect_error(Neo4jError, lambda: driver.execute_query(query))  # noqa: B023
         assert error.code.startswith(code), f"{query}: {error.code}"
-        assert not error.is_retryable(), f"{query} would be tried again for nothing"
+        assert not error.is_retryable(), f"{query} would be retried needlessly"
 
 
 @check
-def a_broken_constraint(driver: Driver, _: str) -> None:
+def a_constraint_violation(driver: Driver, _: str) -> None:
     name = label()
     driver.execute_query(f"CREATE CONSTRAINT FOR (n:{name}) REQUIRE n.k IS UNIQUE")
     driver.execute_query(f"CREATE (:{name} {{k: 1}})")
-    error = raised(ConstraintError, lambda: driver.execute_query(f"CREATE (:{name} {{k: 1}})"))
+    error = expect_error(
+        ConstraintError, lambda: driver.execute_query(f"CREATE (:{name} {{k: 1}})")
+    )
     assert error.code == "Neo.ClientError.Schema.ConstraintValidationFailed", error.code
     assert driver.execute_query(f"MATCH (n:{name}) RETURN count(n) AS n").records[0]["n"] == 1
 
 
 @check
-def a_session_works_on_after_an_error(driver: Driver, _: str) -> None:
+def a_session_is_usable_after_an_error(driver: Driver, _: str) -> None:
     with driver.session() as session:
         for _attempt in range(3):
-            raised(ClientError, lambda: session.run("RETURN 1 / 0").consume())
+            expect_error(ClientError, lambda: session.run("RETURN 1 / 0").consume())
             assert session.run("RETURN 1 AS one").single(strict=True)["one"] == 1
 
 
@@ -498,17 +498,17 @@ def timeouts_stop_a_query(driver: Driver, _: str) -> None:
     }
     began = time.monotonic()
     with driver.session() as session:
-        error = raised(ClientError, lambda: session.run(Query(SLOW, timeout=0.3)).consume())
+        error = expect_error(ClientError, lambda: session.run(Query(SLOW, timeout=0.3)).consume())
         assert error.code in codes, error.code
 
         @unit_of_work(timeout=0.3)
         def work(transaction: neo4j.ManagedTransaction) -> None:
             transaction.run(SLOW).consume()
 
-        error = raised(ClientError, lambda: session.execute_read(work))
+        error = expect_error(ClientError, lambda: session.execute_read(work))
         assert error.code in codes, error.code
         assert session.run("RETURN 1 AS one").single(strict=True)["one"] == 1
-    assert time.monotonic() - began < 20, "both were to be stopped soon"
+    assert time.monotonic() - began < 20, "both should have stopped promptly"
 
 
 @check
@@ -523,15 +523,15 @@ def timeouts_stop_a_transaction_that_waits(driver: Driver, _: str) -> None:
     ):
         transaction.run(change, x=1).consume()
         late = Query(change, timeout=0.3)  # type: ignore[arg-type]
-        error = raised(ClientError, lambda: second.run(late, x=2).consume())
+        error = expect_error(ClientError, lambda: second.run(late, x=2).consume())
         assert error.code == "Neo.ClientError.Transaction.LockClientStopped", error.code
         transaction.commit()
     assert driver.execute_query(f"MATCH (n:{name}) RETURN n.x AS x").records[0]["x"] == 1
 
 
 @check
-def impersonation_is_refused_by_name(driver: Driver, _: str) -> None:
-    error = raised(
+def impersonation_is_rejected_explicitly(driver: Driver, _: str) -> None:
+    error = expect_error(
         Neo4jError, lambda: driver.execute_query("RETURN 1", impersonated_user_="somebody")
     )
     assert error.code == "Neo.ClientError.Security.Forbidden", error.code
@@ -541,7 +541,7 @@ def impersonation_is_refused_by_name(driver: Driver, _: str) -> None:
 
 
 def round_trip(driver: Driver, value: Any) -> Any:
-    """Sent as a parameter, returned; and, if a property can hold it, stored and read back."""
+    """Send a value as a parameter and return it. If it is storable, also write it and read it back."""
     return driver.execute_query("RETURN $value AS value", value=value).records[0]["value"]
 
 
@@ -551,7 +551,7 @@ def stored(driver: Driver, value: Any) -> Any:
     return driver.execute_query(f"MATCH (n:{name}) RETURN n.v AS value").records[0]["value"]
 
 
-# Zones of pytz only: with those of zoneinfo the driver hands CPython's C code an object that it does not check.
+# Use only pytz zones: with zoneinfo, the driver passes an unchecked object to CPython's C code.
 ZONED = pytz.timezone("Europe/Stockholm").localize(datetime(2024, 7, 1, 12, 30, 15, 123456))
 OFFSET = datetime(1969, 12, 31, 23, 59, 59, 999999, tzinfo=pytz.FixedOffset(-330))
 SCALARS: list[Any] = [
@@ -566,30 +566,36 @@ SCALARS: list[Any] = [
 ]  # fmt: skip
 
 
-def same(sent: Any, came: Any) -> bool:
+def same(sent: Any, received: Any) -> bool:
     if isinstance(sent, float):
         return (
-            isinstance(came, float)
-            and math.copysign(1, sent) == math.copysign(1, came)
-            and sent == came
+            isinstance(received, float)
+            and math.copysign(1, sent) == math.copysign(1, received)
+            and sent == received
         )
     if isinstance(sent, datetime):
-        came = came.to_native()
-        return bool(sent == came and sent.utcoffset() == came.utcoffset())
-    if isinstance(sent, date) and not isinstance(came, date):
-        return bool(sent == came.to_native())
+        received = received.to_native()
+        return bool(sent == received and sent.utcoffset() == received.utcoffset())
+    if isinstance(sent, date) and not isinstance(received, date):
+        return bool(sent == received.to_native())
     if isinstance(sent, Point):
-        return type(sent) is type(came) and sent.srid == came.srid and tuple(sent) == tuple(came)
+        return (
+            type(sent) is type(received)
+            and sent.srid == received.srid
+            and tuple(sent) == tuple(received)
+        )
     if isinstance(sent, list | tuple):
-        return len(sent) == len(came) and all(same(a, b) for a, b in zip(sent, came, strict=True))
-    return type(sent) is type(came) and bool(sent == came)
+        return len(sent) == len(received) and all(
+            same(a, b) for a, b in zip(sent, received, strict=True)
+        )
+    return type(sent) is type(received) and bool(sent == received)
 
 
 @check
-def every_scalar_comes_back_as_it_was(driver: Driver, _: str) -> None:
+def scalars_round_trip(driver: Driver, _: str) -> None:
     for value in SCALARS:
-        came = round_trip(driver, value)
-        assert same(value, came), f"sent {value!r}, came {came!r}"
+        received = round_trip(driver, value)
+        assert same(value, received), f"sent {value!r}, came {received!r}"
         kept = stored(driver, value)
         assert same(value, kept), f"stored {value!r}, came {kept!r}"
     assert math.isnan(round_trip(driver, math.nan))
@@ -597,7 +603,7 @@ def every_scalar_comes_back_as_it_was(driver: Driver, _: str) -> None:
 
 
 @check
-def lists_and_maps_come_back_as_they_were(driver: Driver, _: str) -> None:
+def lists_and_maps_round_trip(driver: Driver, _: str) -> None:
     for value in (
         [],
         list(range(300)),
@@ -614,8 +620,8 @@ def lists_and_maps_come_back_as_they_were(driver: Driver, _: str) -> None:
 
 @check
 def zones_keep_their_names(driver: Driver, _: str) -> None:
-    came = round_trip(driver, ZONED)
-    assert str(came.tzinfo) == "Europe/Stockholm"
+    received = round_trip(driver, ZONED)
+    assert str(received.tzinfo) == "Europe/Stockholm"
     record = driver.execute_query(
         "RETURN datetime('2024-07-01T12:00[America/New_York]') AS d"
     ).records[0]
@@ -651,7 +657,7 @@ def nodes_relationships_and_paths(driver: Driver, _: str) -> None:
 
 
 @check
-def a_path_that_goes_round(driver: Driver, _: str) -> None:
+def a_cyclic_path(driver: Driver, _: str) -> None:
     name = label()
     driver.execute_query(f"CREATE (a:{name} {{i: 0}})-[:R]->(b:{name} {{i: 1}})-[:R]->(a)")
     path = driver.execute_query(f"MATCH p = (a:{name} {{i: 0}})-[:R*2]->(c) RETURN p").records[0][

@@ -1,7 +1,7 @@
-"""Runs the scripts in this directory with the official drivers, and judges what they print.
+"""Runs the scripts in this directory with the official drivers, and checks their output.
 
-``make long NAME=drivers`` fetches all drivers and fails where one cannot be had. In other runs, a test of a driver that
-cannot be fetched is skipped, and the report says why.
+``make long NAME=drivers`` fetches all drivers and fails if one is unavailable. In other runs, a test of a driver
+that cannot be fetched is skipped, and the report says why.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from tests.cluster.drivers.installed import (
     JAVA,
     JAVASCRIPT,
     PYTHON,
-    NotFetched,
+    FetchError,
     browser,
     go_program,
     java_command,
@@ -30,7 +30,7 @@ from tests.cluster.drivers.installed import (
     python_driver,
 )
 
-__all__ = ["DRIVERS", "HERE", "fetched", "in_browser", "judge", "run"]
+__all__ = ["DRIVERS", "HERE", "fetch_or_skip", "in_browser", "check_output", "run"]
 
 HERE = Path(__file__).resolve().parent
 #: Runs a script with these arguments.
@@ -51,7 +51,7 @@ def javascript(script: str) -> Command:
 
 
 def in_browser(script: str) -> Command:
-    """The JavaScript driver as web pages have it."""
+    """The browser build of the JavaScript driver."""
     place, environment = browser()
     command = ["node", str(HERE / "browser.mjs"), script]
     return lambda *arguments: run([*command, *arguments], cwd=place, env=environment)
@@ -85,28 +85,30 @@ DRIVERS: dict[str, Callable[[str], Command]] = {
 }
 
 
-def fetched(fetch: Callable[..., T], *arguments: str) -> T:
-    """What ``fetch`` returns. Skips the test if that cannot be had."""
+def fetch_or_skip(fetch: Callable[..., T], *arguments: str) -> T:
+    """Return the result of ``fetch``, or skip the test if it fails."""
     CACHE.mkdir(parents=True, exist_ok=True)
     try:
         # Several workers can want the same driver at the same time.
         with (CACHE / "lock").open("w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             return fetch(*arguments)
-    except NotFetched as error:
+    except FetchError as error:
         if os.environ.get("SAMYAMA_DRIVERS") == "required":
             raise
         pytest.skip(f"not run: {error}")
 
 
-def judge(name: str, done: subprocess.CompletedProcess[str]) -> None:
+def check_output(name: str, done: subprocess.CompletedProcess[str]) -> None:
     """Check that the driver of this name has run all checks of its script, and that none has failed."""
     lines = [json.loads(line) for line in done.stdout.splitlines() if line.startswith("{")]
-    assert lines, f"the script said nothing: {done.stderr}"
+    assert lines, f"the script printed nothing: {done.stderr}"
     plan, results = lines[0], lines[1:]
     print(f"{plan['driver']}: {len(results)} checks")
     assert plan["driver"].endswith(name.rsplit("-", 1)[1].removeprefix("v")), plan["driver"]
-    assert [result["check"] for result in results] == plan["checks"], f"it broke off: {done.stderr}"
+    assert [result["check"] for result in results] == plan["checks"], (
+        f"the script aborted: {done.stderr}"
+    )
     failed = [f"{result['check']}: {result['error']}" for result in results if result["error"]]
     assert not failed, "\n".join(failed)
     assert done.returncode == 0

@@ -1,4 +1,4 @@
-"""A cluster whose clients log on, and may use TLS."""
+"""A cluster with authentication and optional TLS."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from samyama.testing import Cluster
 
 __all__ = ["PASSWORD", "secured_cluster"]
 
-#: Of the user ``neo4j``.
+#: The password of the user ``neo4j``.
 PASSWORD = "the administrator's"
 
 
 def secured_cluster(nodes: int, directory: Path) -> Cluster:
-    """Make a cluster, and in ``directory`` the authority of its certificate and another one. It is not started yet."""
-    authority = trustme.CA()
-    authority.cert_pem.write_to_path(directory / "authority.pem")
+    """Create a cluster without starting it, and write its CA and an unrelated CA to ``directory``."""
+    ca = trustme.CA()
+    ca.cert_pem.write_to_path(directory / "authority.pem")
     trustme.CA().cert_pem.write_to_path(directory / "stranger.pem")
-    issued = authority.issue_cert("127.0.0.1")
+    issued = ca.issue_cert("127.0.0.1")
     certificate, key = directory / "node.pem", directory / "node.key"
     certificate.write_bytes(b"".join(part.bytes() for part in issued.cert_chain_pems))
     key.touch(mode=0o600)

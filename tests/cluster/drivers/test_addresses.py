@@ -1,4 +1,4 @@
-"""A driver with ``neo4j://`` goes on talking to the address by which it found a node that is alone."""
+"""A routing driver keeps using the address through which it reached a single node."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ pytestmark = pytest.mark.cluster
 
 
 @contextmanager
-def lone_node(advertised: str = "") -> Iterator[int]:
+def single_node(advertised: str = "") -> Iterator[int]:
     """The Bolt port of a node that listens on every address of this machine."""
     cluster = Cluster(1)
     (node,) = cluster.nodes
@@ -47,12 +47,12 @@ def address_of_server(uri: str) -> tuple[str, int]:
         return server.address[0], server.address[1]
 
 
-def test_a_node_that_listens_everywhere_is_found_again_where_it_was_found() -> None:
-    with lone_node() as port:
+def test_a_wildcard_listener_advertises_the_address_that_the_client_used() -> None:
+    with single_node() as port:
         for host, ip in {"localhost": "127.0.0.1", "127.0.0.2": "127.0.0.2"}.items():
             assert address_of_server(f"neo4j://{host}:{port}") == (ip, port)
 
 
 def test_an_advertised_address_wins() -> None:
-    with lone_node(advertised="127.0.0.3:{port}") as port:
+    with single_node(advertised="127.0.0.3:{port}") as port:
         assert address_of_server(f"neo4j://localhost:{port}") == ("127.0.0.3", port)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 from tests.cluster.drivers.installed import cypher_shell
-from tests.cluster.drivers.scripts import fetched
+from tests.cluster.drivers.scripts import fetch_or_skip
 from tests.embedded.shell.terminal import Terminal
 from tests.support.command import samyama_command
 
@@ -25,7 +25,7 @@ START_TIMEOUT_S = 60
 
 
 class Shell:
-    """Runs ``cypher-shell`` against one node. With ``trust_store``, Java knows the authority of its certificate."""
+    """Runs ``cypher-shell`` against one node. With ``trust_store``, Java trusts the node's CA."""
 
     def __init__(self, command: list[str], node: Node, trust_store: Path) -> None:
         self._command, self._address, self._trust_store = command, node.bolt, trust_store
@@ -65,8 +65,8 @@ class Shell:
 
 @pytest.fixture(scope="module")
 def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
-    """The node is one that ``samyama cluster create`` has configured: with TLS, and with clients that log on."""
-    command = fetched(cypher_shell)
+    """The node is one that ``samyama cluster create`` has configured: with TLS, and with authentication."""
+    command = fetch_or_skip(cypher_shell)
     directory = tmp_path_factory.mktemp("shell") / "people"
     first, second = random.SystemRandom().sample(range(1, 255), 2)
     host = f"127.{first}.{second}.1"
@@ -99,18 +99,18 @@ def shell(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Shell]:
 def test_encryption_is_needed_and_certificates_are_checked(shell: Shell) -> None:
     for scheme in ("neo4j+s", "bolt+s", "neo4j+ssc", "bolt+ssc"):
         assert shell.run(ONE, scheme=scheme) == (0, "one\n1\n"), scheme
-    code, said = shell.run(ONE, trusts=False)
-    assert (code, "Failed to establish secured connection" in said) == (1, True), said
+    code, output = shell.run(ONE, trusts=False)
+    assert (code, "Failed to establish secured connection" in output) == (1, True), output
     assert shell.run(ONE, scheme="bolt")[0] == 1
 
 
-def test_wrong_passwords_are_refused(shell: Shell) -> None:
+def test_wrong_passwords_are_rejected(shell: Shell) -> None:
     for user, password in (("neo4j", "wrong"), ("nobody", PASSWORD)):
-        code, said = shell.run(ONE, user, password)
-        assert (code, "the password is wrong" in said) == (1, True), said
+        code, output = shell.run(ONE, user, password)
+        assert (code, "the password is wrong" in output) == (1, True), output
 
 
-def test_a_first_password_is_changed_at_the_prompt(shell: Shell) -> None:
+def test_an_initial_password_is_changed_at_the_prompt(shell: Shell) -> None:
     assert shell.run(f"CREATE USER ada SET PASSWORD '{PASSWORD}';") == (0, "")
     assert shell.run(ONE, "ada")[0] == 1, "it has to be changed"
     with Terminal(shell.arguments("neo4j+s", "ada", PASSWORD), shell.environment()) as terminal:

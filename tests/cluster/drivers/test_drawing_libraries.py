@@ -1,4 +1,4 @@
-"""What draws graphs in a web page, unchanged. The driver itself is in ``test_ordinary_use.py``."""
+"""Unmodified graph visualization libraries. The driver itself is in ``test_ordinary_use.py``."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import json
 
 import pytest
 from tests.cluster.drivers.installed import neo4j_browser
-from tests.cluster.drivers.scripts import fetched, in_browser
+from tests.cluster.drivers.scripts import fetch_or_skip, in_browser
 
 from samyama.testing import Cluster
 
@@ -15,7 +15,7 @@ pytestmark = pytest.mark.cluster
 
 @pytest.mark.parametrize("nodes", [1, 3])
 def test_neovis_draws_a_graph(nodes: int) -> None:
-    command = fetched(in_browser, "neovis")
+    command = fetch_or_skip(in_browser, "neovis")
     with Cluster(nodes) as cluster:
         done = command((cluster.followers() or cluster.nodes)[0].bolt)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -26,8 +26,8 @@ def test_neovis_draws_a_graph(nodes: int) -> None:
 
 @pytest.mark.long  # needs Maven, and fetches 15 MB
 def test_neo4j_browser_connects_and_draws(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("NEO4J_BROWSER", fetched(neo4j_browser))
-    command = fetched(in_browser, "neo4j_browser")
+    monkeypatch.setenv("NEO4J_BROWSER", fetch_or_skip(neo4j_browser))
+    command = fetch_or_skip(in_browser, "neo4j_browser")
     with Cluster(3) as cluster:
         done = command(cluster.followers()[0].bolt)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -6,7 +6,7 @@ Java, Go and the single node run in ``make long NAME=drivers``.
 from __future__ import annotations
 
 import pytest
-from tests.cluster.drivers.scripts import DRIVERS, fetched, judge
+from tests.cluster.drivers.scripts import DRIVERS, check_output, fetch_or_skip
 
 from samyama.testing import Cluster
 
@@ -22,13 +22,13 @@ LATER = pytest.mark.long  # compilers and many downloads
         for name in DRIVERS
     ],
 )
-def test_a_driver_finds_what_it_is_used_to(name: str, nodes: int) -> None:
-    command = fetched(DRIVERS[name], "ordinary_use")
+def test_driver_compatibility(name: str, nodes: int) -> None:
+    command = fetch_or_skip(DRIVERS[name], "ordinary_use")
     with Cluster(nodes) as cluster:
-        # A follower, where there is one: routing and forwarding are part of it.
+        # Use a follower if there is one, to cover routing and forwarding.
         node = cluster.followers()[0] if nodes > 1 else cluster.nodes[0]
         done = command(node.bolt)
         if nodes > 1:
             cluster.wait_converged()
         assert not cluster.panics()
-    judge(name, done)
+    check_output(name, done)

@@ -15,12 +15,12 @@ from tests.cluster.equivalence.scripts import feature_scripts, generated_script
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seed", type=int, default=1, help="of the first generated script")
+    parser.add_argument("--seed", type=int, default=1, help="seed of the first generated script")
     parser.add_argument("--generated", type=int, default=20, help="number of generated scripts")
     parser.add_argument("--scripts", default="*", help="names, such as 'seed-*' or 'foreach'")
     parser.add_argument("--paths", default="*", help="such as 'composite/*/follower'")
-    parser.add_argument("--sample", type=int, help="take only so many random paths for each script")
-    parser.add_argument("--timeout-s", type=float, default=60.0, help="for one answer")
+    parser.add_argument("--sample", type=int, help="number of random paths per script")
+    parser.add_argument("--timeout-s", type=float, default=60.0, help="timeout for one response")
     options = parser.parse_args()
     seeds = range(options.seed, options.seed + options.generated)
     scripts = [*map(generated_script, seeds), *feature_scripts()]

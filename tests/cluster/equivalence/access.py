@@ -35,7 +35,7 @@ TEAR_DOWN = [
     "MATCH (n) DETACH DELETE n",
 ]
 
-#: The ways to name the database: the options of the transaction, and what stands before the statement.
+#: The ways to name the database: the options of the transaction, and the statement prefix.
 _ADDRESSES: dict[str, tuple[dict[str, str], str]] = {
     "name": ({"db": SUBJECT}, ""),
     "alias": ({"db": "nickname"}, ""),
@@ -46,9 +46,9 @@ _ADDRESSES: dict[str, tuple[dict[str, str], str]] = {
 _DELIVERIES = ["auto-commit", "pipelined", "transaction", "http", "http-transaction"]
 _NODES = ["leader", "system-leader", "follower"]
 
-#: One USE at the beginning does not cover these statements, or cannot stand there.
+#: A leading USE does not cover these statements, or is not allowed.
 _WITHOUT_USE = re.compile(r"^(EXPLAIN|PROFILE|CYPHER)\b|\b(UNION|NEXT|USE)\b", re.IGNORECASE)
-#: Composite databases refuse these statements, as their page says.
+#: Composite databases reject these statements, as their page says.
 _NOT_ON_COMPOSITES = re.compile(
     r"^(SHOW|TERMINATE)\b|^(CREATE|DROP)( \w+)? (INDEX|CONSTRAINT)\b", re.IGNORECASE
 )
@@ -87,16 +87,18 @@ class AccessPath:
         if self.is_http:
             # A URL always names its database.
             options = {"db": SUBJECT} | options
-        text = statement.whole()
-        is_refused = self.address == "composite" and (
+        text = statement.full_text()
+        is_rejected = self.address == "composite" and (
             _NOT_ON_COMPOSITES.search(text) or _BATCHES.search(text)
         )
-        if is_refused or (use and _WITHOUT_USE.search(text)):
+        if is_rejected or (use and _WITHOUT_USE.search(text)):
             options, use = _ADDRESSES["name"]
-        return (statement.whole(use) if self.address == "composite" else use + text), options
+        return (statement.full_text(use) if self.address == "composite" else use + text), options
 
 
-PATHS = [AccessPath(*each) for each in itertools.product(_ADDRESSES, _DELIVERIES, _NODES)]
+PATHS = [
+    AccessPath(*combination) for combination in itertools.product(_ADDRESSES, _DELIVERIES, _NODES)
+]
 
 _Request = tuple[str, dict[str, Any], dict[str, str]]
 
@@ -106,7 +108,7 @@ def send(
 ) -> Iterator[Outcome]:
     """Send statements along a path, and yield the outcome of each.
 
-    Raises: ConnectionLost: the node has ended, or does not answer.
+    Raises: ConnectionLost: the node exited or does not respond.
     """
     requests: list[_Request] = []
     for statement in statements:
@@ -134,7 +136,7 @@ def send(
 
 
 def _pipelined(connection: BoltConnection, requests: list[_Request]) -> Iterator[Outcome]:
-    """Send all requests in one write. The node ignores those behind a failure, so they are sent again."""
+    """Send all requests in one write. The node ignores those after a failure, so they are sent again."""
     # A node treats a statement differently if its plan is cached. RUN without PULL compiles, and runs nothing.
     for request in requests:
         connection.send((RUN, *request))

@@ -45,8 +45,8 @@ _CONTENT = [
     "SHOW CONSTRAINTS YIELD name, type, labelsOrTypes, properties",
 ]
 
-#: Runs a text in a database, and returns the rows.
-_Ask = Callable[[str, str], list[list[object]]]
+#: Runs a query in a database, and returns the rows.
+_RunQuery = Callable[[str, str], list[list[object]]]
 
 
 @dataclass(frozen=True)
@@ -65,11 +65,11 @@ class Difference:
         )
 
 
-def _content(ask: _Ask) -> dict[str, tuple[str, ...]]:
+def _content(run_query: _RunQuery) -> dict[str, tuple[str, ...]]:
     """Return everything in all databases."""
     return {
-        f"the content of {name}: {query}": succeeded([], ask(query, str(name)), {}).rows
-        for (name,) in ask(_DATABASES, "system")
+        f"the content of {name}: {query}": succeeded([], run_query(query, str(name)), {}).rows
+        for (name,) in run_query(_DATABASES, "system")
         for query in _CONTENT
     }
 
@@ -77,25 +77,26 @@ def _content(ask: _Ask) -> dict[str, tuple[str, ...]]:
 def _embedded(script: Script) -> tuple[list[Outcome], dict[str, tuple[str, ...]]]:
     with samyama.open(settings=SETTINGS) as db:
 
-        def ask(text: str, database: str) -> list[list[object]]:
+        def run_query(text: str, database: str) -> list[list[object]]:
             with db.session(database=database) as session:
                 return [list(row) for row in session.run(text)]
 
         def run(statement: Statement) -> Outcome:
             values = {
-                k: ask(f"RETURN {text}", "neo4j")[0][0] for k, text in statement.parameters.items()
+                k: run_query(f"RETURN {text}", "neo4j")[0][0]
+                for k, text in statement.parameters.items()
             }
             with db.session(database=SUBJECT if statement.is_for_subject else "neo4j") as session:
                 try:
-                    result = session.run(statement.whole(), values)
+                    result = session.run(statement.full_text(), values)
                     rows = [list(row) for row in result]
                     return succeeded(result.keys(), rows, dict(result.consume().counters.items()))
                 except SamyamaError as error:
                     return failed(error.code, error.message)
 
         for text in SET_UP:
-            ask(text, "neo4j")
-        return [run(statement) for statement in script.statements], _content(ask)
+            run_query(text, "neo4j")
+        return [run(statement) for statement in script.statements], _content(run_query)
 
 
 class Comparison(ExitStack):
@@ -142,11 +143,11 @@ class Comparison(ExitStack):
             # Every node has to know the user's home database.
             cluster.wait_converged()
             with self._connect(_node(cluster, path), path) as connection:
-                answers = send(connection, path, script.statements)
+                responses = send(connection, path, script.statements)
                 for statement, expected in zip(script.statements, outcomes, strict=True):
                     text = path.request(statement)[0]
                     try:
-                        found = next(answers)
+                        found = next(responses)
                     except ConnectionLost as lost:
                         return text, expected, lost
                     if _ABOUT_THE_SERVER.search(text):

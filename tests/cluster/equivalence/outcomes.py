@@ -1,4 +1,4 @@
-"""What a statement answers, in one form for the embedded API and for Bolt."""
+"""A common form for statement results from the embedded API and from Bolt."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from samyama.testing.bolt import Structure
 
 __all__ = ["Outcome", "failed", "from_bolt", "succeeded"]
 
-#: A position in the text moves when USE stands before it.
+#: A USE prefix shifts error positions.
 _POSITION = re.compile(r" ?\(line \d+, column \d+ \(offset: \d+\)\).*", re.DOTALL)
 
 
@@ -44,7 +44,7 @@ def failed(code: str, message: str) -> Outcome:
 
 
 def from_bolt(value: Any) -> Any:
-    """Return a value of PackStream as the embedded API would return it."""
+    """Return a PackStream value as the embedded API would return it."""
     match value:
         case list():
             return [from_bolt(item) for item in value]
@@ -72,12 +72,12 @@ def _from_structure(tag: str, fields: list[Any]) -> Any:
         case "V", [marker, content]:
             name, letter = _COORDINATES[marker[0]]
             return types.make_vector(
-                name, [one for (one,) in struct.iter_unpack(f">{letter}", content)]
+                name, [coordinate for (coordinate,) in struct.iter_unpack(f">{letter}", content)]
             )
         case "I", _:
             return types.make_datetime(fields[0], fields[1], fields[2], None)
         case _:
-            return _MAKERS[tag](*fields)
+            return _CONSTRUCTORS[tag](*fields)
 
 
 _COORDINATES: dict[int, tuple[types.CoordinateType, str]] = {
@@ -88,7 +88,7 @@ _COORDINATES: dict[int, tuple[types.CoordinateType, str]] = {
     0xC6: ("FLOAT32", "f"),
     0xC1: ("FLOAT64", "d"),
 }
-_MAKERS: dict[str, Callable[..., Any]] = {
+_CONSTRUCTORS: dict[str, Callable[..., Any]] = {
     "D": types.make_date,
     "t": types.make_local_time,
     "T": types.make_time,

@@ -35,7 +35,7 @@ class Statement:
     subqueries: tuple[str, ...] = ()
     is_for_subject: bool = True
 
-    def whole(self, use: str = "") -> str:
+    def full_text(self, use: str = "") -> str:
         """Return the text to send, with ``use`` before each part that works on the graph."""
         if not self.subqueries:
             return use + self.text
@@ -61,7 +61,7 @@ def feature_scripts() -> list[Script]:
             texts, parameters = features.parameters_of(block)
             statements += [Statement(text, parameters) for text in markdown.statements(texts)]
         # Whether a number of primaries is possible depends on the size of the cluster.
-        statements = [one for one in statements if "TOPOLOGY" not in one.text]
+        statements = [statement for statement in statements if "TOPOLOGY" not in statement.text]
         found.append(_with_other_writes(page.path.stem, statements, Choices(Seeded(0))))
     return found
 

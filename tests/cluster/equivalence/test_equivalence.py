@@ -36,7 +36,7 @@ def comparison() -> Iterator[Comparison]:
 
 
 @pytest.mark.parametrize("name", SLICE)
-def test_a_script_gives_the_same_as_embedded(comparison: Comparison, name: str) -> None:
+def test_a_script_matches_the_embedded_result(comparison: Comparison, name: str) -> None:
     paths = [AccessPath(*path.split("/")) for path in SLICE[name]]
     differences = list(comparison.differences(SCRIPTS[name], paths))
     assert not differences, "\n".join(map(str, differences))

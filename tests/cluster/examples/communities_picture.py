@@ -22,9 +22,9 @@ RENDER = """async ([source, drawn]) => {
   // A document cannot zoom in, so its picture is higher than that of a notebook.
   document.body.lastElementChild.style.height = "680px";
 }"""
-#: The layout is done when the picture has not changed for so long.
-STILL_MS = 3_000
-IS_STILL = """() => {
+#: The layout is done when the picture has not changed for this long.
+STABLE_MS = 3_000
+IS_STABLE = """() => {
   const before = window.picture;
   window.picture = document.querySelector("canvas").toDataURL();
   return window.picture === before;
@@ -51,7 +51,7 @@ def main() -> None:
         page.route(ORIGIN, lambda route: route.fulfill(content_type="text/html", body="<body>"))
         page.goto(ORIGIN)
         page.evaluate(RENDER, [widget._esm, widget.drawn])
-        page.wait_for_function(IS_STILL, polling=STILL_MS)
+        page.wait_for_function(IS_STABLE, polling=STABLE_MS)
         page.locator("div:has(> canvas)").screenshot(path=PICTURE)
 
 

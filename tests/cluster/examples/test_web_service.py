@@ -42,22 +42,22 @@ def service(cluster: Cluster) -> Iterator[int]:
             env=os.environ | {"DATABASE_NODES": ",".join(node.bolt for node in cluster)},
         )
 
-        def answers() -> bool:
-            assert process.poll() is None, "the service has ended"
+        def responds() -> bool:
+            assert process.poll() is None, "the service exited"
             try:
                 return call(port, "GET", "/customers/Ada/orders") == (200, [])
             except ConnectionRefusedError:
                 return False
 
         try:
-            wait_until("the service to answer", answers, TIMEOUT_S)
+            wait_until("the service to respond", responds, TIMEOUT_S)
             yield port
         finally:
             process.kill()
             process.wait()
 
 
-def test_no_order_fails_or_is_lost_or_doubled_when_the_leader_is_killed() -> None:
+def test_no_order_fails_or_is_lost_or_duplicated_when_the_leader_is_killed() -> None:
     with Cluster(3) as cluster, service(cluster) as port:
         placed: list[str] = []
         stop = threading.Event()

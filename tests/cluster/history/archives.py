@@ -1,4 +1,4 @@
-"""What the tests of archives share: an archiver as a process, and the commands of an administrator."""
+"""Helpers that run the archiver and administration commands as processes."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ __all__ = ["background", "run"]
 
 
 def run(*arguments: object, code: int = 0, password: str = PASSWORD, user: str = "neo4j") -> str:
-    """Run a command, check its exit code, and return all that it has printed."""
+    """Run a command, check its exit code, and return its output."""
     done = samyama_command(*map(str, arguments), SAMYAMA_USER=user, SAMYAMA_PASSWORD=password)
     assert done.returncode == code, f"{arguments}: {done.stdout}{done.stderr}"
     return done.stdout + done.stderr

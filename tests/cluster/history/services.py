@@ -44,13 +44,13 @@ class Service(ABC):
                 self._command, cwd=self._directory, env=self._environment, stdout=log, stderr=log
             )
 
-        def is_decided() -> bool:
+        def is_ready_or_exited() -> bool:
             with suppress(OSError):
                 return self._process.poll() is not None or self.is_ready()
             return False
 
         try:
-            wait_until(f"{type(self).__name__} to start", is_decided, START_TIMEOUT_S)
+            wait_until(f"{type(self).__name__} to start", is_ready_or_exited, START_TIMEOUT_S)
         except BaseException:
             self.kill()
             raise
@@ -62,7 +62,7 @@ class Service(ABC):
 
     @contextmanager
     def paused(self) -> Iterator[None]:
-        """Let requests wait without an answer, as behind a broken link."""
+        """Make requests hang, as with a broken link."""
         self._process.send_signal(signal.SIGSTOP)
         try:
             yield
@@ -79,7 +79,7 @@ class Service(ABC):
 
 
 def _weed() -> str:
-    """Return the program of SeaweedFS: the installed one, or else conda-forge's. Raises: NotFetched."""
+    """Return the SeaweedFS binary: the installed one, or else conda-forge's. Raises: FetchError."""
     place = CACHE / f"seaweedfs-{SEAWEEDFS}"
     if (installed := shutil.which("weed")) is None and not (place / "bin/weed").exists():
         run(

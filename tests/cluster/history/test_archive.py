@@ -1,4 +1,4 @@
-"""An archive in a directory: its moments, its limits and its damage."""
+"""Archiving to a directory: restore points, retention and corruption."""
 
 from __future__ import annotations
 
@@ -94,7 +94,7 @@ def source(cluster: Cluster, tmp_path: Path) -> Source:
     return Source(cluster, tmp_path)
 
 
-def test_every_transaction_can_be_restored_and_damage_is_named(source: Source) -> None:
+def test_every_transaction_can_be_restored_and_corruption_is_reported(source: Source) -> None:
     for _ in range(4):
         source.archive()
         last = [source.write(), source.write()][-1]
@@ -163,7 +163,7 @@ def test_a_gap_and_a_large_transaction_lead_to_a_new_snapshot(source: Source) ->
     assert f"has no run with the transactions {large + 1} to {lost[-1]}" in source.problems()
 
 
-def test_it_outlasts_an_outage_merges_runs_and_expires_old_ones(
+def test_the_archiver_survives_an_outage_merges_runs_and_expires_old_ones(
     source: Source, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(follower, "MERGED_RUNS_MAX", 3)
@@ -238,7 +238,7 @@ def test_a_run_without_keep_has_the_retention_of_the_archive(source: Source) -> 
     assert not oldest.exists()
 
 
-def test_stopped_and_dropped_databases_come_back(source: Source) -> None:
+def test_stopped_and_dropped_databases_can_be_restored(source: Source) -> None:
     source.archive()
     number = source.write()
     administer(source.node, "STOP DATABASE films WAIT")
@@ -266,7 +266,7 @@ def test_stopped_and_dropped_databases_come_back(source: Source) -> None:
     assert Database("system", 0) in read_status(source.store)
 
 
-def test_an_archive_that_begins_with_a_stopped_database_goes_on_after_its_start(
+def test_an_archive_that_begins_with_a_stopped_database_continues_after_its_start(
     source: Source,
 ) -> None:
     numbers = [source.write()]
@@ -306,7 +306,7 @@ def test_a_stopped_database_can_be_restored_up_to_its_drop(source: Source) -> No
 
 
 @pytest.mark.parametrize("by_time", [False, True])
-def test_a_dropped_database_comes_back_with_its_earlier_and_later_denials(
+def test_a_dropped_database_is_restored_with_its_earlier_and_later_denials(
     source: Source, by_time: bool
 ) -> None:
     source.archive()
@@ -335,7 +335,7 @@ def test_a_dropped_database_comes_back_with_its_earlier_and_later_denials(
     assert sorted(administer(source.node, denied).rows) == [["property(early)"], ["property(late)"]]
 
 
-def test_a_database_that_is_no_longer_a_home_comes_back_with_the_denials_on_home(
+def test_a_database_that_is_no_longer_a_home_is_restored_with_the_denials_on_home(
     source: Source,
 ) -> None:
     administer(
@@ -389,19 +389,19 @@ def test_a_copy_of_a_home_database_gets_the_denials_on_home(source: Source) -> N
     )
 
 
-def test_a_database_that_the_archive_lacks_is_named(source: Source) -> None:
+def test_a_database_that_the_archive_lacks_is_reported(source: Source) -> None:
     source.archive()
     status = read_status(source.store)
-    films = max(one for one in status if one.name == "films")
+    films = max(entry for entry in status if entry.name == "films")
     write_status(source.store, status | {films: Progress(status[films].last, 1)})
     assert "`films` is only known to be complete until 1970" in source.problems()
-    write_status(source.store, {one: done for one, done in status.items() if one != films})
+    write_status(source.store, {entry: done for entry, done in status.items() if entry != films})
     shutil.rmtree(source.directory / "archive" / films.folder)
     assert "`films` is listed in `system`, and was never archived" in source.problems()
 
 
 @pytest.mark.parametrize(("has_run", "stops"), [(False, False), (True, False), (True, True)])
-def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
+def test_a_rewound_cluster_does_not_continue_its_archive(
     tmp_path: Path, has_run: bool, stops: bool
 ) -> None:
     with Cluster(1) as cluster:
@@ -434,7 +434,7 @@ def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
                 driver.execute_query("CREATE ()")
                 driver.execute_query("STOP DATABASE neo4j WAIT", database_="system")
         problem = wait_until(
-            "a refusal", lambda: archive().problems.get("the snapshot of " * stops + "neo4j"), 60
+            "a rejection", lambda: archive().problems.get("the snapshot of " * stops + "neo4j"), 60
         )
         assert "differs from the archived one" in problem[0]
         assert not list(tmp_path.glob("archive/*/*.stopped"))
@@ -443,7 +443,7 @@ def test_a_cluster_that_was_set_back_does_not_go_on_with_its_archive(
         wait_until("a lag", lambda: archive() and node.metrics(name)["samyama_archive_lag_ms"], 60)
 
 
-def test_an_archive_takes_no_other_place_and_no_other_cluster(source: Source) -> None:
+def test_an_archive_rejects_a_foreign_directory_or_cluster(source: Source) -> None:
     (source.directory / "notes.txt").write_text("mine")
     assert "use an empty location" in run(
         "archive", source.cluster.uri, "--to", source.directory, "--once", code=4
@@ -453,7 +453,7 @@ def test_an_archive_takes_no_other_place_and_no_other_cluster(source: Source) ->
         Archiver(samyama.connect(other.uri), source.store, Policy(), 60)
 
 
-def test_the_past_and_the_feed_obey_the_privileges_of_today(source: Source) -> None:
+def test_time_travel_and_the_feed_use_current_privileges(source: Source) -> None:
     number = source.write("CREATE (:Secret {code: 7}), (:Film)")
     source.write("MATCH (n) DELETE n")
     create_user(source.node, "ada", "admin")

@@ -1,4 +1,4 @@
-"""Consumers of the change feed that are not ours: Kafka, and ``@neo4j/graphql``."""
+"""Third-party consumers of the change feed: Kafka and ``@neo4j/graphql``."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def test_graphql_delivers_subscriptions(cluster: Cluster) -> None:
 
 
 class Consumer:
-    """Builds a copy from a topic. :class:`Mirror` fails for a change that is missing or comes twice."""
+    """Builds a copy from a topic. :class:`Mirror` fails for a change that is missing or duplicated."""
 
     def __init__(self, kafka: Kafka) -> None:
         import confluent_kafka
@@ -63,7 +63,7 @@ class Consumer:
         self.mirror, self.count, self.deletions, self.tombstones = Mirror(), 0, 0, 0
         self.close = self._consumer.close
 
-    def take(self) -> int:
+    def drain(self) -> int:
         """Apply what has arrived, and return the number of all messages so far."""
         for message in self._consumer.consume(10_000, 0.05):
             if message.error() is None and (value := message.value()) is not None:
@@ -101,8 +101,8 @@ def test_kafka_gets_each_change_once_while_everything_is_killed(
             with background(*command):
                 for _ in range(3):
                     driver.execute_query(CHURN)
-                before = consumer.take()
-                wait_until("further messages", lambda before=before: consumer.take() > before, 300)
+                before = consumer.drain()
+                wait_until("further messages", lambda before=before: consumer.drain() > before, 300)
                 if round in (3, 9):
                     (leader := cluster.leader()).kill()
                     driver.execute_query(CHURN)
@@ -114,11 +114,11 @@ def test_kafka_gets_each_change_once_while_everything_is_killed(
         graph = entities(record.values() for record in driver.execute_query(GRAPH).records)
         wait_until(
             "the copy to equal the graph",
-            lambda: consumer.take() and consumer.mirror.entities == graph,
+            lambda: consumer.drain() and consumer.mirror.entities == graph,
             300,
         )
         wait_until(
             "the tombstones",
-            lambda: consumer.take() and consumer.tombstones == consumer.deletions > 0,
+            lambda: consumer.drain() and consumer.tombstones == consumer.deletions > 0,
             60,
         )

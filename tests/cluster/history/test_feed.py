@@ -46,12 +46,12 @@ def events(db: samyama.Database, after: str, *selectors: Any) -> list[dict[str, 
 
 
 def code(db: samyama.Database, after: str, *selectors: Any) -> str:
-    with pytest.raises(samyama.SamyamaError) as refused:
+    with pytest.raises(samyama.SamyamaError) as caught:
         events(db, after, *selectors)
-    return refused.value.code.removeprefix("Neo.")
+    return caught.value.code.removeprefix("Neo.")
 
 
-def test_the_events_have_the_form_of_neo4j(db: samyama.Database) -> None:
+def test_events_match_the_neo4j_format(db: samyama.Database) -> None:
     db.execute("CREATE CONSTRAINT FOR (p:Person) REQUIRE p.name IS NODE KEY")
     db.execute("CREATE CONSTRAINT FOR ()-[r:KNOWS]-() REQUIRE r.id IS RELATIONSHIP KEY")
     after = current(db)
@@ -171,7 +171,7 @@ def test_no_change_is_skipped_without_an_error() -> None:
 
 
 def test_query_and_current_agree_in_a_transaction_that_may_write(db: samyama.Database) -> None:
-    """Kafka's connector goes on from ``current`` if the query was empty."""
+    """Kafka's connector continues from ``current`` if the query was empty."""
     after = current(db)
     with db.begin() as transaction:
         assert transaction.run("CALL db.cdc.query($after)", after=after).values() == []

@@ -1,4 +1,4 @@
-"""The past and the change feed while a member is cut off or killed."""
+"""Time travel and the change feed while a member is isolated or killed."""
 
 from __future__ import annotations
 
@@ -33,10 +33,12 @@ def test_a_consumer_that_leaves_the_initial_snapshot_after_a_failure_misses_noth
             node.restart()
             break
         seen += ChangeFeed(driver, after=feed.position, follow=False)
-    assert [one.event["state"]["after"]["properties"]["i"] for one in seen] == [*range(1, 4501)]
+    assert [change.event["state"]["after"]["properties"]["i"] for change in seen] == [
+        *range(1, 4501)
+    ]
 
 
-def test_a_member_that_is_cut_off_answers_only_for_the_moments_that_it_has(
+def test_an_isolated_member_serves_only_the_history_that_it_has(
     cluster: Cluster,
 ) -> None:
     last = (

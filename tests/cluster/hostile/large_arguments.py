@@ -22,7 +22,7 @@ LIMITS = {
     "memory_bytes_max": 400 << 20,
 }
 #: Indexing the long text takes 90 MiB, which count as growth of the graph and not as memory of the query.
-GROWTH_MIB_MAX, PROCESSOR_S_MAX = 100, 1.0
+GROWTH_MIB_MAX, CPU_S_MAX = 100, 1.0
 
 
 def _doubled(start: str, times: int) -> str:
@@ -40,8 +40,15 @@ LARGE = {
 OTHERS = ("v", "'f'", "1", "true", "{}", "{a: v}", "[v]")
 STATEMENTS = (
     *(
-        f"RETURN ({one}) IS NULL"
-        for one in ("v + 'a'", "v * v", "v[v]", "v IN v", "v =~ v", "apoc.date.format(0, 'ms', v)")
+        f"RETURN ({expression}) IS NULL"
+        for expression in (
+            "v + 'a'",
+            "v * v",
+            "v[v]",
+            "v IN v",
+            "v =~ v",
+            "apoc.date.format(0, 'ms', v)",
+        )
     ),
     *(
         "RETURN v",
@@ -74,7 +81,9 @@ def _arguments(counts: range) -> Iterator[str]:
 
 def _statements(connection: BoltConnection) -> Iterator[str]:
     yield from STATEMENTS
-    defined = [(one.name, (one.least, one.most)) for one in FUNCTIONS if one.body]
+    defined = [
+        (function.name, (function.least, function.most)) for function in FUNCTIONS if function.body
+    ]
     for name, (least, most) in [*_core.functions(), *defined]:
         for arguments in _arguments(range(least, min(most or 2, 3) + 1)):
             yield f"RETURN {name}({arguments}) IS NULL"
@@ -86,7 +95,7 @@ def _statements(connection: BoltConnection) -> Iterator[str]:
 
 
 def _usage(process: Path) -> tuple[int, float]:
-    """Return the peak of the resident memory in MiB, and the processor time in seconds."""
+    """Return the peak of the resident memory in MiB, and the CPU time in seconds."""
     peak_kib = int(re.findall(r"VmHWM:\s*(\d+)", (process / "status").read_text())[0])
     return peak_kib >> 10, sum(map(int, (process / "stat").read_text().split()[13:15])) / 100
 
@@ -110,7 +119,7 @@ def main() -> int:
                 )
                 connection.rollback()
             (peak_mib, after_s), calls = _usage(process), calls + 1
-            if peak_mib - before_mib > GROWTH_MIB_MAX or after_s - before_s > PROCESSOR_S_MAX:
+            if peak_mib - before_mib > GROWTH_MIB_MAX or after_s - before_s > CPU_S_MAX:
                 print(
                     f"{peak_mib - before_mib} MiB, {after_s - before_s:.1f} s: {kind}: {statement}",
                     flush=True,

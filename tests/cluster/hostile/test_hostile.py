@@ -1,4 +1,4 @@
-"""No query harms the node: each ends by a limit, by its time, or when it is told to, and the node answers."""
+"""Every hostile query hits a limit, times out or is terminated, and the node stays responsive."""
 
 from __future__ import annotations
 
@@ -16,31 +16,33 @@ from tests.cluster.hostile.queries import (
     HOSTILE,
     LONG_TIMEOUT_S,
     QUERY_MEMORY_BYTES,
-    Hostile,
-    ended_as,
+    HostileQuery,
+    check_outcome,
 )
 
 import samyama
 from samyama.errors import SamyamaError
 from samyama.testing import Cluster
 
-#: The process may hold so much at its worst: the limit of one query several times over, and what it is itself.
+#: The allowed peak memory: several times the per-query limit, plus the process baseline.
 RESIDENT_MIB_MAX = 1_024
 DEADLINE_S = 30.0
-#: Of those that only time can end, some to be cancelled.
+#: Queries to cancel, chosen from those that only a timeout would stop.
 CANCELLED = [query for query in HOSTILE if query.ends == "time"][::4]
 
 
-def test_embedded_every_one_ends_and_the_process_lives() -> None:
+def test_embedded_database_survives_every_hostile_query() -> None:
     child = subprocess.run(
         [sys.executable, "-m", "tests.cluster.hostile.victim"],
         capture_output=True,
         text=True,
         check=False,
     )
-    told = [json.loads(line) for line in child.stdout.splitlines()]
-    assert child.returncode == 0, f"died of {told[-1] if told else '?'}: {child.stderr[-2000:]}"
-    found = [line for line in told if "name" in line]
+    reports = [json.loads(line) for line in child.stdout.splitlines()]
+    assert child.returncode == 0, (
+        f"died of {reports[-1] if reports else '?'}: {child.stderr[-2000:]}"
+    )
+    found = [line for line in reports if "name" in line]
     assert [line["name"] for line in found] == [query.name for query in HOSTILE]
     assert [line["wrong"] for line in found if line["wrong"]] == []
     assert [line["name"] for line in found if not line["unchanged"]] == []
@@ -48,8 +50,8 @@ def test_embedded_every_one_ends_and_the_process_lives() -> None:
     assert greedy == []
 
 
-def _cancel(execute: Callable[[str], object], shown: Callable[[], list[str]], text: str) -> str:
-    """Run a query on a thread, end it from here, and say how it ended."""
+def _cancel(execute: Callable[[str], object], listed: Callable[[], list[str]], text: str) -> str:
+    """Run a query on a thread, terminate it, and return its outcome."""
     codes: list[str] = []
 
     def run() -> None:
@@ -63,10 +65,10 @@ def _cancel(execute: Callable[[str], object], shown: Callable[[], list[str]], te
     thread.start()
     until = time.monotonic() + DEADLINE_S
     while thread.is_alive() and time.monotonic() < until:
-        for number in shown():
+        for number in listed():
             execute(f"TERMINATE TRANSACTION '{number}'")
         thread.join(0.05)
-    assert codes, "it went on although it was ended"
+    assert codes, "the query kept running after termination"
     return codes[0]
 
 
@@ -74,16 +76,16 @@ _SHOWN = "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery AS text WHER
 
 
 @pytest.mark.parametrize("query", CANCELLED, ids=lambda query: query.name)
-def test_embedded_one_that_has_time_is_ended_from_another_session(query: Hostile) -> None:
+def test_an_embedded_query_can_be_terminated_from_another_session(query: HostileQuery) -> None:
     text = query.text
     with samyama.open() as database:
         for statement in GRAPH:
             database.execute(statement).consume()
 
-        def shown() -> list[str]:
+        def listed() -> list[str]:
             return [str(record[0]) for record in database.execute(_SHOWN, start=text[:40])]
 
-        code = _cancel(lambda t: database.execute(t, query.parameters).fetch_all(), shown, text)
+        code = _cancel(lambda t: database.execute(t, query.parameters).fetch_all(), listed, text)
         assert code == "Neo.ClientError.Transaction.Terminated"
         assert database.execute("RETURN 1").value() == [1]
 
@@ -102,7 +104,7 @@ def cluster() -> Iterator[Cluster]:
 
 
 @pytest.mark.cluster
-def test_over_bolt_every_one_ends_and_the_node_answers(cluster: Cluster) -> None:
+def test_a_node_survives_every_hostile_query_over_bolt(cluster: Cluster) -> None:
     counts = _timed("MATCH (n) RETURN count(n) AS n, count(n.i) AS i, count(n.never) AS never")
     wrong: list[str] = []
     with cluster.driver() as driver, driver.session() as session:
@@ -117,7 +119,7 @@ def test_over_bolt_every_one_ends_and_the_node_answers(cluster: Cluster) -> None
                 code = None
             except neo4j.exceptions.Neo4jError as error:
                 code = error.code
-            found = ended_as(query, code)
+            found = check_outcome(query, code)
             if found is not None:
                 wrong.append(found)
             assert session.run(counts).data() == before, query.name
@@ -127,10 +129,10 @@ def test_over_bolt_every_one_ends_and_the_node_answers(cluster: Cluster) -> None
 
 @pytest.mark.cluster
 @pytest.mark.parametrize("query", CANCELLED, ids=lambda query: query.name)
-def test_over_bolt_one_that_has_time_is_ended_from_another_connection(
-    cluster: Cluster, query: Hostile
+def test_a_bolt_query_can_be_terminated_from_another_connection(
+    cluster: Cluster, query: HostileQuery
 ) -> None:
-    """It brings a time of its own, so that only TERMINATE can end it."""
+    """It sets a long timeout, so that only TERMINATE can stop it."""
     with cluster.driver() as driver:
 
         def execute(text: str) -> None:
@@ -138,7 +140,7 @@ def test_over_bolt_one_that_has_time_is_ended_from_another_connection(
                 for _ in session.run(_timed(text), query.parameters):
                     pass
 
-        def shown() -> list[str]:
+        def listed() -> list[str]:
             with driver.session() as session:
                 records = session.run(_timed(_SHOWN), start=query.text[:40])
                 return [str(record[0]) for record in records]
@@ -147,5 +149,5 @@ def test_over_bolt_one_that_has_time_is_ended_from_another_connection(
             if session.run(_timed("MATCH (n:K) RETURN count(n)")).single(strict=True)[0] == 0:
                 for statement in GRAPH:
                     session.run(_timed(statement)).consume()
-        assert _cancel(execute, shown, query.text).endswith("Terminated")
+        assert _cancel(execute, listed, query.text).endswith("Terminated")
         execute("RETURN 1")

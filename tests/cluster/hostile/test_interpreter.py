@@ -134,7 +134,7 @@ def test_workers_that_hang_do_not_block_an_administrator_and_end_with_their_clie
 ) -> None:
     def busy_workers() -> list[psutil.Process]:
         found = [worker for worker in psutil.Process(node.pid).children() if worker not in earlier]
-        # Before it has its own program, a child blocks the thread that has started it.
+        # Until it calls exec, a child blocks the thread that spawned it.
         found = [
             worker for worker in found if "samyama._engine.workers.compiler" in worker.cmdline()
         ]

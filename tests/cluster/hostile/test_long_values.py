@@ -1,4 +1,4 @@
-"""A timeout ends a statement soon, also if each of its few operations works on a long value inside a short one."""
+"""A timeout stops a statement promptly, even if it has few operations, each on a large nested value."""
 
 from __future__ import annotations
 
@@ -27,10 +27,10 @@ STATEMENTS = {
 
 
 @pytest.mark.parametrize("runtime", ["slotted", "pipelined"])
-def test_a_timeout_is_noticed_between_two_operations(runtime: str) -> None:
+def test_a_timeout_is_checked_between_two_operations(runtime: str) -> None:
     with samyama.open() as database:
 
-        def processor_s(text: str, timeout_s: float | None = None) -> float:
+        def cpu_s(text: str, timeout_s: float | None = None) -> float:
             database.execute(f"EXPLAIN CYPHER runtime={runtime} {text}").consume()
             began = time.process_time()
             query = samyama.Query(f"CYPHER runtime={runtime} {text}", timeout=timeout_s)
@@ -38,6 +38,6 @@ def test_a_timeout_is_noticed_between_two_operations(runtime: str) -> None:
                 database.execute(query).fetch_all()
             return time.process_time() - began
 
-        hundred_s = processor_s(f"{LISTS} RETURN all(i IN range(1, 100) WHERE a = b)")
+        hundred_s = cpu_s(f"{LISTS} RETURN all(i IN range(1, 100) WHERE a = b)")
         for name, text in STATEMENTS.items():
-            assert processor_s(text, hundred_s / 3) < 2 * hundred_s, name
+            assert cpu_s(text, hundred_s / 3) < 2 * hundred_s, name

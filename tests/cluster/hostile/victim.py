@@ -1,6 +1,6 @@
-"""A process that opens a database, runs every hostile query on it, and says a line of JSON about each.
+"""Runs every hostile query on an embedded database, and prints a JSON line for each.
 
-It is a process of its own because one that dies must be seen to die. ``python -m tests.cluster.hostile.victim``.
+It is a separate process, so that the test can observe a crash: ``python -m tests.cluster.hostile.victim``.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ from tests.cluster.hostile.queries import (
     HOSTILE,
     LONG_TIMEOUT_S,
     QUERY_MEMORY_BYTES,
-    Hostile,
-    ended_as,
+    HostileQuery,
+    check_outcome,
 )
 
 import samyama
@@ -39,30 +39,30 @@ def state(database: samyama.Database) -> list[int]:
     """Counts that no hostile query may change."""
     nodes = _execute(database, "MATCH (n) RETURN count(n), count(n.i), count(n.never)").single()
     relationships = _execute(database, "MATCH ()-[r]->() RETURN count(r)").single()
-    assert nodes is not None, "counts are one row"
-    assert relationships is not None, "counts are one row"
+    assert nodes is not None, "expected one row"
+    assert relationships is not None, "expected one row"
     return [*nodes.values(), *relationships.values()]
 
 
-def _attempt(database: samyama.Database, query: Hostile) -> dict[str, object]:
+def _attempt(database: samyama.Database, query: HostileQuery) -> dict[str, object]:
     try:
         asked = samyama.Query(query.text, timeout=query.timeout_s)
         database.execute(asked, query.parameters).fetch_all()
-        return {"code": None, "wrong": ended_as(query, None)}
+        return {"code": None, "wrong": check_outcome(query, None)}
     except SamyamaError as error:
-        wrong = ended_as(query, error.code)
+        wrong = check_outcome(query, error.code)
         return {"code": error.code, "message": error.message[:200], "wrong": wrong}
 
 
 def main() -> None:
-    wanted = sys.argv[1:]
+    expected = sys.argv[1:]
     with samyama.open(settings=SETTINGS) as database:
         for statement in GRAPH:
             _execute(database, statement).consume()
         before = state(database)
         process = psutil.Process()
         for query in HOSTILE:
-            if wanted and query.name not in wanted:
+            if expected and query.name not in expected:
                 continue
             print(json.dumps({"begins": query.name}), flush=True)
             began = time.monotonic()

@@ -88,9 +88,9 @@ def _memory_mb(node: Node) -> float:
 @click.command(help=__doc__)
 @click.option("--entities", default=50_000_000, help="How many are created and deleted.")
 @click.option("--nodes", default=1_000_000, help="How many stay.")
-@click.option("--parts", default=1_000, help="The content is written in so many parts.")
+@click.option("--parts", default=1_000, help="The content is written in this many parts.")
 def main(entities: int, nodes: int, parts: int) -> None:
-    # The history is bounded by its own setting, and would hide what else the past costs.
+    # The history is bounded by its own setting, and would hide other costs of churn.
     settings = {"history": {"bytes_max": 0}}
     with (
         Cluster(1, settings=settings) as new,

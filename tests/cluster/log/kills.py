@@ -1,11 +1,11 @@
-"""The kill campaign: a node under load dies by ``kill -9``, again and again, and must come back with everything.
+"""Crash recovery: repeatedly kills a node under load with ``kill -9``, and checks that nothing is lost.
 
     python -m tests.cluster.log.kills --kills 200 --json kills.json
 
-Small segments and frequent snapshots, so that the log is rotated and purged and snapshots are built all the time. Some
-of the kills waits for such a moment: a snapshot being written, a segment that comes or goes. What a kill struck is read
-from the directory it left. After every round of kills, with nobody writing, three accounts of the graph are compared:
-what clients were told, what the node says, and what the directory comes to when it is read by ``samyama._ops.inspect``.
+Small segments and frequent snapshots keep the log rotating and purging. Some kills wait for a snapshot write or for
+a segment to be created or deleted. The data directory shows what each kill interrupted. After every round, with
+writers stopped, three views of the graph are compared: the clients' outcomes, the node's state, and an offline
+replay by ``samyama._ops.inspect``.
 """
 
 from __future__ import annotations
@@ -32,22 +32,22 @@ from samyama.testing.checkers import SerialsReport, check_serials
 
 __all__ = ["SETTINGS", "Kill", "KillReport", "campaign"]
 
-#: Rotation every hundred writes or so, a snapshot (and a purge behind it) every sixty entries.
+#: Rotation every hundred writes or so, a snapshot and a purge every sixty entries.
 SETTINGS = {
     "storage": {"segment_bytes": 32 * 1024},
     "raft": {"snapshot_log_entries": 60, "snapshot_log_percent": 0},
 }
 KILLS_PER_ROUND = 10
-#: How a kill finds its moment.
-AIMS = ("any time", "any time", "a snapshot", "a segment", "a purge", "a purge")
+#: The events that trigger a kill.
+TRIGGERS = ("any time", "any time", "a snapshot", "a segment", "a purge", "a purge")
 
 
 @dataclass(frozen=True, slots=True)
 class Kill:
-    """One of them. ``struck``: what was under way, by what it left on disk."""
+    """One kill. ``interrupted`` is the work in progress, inferred from the files on disk."""
 
-    aim: str
-    struck: str
+    trigger: str
+    interrupted: str
     restart_ms: float
     torn_bytes: int
 
@@ -63,8 +63,8 @@ class KillReport:
     segments: int = 0
 
     @property
-    def struck(self) -> Counter[str]:
-        return Counter(kill.struck for kill in self.kills)
+    def interrupted(self) -> Counter[str]:
+        return Counter(kill.interrupted for kill in self.kills)
 
     @property
     def restarts_ms(self) -> list[float]:
@@ -74,12 +74,12 @@ class KillReport:
         assert self.serials is not None, "the campaign has not ended"
         times = self.restarts_ms
         yield f"{len(self.kills)} kills: " + ", ".join(
-            f"{count} in {what}" for what, count in sorted(self.struck.items())
+            f"{count} in {what}" for what, count in sorted(self.interrupted.items())
         )
         yield (
             f"{self.serials.acknowledged} writes acknowledged, {len(self.serials.lost)} lost, "
-            f"{len(self.serials.duplicated)} doubled; {self.serials.unknown} unknown, of which "
-            f"{self.serials.unknown_applied} are there"
+            f"{len(self.serials.duplicated)} duplicated; {self.serials.unknown} unknown, of which "
+            f"{self.serials.unknown_applied} were applied"
         )
         yield (
             f"restart to ready: median {statistics.median(times):.0f} ms, worst {times[-1]:.0f} ms "
@@ -94,7 +94,7 @@ def campaign(
     directory: Path | None = None,
     after_round: Callable[[KillReport], None] | None = None,
 ) -> KillReport:
-    """``after_round`` gets the report so far. Raises: AssertionError: something was lost, or the accounts differ."""
+    """``after_round`` gets the report so far. Raises: AssertionError: something was lost, or the views differ."""
     chosen = random.Random(seed)
     report, writes = KillReport(), list[Write]()
     with Cluster(1, settings=SETTINGS, directory=directory) as cluster:
@@ -102,8 +102,8 @@ def campaign(
         first_serial = 1
         while len(report.kills) < kills:
             count = min(KILLS_PER_ROUND, kills - len(report.kills))
-            told = _round(cluster, count, first_serial, chosen, report)
-            writes += told
+            round_writes = _round(cluster, count, first_serial, chosen, report)
+            writes += round_writes
             first_serial = 1 + max((write.serial for write in writes), default=first_serial)
             _compare(node, writes, report)
             if after_round is not None:
@@ -126,39 +126,39 @@ def _round(
 
 
 def _kill(node: Node, chosen: random.Random) -> Kill:
-    aim = chosen.choice(AIMS)
-    _wait_for_the_moment(node, aim)
-    if aim != "any time":
-        # Somewhere in it, not always at its beginning.
+    trigger = chosen.choice(TRIGGERS)
+    _wait_for_trigger(node, trigger)
+    if trigger != "any time":
+        # Kill at a random point of the operation, not always at its start.
         time.sleep(chosen.random() * 0.003)
     node.kill()
-    struck, torn_bytes = _what_was_under_way(node)
+    interrupted, torn_bytes = _interrupted_work(node)
     began = time.monotonic()
     node.start()
     try:
         node.wait_ready()
     except Timeout as timeout:
-        # Its directory is evidence, and what it said.
+        # Keep the directory and the log as evidence.
         kept = node.directory.parent / f"{node.directory.name}-not-ready"
         shutil.copytree(node.directory, kept)
         raise AssertionError(
-            f"{timeout} after a kill in {struck}; kept in {kept}:\n{node.log_tail(40)}"
+            f"{timeout} after a kill in {interrupted}; kept in {kept}:\n{node.log_tail(40)}"
         ) from timeout
-    return Kill(aim, struck, (time.monotonic() - began) * 1000, torn_bytes)
+    return Kill(trigger, interrupted, (time.monotonic() - began) * 1000, torn_bytes)
 
 
-def _wait_for_the_moment(node: Node, aim: str) -> None:
+def _wait_for_trigger(node: Node, trigger: str) -> None:
     log, snapshots = node.directory / "data/log", node.directory / "data/groups/1/snapshots"
-    if aim == "a snapshot":
+    if trigger == "a snapshot":
         wait_until("a snapshot to be written", lambda: any(snapshots.glob("*.tmp")), 20, 0.0002)
-    elif aim == "a purge":
-        # It follows a snapshot that has got its name.
+    elif trigger == "a purge":
+        # A purge follows the rename of a finished snapshot.
         built = _names(snapshots)
         wait_until("another snapshot", lambda: not _names(snapshots) <= built, 20, 0.0002)
-    elif aim == "a segment":
+    elif trigger == "a segment":
         before = sorted(file.name for file in log.glob("*.wal"))
         wait_until(
-            "a segment to come or go",
+            "a segment to be created or deleted",
             lambda: sorted(file.name for file in log.glob("*.wal")) != before,
             20,
             0.0002,
@@ -166,12 +166,12 @@ def _wait_for_the_moment(node: Node, aim: str) -> None:
 
 
 def _names(snapshots: Path) -> set[str]:
-    """Of finished ones."""
+    """Return the names of finished files."""
     return {file.name for file in snapshots.glob("snap-*") if not file.suffix}
 
 
-def _what_was_under_way(node: Node) -> tuple[str, int]:
-    """What the directory of a dead node shows; it must be whole. Raises: AssertionError."""
+def _interrupted_work(node: Node) -> tuple[str, int]:
+    """Infer the interrupted work from a dead node's directory. Raises: AssertionError: it is corrupt."""
     verdict = verify(node.directory / "data")
     assert not verdict.damages, f"a kill left damage: {verdict.damages}"
     log = verdict.log
@@ -194,27 +194,27 @@ def _what_was_under_way(node: Node) -> tuple[str, int]:
 
 
 def _purge_is_due(node: Node, purged: int) -> bool:
-    """A snapshot is finished, and the log still has entries that need not be kept beside it."""
+    """Return whether the log still has entries that a finished snapshot made obsolete."""
     names = _names(node.directory / "data/groups/1/snapshots")
     newest = max((int(name.split("-")[1], 16) for name in names), default=0)
     return newest - SETTINGS["raft"]["snapshot_log_entries"] > purged
 
 
 def _compare(node: Node, writes: list[Write], report: KillReport) -> None:
-    """Clients, node and reader. Nobody writes now."""
+    """Compare the clients' outcomes, the node and the offline reader, with writers stopped."""
     with BoltConnection(node.bolt) as connection:
         found = [row[0] for row in connection.run("MATCH (w:W) RETURN w.serial").rows]
-    told: dict[str, list[int]] = {"acknowledged": [], "unknown": [], "rejected": []}
+    by_outcome: dict[str, list[int]] = {"acknowledged": [], "unknown": [], "rejected": []}
     for write in writes:
-        told[write.told].append(write.serial)
-    report.serials = check_serials(found, **told)
-    assert report.serials.passed, f"promises broken: {report.serials}"
+        by_outcome[write.outcome].append(write.serial)
+    report.serials = check_serials(found, **by_outcome)
+    assert report.serials.passed, f"guarantees violated: {report.serials}"
     status = node.status()
     assert status.nodes == len(found), f"{status.nodes} counted, {len(found)} found"
     read = replay(node.directory / "data", status.applied_index)
     fingerprint = f"{read.graph.fingerprint:032x}"
     assert fingerprint == status.fingerprint, (
-        f"at index {status.applied_index} the node has {status.fingerprint}, its directory comes to {fingerprint}"
+        f"at index {status.applied_index} the node has {status.fingerprint}, its directory replays to {fingerprint}"
     )
     report.fingerprints += 1
     report.nodes, report.snapshots = status.nodes, status.snapshot_index
@@ -222,30 +222,28 @@ def _compare(node: Node, writes: list[Write], report: KillReport) -> None:
 
 
 @click.command()
-@click.option("--kills", default=200, show_default=True, help="How many.")
-@click.option("--seed", default=1, show_default=True, help="For every choice.")
+@click.option("--kills", default=200, show_default=True, help="Number of kills.")
+@click.option("--seed", default=1, show_default=True, help="Random seed.")
 @click.option(
-    "--directory", type=click.Path(path_type=Path), help="Where the node lives, and is kept."
+    "--directory", type=click.Path(path_type=Path), help="The node's directory, which is kept."
 )
-@click.option(
-    "--json", "json_file", type=click.Path(path_type=Path), help="Write the report there."
-)
+@click.option("--json", "json_file", type=click.Path(path_type=Path), help="JSON report file.")
 def main(kills: int, seed: int, directory: Path | None, json_file: Path | None) -> None:
-    """Kill one node under load, again and again."""
+    """Kill one node under load, repeatedly."""
     began = time.monotonic()
 
     def show(report: KillReport) -> None:
-        """What a broken-off campaign has seen is kept."""
+        """Save partial results in case the campaign is interrupted."""
         click.echo(f"after {time.monotonic() - began:.0f} s:")
         for line in report.lines():
             click.echo(f"  {line}")
         if json_file is not None:
-            write_report(json_file, {**asdict(report), "struck": report.struck})
+            write_report(json_file, {**asdict(report), "interrupted": report.interrupted})
 
     report = campaign(kills, seed, directory, after_round=show)
-    missing = {"a snapshot", "a rotation", "a purge", "writes"} - set(report.struck)
+    missing = {"a snapshot", "a rotation", "a purge", "writes"} - set(report.interrupted)
     if missing:
-        click.echo(f"void: no kill struck {', '.join(sorted(missing))}", err=True)
+        click.echo(f"inconclusive: no kill interrupted {', '.join(sorted(missing))}", err=True)
         sys.exit(1)
 
 

@@ -1,11 +1,11 @@
-"""The snapshot campaign: a node with a large graph takes writes at a steady rate while snapshots of it are built.
+"""Measures write latency on a large graph while snapshots are built.
 
     python -m tests.cluster.log.snapshots --nodes 1000000 --relationships 3000000 --json snapshots.json
 
-Writers are light clients that together send about a thousand writes a second, and note each answer's time. A watcher
-looks at the directory a hundred times a second: while there is an unfinished file, a snapshot is being built. Writes
-that overlap such a time are held against those that do not. In the end, all writes are counted in the graph, and the
-newest snapshot is read whole by ``samyama._ops.inspect``, which computes its fingerprint anew.
+Light clients send about a thousand writes per second and record each latency. A watcher polls the directory every 10
+ms; an unfinished file means that a snapshot is being built. Writes that overlap a build are compared with the rest.
+At the end, all writes are counted in the graph, and ``samyama._ops.inspect`` reads the newest snapshot and
+recomputes its fingerprint.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ __all__ = ["Latencies", "SnapshotReport", "campaign", "load_graph"]
 
 BATCH = 20_000
 CLIENTS = 7
-#: Of each client, so that all together come to about a thousand writes a second.
+#: Per client, for a total of about a thousand writes per second.
 PAUSE_MS = 4.0
 SLOW_MS = 50.0
 NODES = "UNWIND range($from, $until - 1) AS i CREATE (:P {i: i, name: 'person ' + toString(i)})"
@@ -53,12 +53,12 @@ class Latencies:
 
     @classmethod
     def of(cls, writes: Sequence[Write]) -> Latencies:
-        times = sorted((write.answered_ns - write.called_ns) / 1e6 for write in writes) or [0.0]
+        times = sorted((write.returned_ns - write.called_ns) / 1e6 for write in writes) or [0.0]
 
         def at(share: float) -> float:
             return round(times[min(int(len(times) * share), len(times) - 1)], 2)
 
-        slow = sum(each > SLOW_MS for each in times)
+        slow = sum(duration > SLOW_MS for duration in times)
         return cls(len(writes), at(0.5), at(0.99), at(0.999), at(1), slow)
 
     def __str__(self) -> str:
@@ -73,24 +73,24 @@ class SnapshotReport:
     nodes: int
     relationships: int
     load_s: float
-    #: Of each snapshot, how long its file was unfinished.
+    #: The build time of each snapshot.
     snapshots_s: list[float]
     snapshot_bytes: int
-    writes_a_second: float
+    writes_per_s: float
     during: Latencies
     between: Latencies
 
     def lines(self) -> Iterator[str]:
         yield f"{self.nodes} nodes, {self.relationships} relationships, loaded in {self.load_s:.0f} s"
-        times = ", ".join(f"{each:.2f}" for each in self.snapshots_s)
+        times = ", ".join(f"{duration:.2f}" for duration in self.snapshots_s)
         yield f"{len(self.snapshots_s)} snapshots of {self.snapshot_bytes >> 20} MiB, in seconds: {times}"
-        yield f"{self.writes_a_second:.0f} writes/s"
+        yield f"{self.writes_per_s:.0f} writes/s"
         yield f"while a snapshot is built: {self.during}"
         yield f"otherwise:                 {self.between}"
 
 
 def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> SnapshotReport:
-    """``every``: entries from snapshot to snapshot. Raises: AssertionError: something was lost or does not fit."""
+    """``every`` is the snapshot interval in entries. Raises: AssertionError: data was lost or is inconsistent."""
     with Cluster(
         1, settings={"raft": {"snapshot_log_entries": every, "snapshot_log_percent": 0}}
     ) as cluster:
@@ -101,18 +101,18 @@ def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> S
         _settle(node)
         writes, built = _write(node, seconds)
         _settle(node)
-        told = [write for write in writes if write.told == "acknowledged"]
-        assert len(told) == len(writes), "a write failed, with nothing wrong"
+        acknowledged = [write for write in writes if write.outcome == "acknowledged"]
+        assert len(acknowledged) == len(writes), "a write failed without a fault"
         with BoltConnection(node.bolt, timeout_s=60) as connection:
             found = connection.run("MATCH (w:W) RETURN count(w)").value
-        assert found == len(told), f"{len(told)} acknowledged, {found} there"
+        assert found == len(acknowledged), f"{len(acknowledged)} acknowledged, {found} there"
         newest = snapshot_files(node.directory / "data/groups/1/snapshots")[0]
         with open_snapshot(newest) as snapshot:
             snapshot.scan()
         size = newest.stat().st_size
         status = node.status()
     during, between = _split(writes, built)
-    lasted = (writes[-1].answered_ns - writes[0].called_ns) / 1e9
+    lasted = (writes[-1].returned_ns - writes[0].called_ns) / 1e9
     return SnapshotReport(
         status.nodes - found,
         status.relationships,
@@ -126,7 +126,7 @@ def campaign(nodes: int, relationships: int, *, seconds: float, every: int) -> S
 
 
 def load_graph(node: Node, nodes: int, relationships: int) -> None:
-    """So many of both, over the node's Bolt."""
+    """Load the nodes and relationships over Bolt."""
     with BoltConnection(node.bolt, timeout_s=120) as connection:
         connection.run("CREATE INDEX FOR (p:P) ON (p.i)")
         for query, total in ((NODES, nodes), (RELATIONSHIPS, relationships)):
@@ -141,7 +141,7 @@ def _is_building(node: Node) -> bool:
 
 
 def _settle(node: Node) -> None:
-    """Until no snapshot has been under way for a second."""
+    """Wait until no snapshot has been in progress for a second."""
     quiet_since = time.monotonic()
     while time.monotonic() < quiet_since + 1:
         if _is_building(node):
@@ -150,7 +150,7 @@ def _settle(node: Node) -> None:
 
 
 def _write(node: Node, seconds: float) -> tuple[list[Write], list[tuple[float, float]]]:
-    """Returns: the writes, and from when to when snapshots were built (``time.monotonic``)."""
+    """Returns: the writes, and the intervals in which snapshots were built (``time.monotonic``)."""
     clients = LightClients([node.bolt], CLIENTS, PAUSE_MS)
     specification = WriterSpecification({"light": clients})
     built: list[tuple[float, float]] = []
@@ -173,13 +173,13 @@ def _write(node: Node, seconds: float) -> tuple[list[Write], list[tuple[float, f
 def _split(
     writes: Sequence[Write], built: Sequence[tuple[float, float]]
 ) -> tuple[list[Write], list[Write]]:
-    # A snapshot begins (its view is taken) a moment before its file is seen, and ends a moment after.
+    # A snapshot starts slightly before its file appears, and ends slightly after.
     margin = 0.05
     times = [((start - margin) * 1e9, (end + margin) * 1e9) for start, end in built]
     during: list[Write] = []
     between: list[Write] = []
     for write in writes:
-        overlaps = any(write.called_ns < end and write.answered_ns > start for start, end in times)
+        overlaps = any(write.called_ns < end and write.returned_ns > start for start, end in times)
         (during if overlaps else between).append(write)
     return during, between
 
@@ -187,11 +187,9 @@ def _split(
 @click.command()
 @click.option("--nodes", default=1_000_000, show_default=True)
 @click.option("--relationships", default=3_000_000, show_default=True)
-@click.option("--seconds", default=60.0, show_default=True, help="Of writing.")
+@click.option("--seconds", default=60.0, show_default=True, help="Duration of the write load.")
 @click.option("--every", default=10_000, show_default=True, help="Entries between snapshots.")
-@click.option(
-    "--json", "json_file", type=click.Path(path_type=Path), help="Write the report there."
-)
+@click.option("--json", "json_file", type=click.Path(path_type=Path), help="JSON report file.")
 def main(
     nodes: int, relationships: int, seconds: float, every: int, json_file: Path | None
 ) -> None:
@@ -202,7 +200,7 @@ def main(
     if json_file is not None:
         write_report(json_file, report)
     if not report.snapshots_s:
-        click.echo("void: no snapshot was built", err=True)
+        click.echo("inconclusive: no snapshot was built", err=True)
         sys.exit(1)
 
 

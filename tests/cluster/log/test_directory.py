@@ -19,7 +19,7 @@ pytestmark = pytest.mark.cluster
 
 
 @pytest.mark.parametrize("exists", [False, True])
-def test_a_data_directory_is_for_its_owner_alone(tmp_path: Path, exists: bool) -> None:
+def test_a_data_directory_is_accessible_only_to_its_owner(tmp_path: Path, exists: bool) -> None:
     data, before = tmp_path / "data", os.umask(0)
     try:
         if exists:
@@ -38,7 +38,7 @@ def test_a_data_directory_is_for_its_owner_alone(tmp_path: Path, exists: bool) -
 def test_an_embedded_database_acknowledges_nothing_without_its_directory(tmp_path: Path) -> None:
     with samyama.open(tmp_path / "data") as database:
         database.execute_query("CREATE ()")
-    # The write that meets the failure waits for this time.
+    # The write that hits the failure waits for this time.
     settings = Settings(limits=Limits(commit_timeout_ms=500))
     with samyama.open(tmp_path / "data", settings=settings) as database:
         shutil.rmtree(tmp_path / "data")
@@ -61,7 +61,7 @@ def test_a_node_stops_when_a_segment_was_deleted(which: int) -> None:
             segments[which].unlink()
             with pytest.raises((BoltFailure, ConnectionLost)):
                 connection.run("CREATE ()")
-        wait_until("it to stop", lambda: not node.alive, 60)
+        wait_until("the node to stop", lambda: not node.alive, 60)
         assert node.exit_code == Exit.DISK_FAILED
         assert str(segments[which]) in node.log_text()
         assert "was deleted while the node was running" in node.log_text()

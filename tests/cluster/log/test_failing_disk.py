@@ -1,4 +1,4 @@
-"""A disk that fails under a real node: the node says so and stops, acknowledges nothing more, and loses nothing."""
+"""On a disk failure, a node logs the error and exits, acknowledging no further writes and losing none."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ pytestmark = [
 
 
 def write(connection: BoltConnection, number: int) -> bool:
-    """Acknowledged?"""
+    """Return whether the write was acknowledged."""
     try:
         connection.run("CREATE (:N {i: $i})", {"i": number})
     except (BoltFailure, ConnectionLost):
@@ -35,7 +35,7 @@ def numbers(node: Node) -> set[int]:
 
 
 @pytest.mark.parametrize("call", ["fdatasync", "pwrite"])
-def test_a_node_alone_stops_with_a_message_and_has_everything_when_it_is_back(call: str) -> None:
+def test_a_single_node_exits_with_a_message_and_recovers_all_data(call: str) -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         node.stop()
@@ -43,24 +43,26 @@ def test_a_node_alone_stops_with_a_message_and_has_everything_when_it_is_back(ca
         cluster.start()
         with BoltConnection(node.bolt, timeout_s=20) as connection:
             acknowledged = {i for i in range(50) if write(connection, i)}
-            assert len(acknowledged) == 50, "the disk is well"
+            assert len(acknowledged) == 50, "the disk is healthy"
             disk.fail(call)
             after = [write(connection, i) for i in range(50, 60)]
-        assert not any(after), "a write was acknowledged that is on no disk"
-        wait_until("the node to end", lambda: not node.alive, 15)
+        assert not any(after), "an acknowledged write was not persisted"
+        wait_until("the node to exit", lambda: not node.alive, 15)
         assert node.exit_code == Exit.DISK_FAILED
-        # Once, and never again: what the file holds is not known any more.
-        # The thread that writes zeros ahead has a descriptor of its own, which may fail as well.
+        # A failed sync is never retried, because the file's state is unknown. The preallocation thread has its own
+        # descriptor, which may also fail.
         assert len(disk.failures()) == len(set(disk.failures())) > 0
-        story = node.log_tail(60)
-        assert "writing or flushing the log failed: Input/output error" in story
-        assert f"{node.directory}/data/log/" in story, "the file is named"
-        assert "Free space or replace the disk, then restart the node" in story, "and what to do"
+        log = node.log_tail(60)
+        assert "writing or flushing the log failed: Input/output error" in log
+        assert f"{node.directory}/data/log/" in log, "the file is named"
+        assert "Free space or replace the disk, then restart the node" in log, (
+            "the message gives the remedy"
+        )
         disk.remove()
         cluster.start()
         found = numbers(node)
-        assert acknowledged <= found, f"acknowledged and gone: {acknowledged - found}"
-        assert found - acknowledged <= {50}, "only the write that was under way may be there"
+        assert acknowledged <= found, f"lost acknowledged writes: {acknowledged - found}"
+        assert found - acknowledged <= {50}, "only the in-flight write may also be present"
 
 
 def test_a_leader_whose_disk_dies_is_replaced_and_nothing_is_lost() -> None:
@@ -77,16 +79,16 @@ def test_a_leader_whose_disk_dies_is_replaced_and_nothing_is_lost() -> None:
             acknowledged = {i for i in range(30) if write(connection, i)}
             disk.fail("fdatasync")
             acknowledged |= {i for i in range(30, 40) if write(connection, i)}
-        wait_until("the node to end", lambda: not leader.alive, 15)
+        wait_until("the node to exit", lambda: not leader.alive, 15)
         follower = cluster.wait_for_leader(other_than=leader.id)
         with BoltConnection(follower.bolt) as connection:
             acknowledged |= {i for i in range(40, 60) if write(connection, i)}
-        assert set(range(40, 60)) <= acknowledged, "the others go on"
+        assert set(range(40, 60)) <= acknowledged, "the others continue"
         disk.remove()
         cluster.start()
         cluster.wait_converged()
         for node in cluster:
-            assert acknowledged <= numbers(node), f"node {node.id} has lost something"
+            assert acknowledged <= numbers(node), f"node {node.id} lost data"
 
 
 def test_a_snapshot_that_cannot_be_flushed_stops_the_node_too() -> None:
@@ -97,21 +99,21 @@ def test_a_snapshot_that_cannot_be_flushed_stops_the_node_too() -> None:
         disk = FailingDisk(node)
         cluster.start()
         with BoltConnection(node.bolt, timeout_s=20) as connection:
-            # Directories are flushed with fsync: a snapshot is given its name that way, the log's records are not.
+            # fsync is used for directories, so it affects a snapshot's rename but not log records.
             disk.fail("fsync")
             acknowledged = {i for i in range(200) if write(connection, i)}
-        wait_until("the node to end", lambda: not node.alive, 15)
+        wait_until("the node to exit", lambda: not node.alive, 15)
         assert node.exit_code == Exit.DISK_FAILED
-        story = node.log_tail(60)
-        assert "snapshots/snap-" in story, "the file is named"
-        assert "Free space or replace the disk, then restart" in story, "and what to do"
+        log = node.log_tail(60)
+        assert "snapshots/snap-" in log, "the file is named"
+        assert "Free space or replace the disk, then restart" in log, "the message gives the remedy"
         disk.remove()
         cluster.start()
         assert acknowledged <= numbers(node)
 
 
-def test_transactions_larger_than_a_segment_on_a_slow_disk_leave_the_log_whole() -> None:
-    """Each entry fills most of a segment, so the writer needs the spare file while its helper is still making it."""
+def test_transactions_larger_than_a_segment_on_a_slow_disk_leave_the_log_intact() -> None:
+    """Each entry fills most of a segment, so the writer needs the spare file while it is still being preallocated."""
     with Cluster(1, settings={"storage": {"segment_bytes": 4 << 20}}) as cluster:
         node = cluster.nodes[0]
         node.stop()
@@ -129,7 +131,7 @@ def test_transactions_larger_than_a_segment_on_a_slow_disk_leave_the_log_whole()
         assert numbers(node) == set(range(12))
 
 
-def test_a_sync_that_hangs_is_shown_while_it_hangs() -> None:
+def test_a_hanging_sync_is_reported_in_the_status() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         node.stop()
@@ -143,5 +145,7 @@ def test_a_sync_that_hangs_is_shown_while_it_hangs() -> None:
             findings = diagnose(take_survey([node.http], Login()))
             disk.heal()
             writing.result()
-        assert any("node 1, a leader, has not completed a log sync" in one.text for one in findings)
+        assert any(
+            "node 1, a leader, has not completed a log sync" in finding.text for finding in findings
+        )
         wait_until("the sync to end", lambda: node.status().sync_pending_ms == 0)

@@ -1,4 +1,4 @@
-"""A full disk under a real node: writes are refused and say why, reads go on, and when space is freed so do writes."""
+"""With a full disk, writes are rejected with a clear error and reads continue. Writes resume when space is freed."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ RETRIED = """
 
 
 def write(connection: BoltConnection, number: int) -> BoltFailure | None:
-    """None: acknowledged."""
+    """Return None if the write was acknowledged."""
     try:
         connection.run("CREATE (:N {i: $i, filler: $filler})", {"i": number, "filler": FILLER})
     except BoltFailure as failure:
@@ -40,7 +40,7 @@ def count(node: Node) -> int:
         return int(connection.run("MATCH (n:N) RETURN count(n)").value)
 
 
-def test_a_node_alone_refuses_writes_serves_reads_and_comes_back_by_itself() -> None:
+def test_a_single_node_rejects_writes_serves_reads_and_recovers_automatically() -> None:
     with ExitStack() as stack:
         cluster = Cluster(1, settings=SETTINGS)
         stack.callback(cluster.close)
@@ -52,27 +52,29 @@ def test_a_node_alone_refuses_writes_serves_reads_and_comes_back_by_itself() -> 
             assert write(connection, 0) is None
             acknowledged += 1
             disk.fill()
-            refused = None
-            while refused is None:
-                refused = write(connection, acknowledged)
-                acknowledged += refused is None
+            rejected = None
+            while rejected is None:
+                rejected = write(connection, acknowledged)
+                acknowledged += rejected is None
                 assert acknowledged < 2_000, "a full disk went unnoticed"
-            assert refused.code == "Neo.TransientError.General.DatabaseUnavailable"
-            assert "no space for the log" in refused.message, refused.message
-            assert str(node.directory / "data/log") in refused.message, "it says where"
-            assert "until space is freed" in refused.message, "and what to do"
-            # Reads go on, linearizable ones too; the node is ready and says what is the matter.
+            assert rejected.code == "Neo.TransientError.General.DatabaseUnavailable"
+            assert "no space for the log" in rejected.message, rejected.message
+            assert str(node.directory / "data/log") in rejected.message, (
+                "the message gives the location"
+            )
+            assert "until space is freed" in rejected.message, "the message gives the remedy"
+            # Reads continue, including linearizable ones. The node is ready and reports the problem.
             assert connection.run("MATCH (n:N) RETURN count(n)").value == acknowledged
             assert "no space" in (node.status().shortage or "")
             assert node.metrics()["samyama_log_has_room"] == 0
-        assert node.alive, "a full disk is no reason to end"
-        # With nothing free it can be killed and starts again.
+        assert node.alive, "a full disk must not stop the node"
+        # The node restarts after a kill even with no free space.
         assert disk.free_bytes < 4096
         node.kill()
         node.start()
         node.wait_ready()
         assert count(node) == acknowledged
-        # The error is transient, so ON ERROR RETRY repeats a batch until its time is over or space is freed.
+        # The error is transient, so ON ERROR RETRY retries a batch until it times out or space is freed.
         with BoltConnection(node.bolt, timeout_s=60) as connection, ThreadPoolExecutor(1) as thread:
             assert connection.run(RETRIED, {"seconds": 0.2}).value == 0
             retrying = thread.submit(connection.run, RETRIED, {"seconds": 50})
@@ -84,7 +86,7 @@ def test_a_node_alone_refuses_writes_serves_reads_and_comes_back_by_itself() -> 
         assert count(node) == acknowledged + 3
 
 
-def test_with_three_full_disks_writes_are_refused_and_reads_survive_an_election() -> None:
+def test_with_three_full_disks_writes_are_rejected_and_reads_survive_an_election() -> None:
     with ExitStack() as stack:
         cluster = Cluster(3, settings=SETTINGS)
         stack.callback(cluster.close)
@@ -93,17 +95,17 @@ def test_with_three_full_disks_writes_are_refused_and_reads_survive_an_election(
         cluster.wait_for_leader()
         for disk in disks:
             disk.fill()
-        # One write fills more than half of a segment, so that all nodes miss the next segment at once. Otherwise a node
-        # that still has room would take over, and accept a few more writes.
+        # One write fills more than half of a segment, so that all nodes miss the next segment at once. Otherwise a
+        # node that still has space would take over, and accept a few more writes.
         with BoltConnection(cluster.leader().bolt, timeout_s=30) as connection:
             connection.run("CREATE (:N {filler: $filler})", {"filler": "x" * 600_000})
         wait_until("three full disks", lambda: all(node.status().shortage for node in cluster), 30)
         leader, follower = cluster.leader(), cluster.followers()[0]
         with BoltConnection(follower.bolt, timeout_s=30) as connection:
-            refused = write(connection, 0)
-            assert refused is not None
-            assert refused.code == "Neo.TransientError.General.DatabaseUnavailable"
-            assert "no space for the log" in refused.message, refused.message
+            rejected = write(connection, 0)
+            assert rejected is not None
+            assert rejected.code == "Neo.TransientError.General.DatabaseUnavailable"
+            assert "no space for the log" in rejected.message, rejected.message
             connection.begin()
             connection.run("CREATE (:N)")
             with pytest.raises(BoltFailure, match="no space for the log"):
@@ -114,46 +116,46 @@ def test_with_three_full_disks_writes_are_refused_and_reads_survive_an_election(
             disk.free()
         leader.start()
         with BoltConnection(follower.bolt, timeout_s=30) as connection:
-            wait_until("writes to come back", lambda: write(connection, 1) is None, 20)
+            wait_until("writes to resume", lambda: write(connection, 1) is None, 20)
         cluster.wait_converged()
         assert count(leader) == 2
 
 
-@pytest.mark.parametrize("who", ["the leader", "a follower"])
-def test_of_three_nodes_one_with_a_full_disk_stops_nobody_and_catches_up(who: str) -> None:
+@pytest.mark.parametrize("role", ["the leader", "a follower"])
+def test_one_full_disk_of_three_does_not_block_writes_and_the_node_catches_up(role: str) -> None:
     with ExitStack() as stack:
         cluster = Cluster(3, settings=SETTINGS)
         stack.callback(cluster.close)
         disks = {node.id: stack.enter_context(SmallDisk(node, 24)) for node in cluster}
         cluster.start()
         leader = cluster.leader()
-        node = leader if who == "the leader" else cluster.followers()[0]
+        node = leader if role == "the leader" else cluster.followers()[0]
         disks[node.id].fill()
-        # Through a node whose disk is well, as a driver's routing would.
+        # Through a node whose disk is healthy, as a driver's routing would.
         through = next(other for other in cluster if other is not node)
-        acknowledged, refused = 0, 0
+        acknowledged, rejected = 0, 0
         with BoltConnection(through.bolt, timeout_s=20) as connection:
 
             def push() -> bool:
-                nonlocal acknowledged, refused
+                nonlocal acknowledged, rejected
                 failure = write(connection, acknowledged)
                 acknowledged += failure is None
-                refused += failure is not None
+                rejected += failure is not None
                 return acknowledged >= 900
 
             wait_until("900 writes to be acknowledged", push, 60, interval_s=0)
-        if who == "the leader":
-            assert cluster.leader() is not node, "it has handed leadership over"
+        if role == "the leader":
+            assert cluster.leader() is not node, "leadership was transferred"
         assert node.alive
         assert "no space" in (node.status().shortage or ""), "its disk was full all the time"
         disks[node.id].free()
         cluster.wait_converged()
         assert count(node) == acknowledged
-        print(f"{who}: {acknowledged} acknowledged, {refused} refused meanwhile")
+        print(f"{role}: {acknowledged} acknowledged, {rejected} rejected meanwhile")
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_dropping_a_database_makes_room_on_a_full_disk(size: int) -> None:
+def test_dropping_a_database_frees_space_on_a_full_disk(size: int) -> None:
     with ExitStack() as stack:
         cluster = Cluster(size, settings=SETTINGS)
         stack.callback(cluster.close)
@@ -166,9 +168,9 @@ def test_dropping_a_database_makes_room_on_a_full_disk(size: int) -> None:
                     "CREATE (:N {filler: $filler})", {"filler": "x" * 100_000}, db="large"
                 )
 
-            # An initial member deletes nothing before it has recorded that it must never begin the group again.
+            # An initial member deletes nothing before it has recorded that it must never bootstrap the group again.
             wait_until(
-                "the nodes to record that the database has begun",
+                "the nodes to record that the database is initialized",
                 lambda: all(
                     read_replicas(disk.directory) == {1: "member", 2: "member"} for disk in disks
                 ),
@@ -183,6 +185,6 @@ def test_dropping_a_database_makes_room_on_a_full_disk(size: int) -> None:
                     )
                 return write(connection, 0) is not None
 
-            wait_until("writes to be refused", is_full, 60, interval_s=0)
+            wait_until("writes to be rejected", is_full, 60, interval_s=0)
             connection.run("DROP DATABASE large")
-            wait_until("writes to come back", lambda: write(connection, 1) is None, 30)
+            wait_until("writes to resume", lambda: write(connection, 1) is None, 30)

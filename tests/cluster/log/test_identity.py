@@ -1,4 +1,4 @@
-"""Whose directory is it? A node in the wrong place, or with the wrong disk, is refused in words."""
+"""Node and cluster identity: a node with the wrong data directory is rejected with a clear error."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from samyama.testing.bolt.connection import ROUTE
 pytestmark = pytest.mark.cluster
 
 
-def refusal(node: Node) -> str:
-    """Why it does not start."""
+def startup_error(node: Node) -> str:
+    """Return the error with which the node fails to start."""
     node.log_file.write_bytes(b"")
     node.start()
     with pytest.raises(StartFailed):
@@ -31,7 +31,7 @@ def refusal(node: Node) -> str:
     return node.log_tail()
 
 
-def routed_by(node: Node) -> set[str]:
+def routing_addresses(node: Node) -> set[str]:
     """Return all addresses in the routing table of a node."""
     with BoltConnection(node.bolt, timeout_s=60) as connection:
         connection.send((ROUTE, {}, [], {}))
@@ -49,9 +49,9 @@ def test_two_processes_on_one_directory(tmp_path: Path) -> None:
         other.nodes[0].config_file.write_text(
             text.replace(str(other.nodes[0].directory / "data"), there), "utf-8"
         )
-        said = refusal(other.nodes[0])
-        assert f"{there}/LOCK is locked by another process" in said
-        assert "still open in this one: close that first" in said
+        output = startup_error(other.nodes[0])
+        assert f"{there}/LOCK is locked by another process" in output
+        assert "still open in this one: close that first" in output
         with cluster.driver() as driver:
             driver.execute_query("CREATE (:N)")
 
@@ -63,14 +63,14 @@ def test_another_nodes_directory(tmp_path: Path) -> None:
         second.stop()
         shutil.rmtree(first.directory / "data")
         shutil.copytree(second.directory / "data", first.directory / "data")
-        said = refusal(first)
+        output = startup_error(first)
         assert (
             "belongs to node 2, but this is node 1 (node.id): give the node its own directory"
-            in said
+            in output
         )
 
 
-def test_a_new_cluster_has_no_database_until_all_its_members_have_met(tmp_path: Path) -> None:
+def test_a_new_cluster_has_no_database_until_all_its_members_have_connected(tmp_path: Path) -> None:
     with closing(
         Cluster(3, directory=tmp_path, settings={"reads": {"timeout_ms": 1000}})
     ) as cluster:
@@ -93,19 +93,19 @@ def test_a_new_cluster_has_no_database_until_all_its_members_have_met(tmp_path: 
         late.start()
         wiped.start()
         wait_until(
-            "a refusal",
+            "a rejection",
             lambda: "previously connected with a different disk" in wiped.log_text(),
             60,
         )
-        # A node can be refused before it has started.
+        # A node can be rejected before it has started.
         assert wait_until("its status", lambda: wiped.try_status("system"), 60).applied_index == 0
         late.kill()
         (late.directory / "data/PEERS").unlink()
-        assert "PEERS: missing" in refusal(late)
+        assert "PEERS: missing" in startup_error(late)
         assert not (late.directory / "data/PEERS").exists()
 
 
-def test_the_first_node_of_a_grown_cluster_does_not_begin_anew() -> None:
+def test_the_first_node_of_a_grown_cluster_does_not_bootstrap_again() -> None:
     with Cluster(1, spares=1) as cluster:
         first, second = cluster.nodes[0], cluster.join()
         first.environment["SAMYAMA_CLUSTER__JOIN"] = f'["{second.http}"]'
@@ -113,14 +113,14 @@ def test_the_first_node_of_a_grown_cluster_does_not_begin_anew() -> None:
         cluster.start()
         first.kill()
         shutil.rmtree(first.directory / "data")
-        assert "ids cannot be reused" in refusal(first)
-        # Without the setting it begins a new cluster, until a member calls it.
+        assert "ids cannot be reused" in startup_error(first)
+        # Without the setting it bootstraps a new cluster, until a member contacts it.
         del first.environment["SAMYAMA_CLUSTER__JOIN"]
         first.start()
-        wait_until("it to stop", lambda: not first.alive, 60)
+        wait_until("the node to stop", lambda: not first.alive, 60)
         assert "previously connected with a different disk" in first.log_text()
         second.kill()
-        assert "data/REFUSED: a member of a cluster" in refusal(first)
+        assert "data/REFUSED: a member of a cluster" in startup_error(first)
         (first.directory / "data/REFUSED").unlink()
         first.start()
         first.wait_ready()
@@ -143,14 +143,14 @@ def test_only_a_caller_with_the_secret_can_tell_a_node_that_it_was_wiped() -> No
         with BoltConnection(node.bolt, timeout_s=60) as connection:
             connection.run("CREATE ()")
         call(secret, 2)
-        wait_until("it to stop", lambda: not node.alive, 60)
+        wait_until("the node to stop", lambda: not node.alive, 60)
         assert node.exit_code == Exit.DISK_FAILED
 
 
-def test_a_password_is_not_called_wrong_before_the_cluster_has_users() -> None:
+def test_a_password_is_not_reported_as_wrong_before_the_cluster_has_users() -> None:
     with closing(Cluster(3, settings={"security": {"authentication": "on"}})) as cluster:
         (node := cluster.nodes[0]).start()
-        wait_until("it to listen", lambda: "node started" in node.log_text(), 60)
+        wait_until("the node to listen", lambda: "node started" in node.log_text(), 60)
         auth = {"scheme": "basic", "principal": "neo4j", "credentials": "a long password"}
         with pytest.raises(BoltFailure, match="not initialized yet"):
             BoltConnection(node.bolt, auth=auth, timeout_s=60)
@@ -168,7 +168,7 @@ def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:
         node.log_file.write_bytes(b"")
         node.start()
         wait_until(
-            "the others to refuse it",
+            "the others to reject it",
             lambda: (
                 f"node {node.id} previously connected with a different disk" in node.log_tail(200)
             ),
@@ -178,19 +178,23 @@ def test_a_reused_id_with_a_wiped_disk(tmp_path: Path) -> None:
         after = read_identity(node.directory / "data")
         assert (after.node, after.cluster) == (before.node, before.cluster)
         assert after.incarnation != before.incarnation
-        # It takes no part, and the others go on without it.
+        # It does not participate, and the others continue without it.
         with cluster.driver(cluster.leader()) as driver:
             driver.execute_query("CREATE (:N {i: 2})")
         status = node.try_status()
         assert status is None or status.nodes == 0, "it was given the log under its old id"
         others = [other for other in cluster if other is not node]
-        wait_until("no route to it", lambda: all(node.bolt not in routed_by(o) for o in others), 60)
-        # The disk had only not been mounted.
+        wait_until(
+            "no route to it", lambda: all(node.bolt not in routing_addresses(o) for o in others), 60
+        )
+        # The disk was merely unmounted.
         node.kill()
         shutil.rmtree(node.directory / "data")
         shutil.move(tmp_path / "disk", node.directory / "data")
         node.start()
-        wait_until("routes to it", lambda: all(node.bolt in routed_by(o) for o in others), 60)
+        wait_until(
+            "routes to it", lambda: all(node.bolt in routing_addresses(o) for o in others), 60
+        )
 
 
 def test_another_clusters_data(tmp_path: Path) -> None:
@@ -201,25 +205,27 @@ def test_another_clusters_data(tmp_path: Path) -> None:
         for cluster, name in ((ours, "ours"), (other, "other")):
             with cluster.driver() as driver:
                 driver.execute_query("CREATE (:Of {cluster: $name})", name=name)
-        node, stranger = ours.followers()[0], other.nodes[0]
+        node, outsider = ours.followers()[0], other.nodes[0]
         node.stop()
-        stranger.stop()
+        outsider.stop()
         kept = node.directory / "kept"
         shutil.move(node.directory / "data", kept)
-        # The whole directory of another cluster, with the identity made to fit.
-        shutil.copytree(stranger.directory / "data", node.directory / "data")
+        # The whole directory of another cluster, with the identity edited to match.
+        shutil.copytree(outsider.directory / "data", node.directory / "data")
         if node.id != 1:
-            assert "belongs to node 1" in refusal(node)
-        # Its log in our directory: every segment says whose it is.
-        for part, complaint in (("log", "it belongs to another cluster or node"),):
+            assert "belongs to node 1" in startup_error(node)
+        # The other cluster's log in our directory. Every segment records its owner.
+        for part, message in (("log", "it belongs to another cluster or node"),):
             shutil.rmtree(node.directory / "data")
             shutil.copytree(kept, node.directory / "data")
             shutil.rmtree(node.directory / "data" / part)
-            shutil.copytree(stranger.directory / "data" / part, node.directory / "data" / part)
-            said = refusal(node)
-            assert complaint in said
-            assert str(node.directory / "data" / part) in said
-            assert "remove this one from the cluster and add a new node" in said, "the way out"
+            shutil.copytree(outsider.directory / "data" / part, node.directory / "data" / part)
+            output = startup_error(node)
+            assert message in output
+            assert str(node.directory / "data" / part) in output
+            assert "remove this one from the cluster and add a new node" in output, (
+                "the message gives the remedy"
+            )
         shutil.rmtree(node.directory / "data")
         shutil.move(kept, node.directory / "data")
         ours.start()
@@ -227,7 +233,7 @@ def test_another_clusters_data(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("missing", ["IDENTITY", "log"])
-def test_a_directory_that_is_there_in_part(tmp_path: Path, missing: str) -> None:
+def test_a_partially_missing_directory(tmp_path: Path, missing: str) -> None:
     with Cluster(3, directory=tmp_path) as cluster:
         cluster.wait_converged()
         node = cluster.followers()[0]
@@ -235,36 +241,36 @@ def test_a_directory_that_is_there_in_part(tmp_path: Path, missing: str) -> None
         there = node.directory / "data" / missing
         aside = node.directory / missing
         shutil.move(there, aside)
-        said = refusal(node)
-        assert str(there) in said
-        # The refused start has made an empty directory for the log.
+        output = startup_error(node)
+        assert str(there) in output
+        # The rejected start has made an empty directory for the log.
         assert there in [damage.file for damage in verify(there.parent).damages]
         assert {"IDENTITY": "partially copied or removed", "log": "has lost its vote"}[
             missing
-        ] in said
+        ] in output
         if there.is_dir():
-            shutil.rmtree(there)  # made at the start, and empty
+            shutil.rmtree(there)  # created empty at startup
         shutil.move(aside, there)
         cluster.start()
         cluster.wait_converged()
 
 
-def test_a_damaged_identity_is_named(tmp_path: Path) -> None:
+def test_a_corrupt_identity_is_reported(tmp_path: Path) -> None:
     with Cluster(1, directory=tmp_path) as cluster:
         node = cluster.nodes[0]
         node.stop()
         file = node.directory / "data/IDENTITY"
         whole = file.read_bytes()
         file.write_bytes(whole[:20] + bytes([whole[20] ^ 4]) + whole[21:])
-        said = refusal(node)
-        assert str(file) in said
-        assert "checksum mismatch" in said
+        output = startup_error(node)
+        assert str(file) in output
+        assert "checksum mismatch" in output
         file.write_bytes(whole)
         cluster.start()
 
 
-def test_a_directory_of_an_earlier_format_is_refused_untouched(tmp_path: Path) -> None:
-    """``format_2.zip`` is a directory that a node has written when Raft group 0 still kept ``neo4j``."""
+def test_a_directory_of_an_earlier_format_is_rejected_untouched(tmp_path: Path) -> None:
+    """``format_2.zip`` is a directory that a node wrote when Raft group 0 still held ``neo4j``."""
     with closing(Cluster(1, directory=tmp_path)) as cluster:
         node = cluster.nodes[0]
         data = node.directory / "data"
@@ -272,13 +278,13 @@ def test_a_directory_of_an_earlier_format_is_refused_untouched(tmp_path: Path) -
         (data / "LOCK").touch()
 
         def content() -> dict[Path, bytes | None]:
-            return {one: one.read_bytes() if one.is_file() else None for one in data.rglob("*")}
+            return {path: path.read_bytes() if path.is_file() else None for path in data.rglob("*")}
 
         before = content()
-        way_out = r"format version 2.* this program reads 6.*take a backup.*restore"
-        assert re.search(way_out, refusal(node))
-        with pytest.raises(OSError, match=way_out):
+        remedy = r"format version 2.* this program reads 6.*take a backup.*restore"
+        assert re.search(remedy, startup_error(node))
+        with pytest.raises(OSError, match=remedy):
             samyama.open(data)
-        with pytest.raises(Damage, match=way_out):
+        with pytest.raises(Damage, match=remedy):
             salvage(data, tmp_path / "salvaged")
         assert content() == before

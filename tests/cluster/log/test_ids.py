@@ -42,18 +42,18 @@ SCRIPT = (
 )
 
 
-def test_large_ids_change_no_answer() -> None:
-    def answers(first: int) -> list[Any]:
+def test_large_ids_change_no_result() -> None:
+    def responses(first: int) -> list[Any]:
         with samyama.open(settings=Settings(storage=Storage(entity_id_min=first))) as db:
             return [[*map(tuple, db.execute(text, {"first": first}))] for text in SCRIPT]
 
-    expected = answers(0)
+    expected = responses(0)
     assert [*map(bool, expected)] == ["RETURN" in text for text in SCRIPT]
     for bits in (32, 40, 51):
-        assert answers((1 << bits) - 100) == expected
+        assert responses((1 << bits) - 100) == expected
 
 
-def test_a_snapshot_forgets_deleted_ids_and_they_are_not_used_again() -> None:
+def test_a_snapshot_omits_deleted_ids_and_they_are_not_reused() -> None:
     raft = {"raft": {"snapshot_log_entries": 20, "snapshot_log_percent": 0}}
     with (
         Cluster(1, settings=raft) as new,

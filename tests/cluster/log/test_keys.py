@@ -1,6 +1,4 @@
-"""The reader's table of keys forgets as the engine's does (``crates/replica/src/keys/table.rs`` has the same
-checks).
-"""
+"""The offline key table evicts like the engine's (``crates/replica/src/keys/table.rs`` has the same checks)."""
 
 from __future__ import annotations
 
@@ -17,7 +15,7 @@ from samyama._ops.inspect.keys import read_keyed
 def keyed(
     forward: ForwardKey | None = None,
     client: str | None = None,
-    answers: bytes = b"\x09",
+    responses: bytes = b"\x09",
     stamp_ms: int = 7,
 ) -> Keyed:
     return Keyed(
@@ -25,7 +23,7 @@ def keyed(
         client,
         stamp_ms if client else 0,
         is_abandoned=False,
-        answers=answers,
+        answers=responses,
         table_bytes_max=2_000,
     )
 
@@ -36,7 +34,7 @@ def forward(
     return ForwardKey(node, incarnation, sequence, resolved_below)
 
 
-def test_what_a_forwarding_node_has_resolved_is_forgotten() -> None:
+def test_keys_resolved_by_the_forwarding_node_are_evicted() -> None:
     table = KeyTable()
     for sequence in range(1, 6):
         table.note(keyed(forward(sequence)), sequence, sequence)
@@ -50,7 +48,7 @@ def test_what_a_forwarding_node_has_resolved_is_forgotten() -> None:
     assert table.forward_keys == 1, "the old process is gone"
 
 
-def test_of_two_transactions_with_one_key_the_first_stands() -> None:
+def test_the_first_transaction_with_a_key_wins() -> None:
     table = KeyTable()
     table.note(keyed(forward(1), "k"), 10, 20)
     table.note(keyed(forward(1), "k"), 11, 21)
@@ -58,7 +56,7 @@ def test_of_two_transactions_with_one_key_the_first_stands() -> None:
     assert table.forwarding[2].kept[1].index == 10
 
 
-def test_the_oldest_go_first(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_oldest_keys_are_evicted_first(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(bounds, "CLIENT_KEYS_MAX", 3)
     monkeypatch.setattr(bounds, "FORWARD_KEYS_MAX", 3)
     monkeypatch.setattr(bounds, "FORWARDING_NODES_MAX", 2)
@@ -77,17 +75,17 @@ def test_the_oldest_go_first(monkeypatch: pytest.MonkeyPatch) -> None:
     assert sorted(table.forwarding) == [3, 4], "node 2 has been silent for longest"
 
 
-def test_answers_count() -> None:
+def test_stored_results_count_toward_the_limit() -> None:
     table = KeyTable()
-    table.note(keyed(client="a", answers=bytes(1_600)), 1, 1)
-    table.note(keyed(client="b", answers=bytes(200)), 2, 2)
-    assert list(table.clients) == ["a", "b"], "no key is dropped before its time"
-    table.note(keyed(client="c", answers=b"", stamp_ms=7 + bounds.CLIENT_KEY_AGE_MS_MIN), 3, 3)
+    table.note(keyed(client="a", responses=bytes(1_600)), 1, 1)
+    table.note(keyed(client="b", responses=bytes(200)), 2, 2)
+    assert list(table.clients) == ["a", "b"], "no key is evicted early"
+    table.note(keyed(client="c", responses=b"", stamp_ms=7 + bounds.CLIENT_KEY_AGE_MS_MIN), 3, 3)
     assert list(table.clients) == ["b", "c"]
     assert table.client_bytes == 2 * (128 + 1) + 200
 
 
-def test_keys_that_are_cut_or_too_long_are_damage() -> None:
+def test_truncated_or_oversized_keys_are_corruption() -> None:
     raw = struct.pack(
         "<?4Q?I2s?QII3s", True, 2, 1, 5, 4, True, 2, "ä".encode(), False, 7, 2_000, 3, b"abc"
     )

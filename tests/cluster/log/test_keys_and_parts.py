@@ -1,4 +1,4 @@
-"""Keys and entries in parts, as real nodes write them, read again by ``samyama._ops.inspect``."""
+"""``samyama._ops.inspect`` reads the idempotency keys and multi-part entries that real nodes write."""
 
 from __future__ import annotations
 
@@ -18,27 +18,27 @@ from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
 pytestmark = pytest.mark.cluster
 
-#: 3 MB in one transaction, which is four parts and more.
+#: 3 MB in one transaction, which is at least four parts.
 LARGE = "UNWIND range(1, $count) AS i CREATE (:Large {i: i, text: $text})"
 TEXT = "x" * 10_000
 KEY = "samyama.idempotency_key"
 
 
-def from_the_log_alone(log: Log, at: int) -> Replay:
-    """Of a log that is purged, but whose segments are all there."""
+def replay_log(log: Log, at: int) -> Replay:
+    """Replay a log that was purged but still has all its segments."""
     result = Replay(Graph(), None)
-    # Of those at one index the last: it was written over the others.
+    # The last entry at an index overwrites earlier ones.
     entries = {
-        each.value.id.index: each.value
-        for each in log.records
-        if each.group == 1 and isinstance(each.value, Entry)
+        record.value.id.index: record.value
+        for record in log.records
+        if record.group == 1 and isinstance(record.value, Entry)
     }
     for index in sorted(index for index in entries if index <= at):
         result.apply(entries[index], log.directory)
     return result
 
 
-def test_what_is_kept_of_keys_is_what_the_log_comes_to() -> None:
+def test_retained_keys_match_a_log_replay() -> None:
     with Cluster(
         3, settings={"raft": {"snapshot_log_entries": 50, "snapshot_log_percent": 0}}
     ) as cluster:
@@ -70,10 +70,10 @@ def test_what_is_kept_of_keys_is_what_the_log_comes_to() -> None:
             assert any("part 2 of 4 of transaction" in line for line in lines)
             with open_snapshot(snapshot_files(data(node) / "groups/1/snapshots")[0]) as snapshot:
                 assert snapshot.head.last is not None
-                alone = from_the_log_alone(log, snapshot.head.last.index)
-                assert snapshot.state.keys == alone.keys, "the engine remembers other keys"
+                alone = replay_log(log, snapshot.head.last.index)
+                assert snapshot.state.keys == alone.keys, "the engine retains different keys"
                 assert alone.keys.clients, "keys of clients"
-                assert alone.keys.forwarding, "and of forwards"
+                assert alone.keys.forwarding, "keys of forwarded writes"
                 assert snapshot.load().fingerprint == alone.graph.fingerprint
 
 
@@ -90,7 +90,7 @@ def write_large(node: Node) -> None:
 
 
 def newest_parts(node: Node) -> int:
-    """How many parts wait in the newest snapshot for their last."""
+    """Return the number of pending parts in the newest snapshot."""
     files = snapshot_files(data(node) / "groups/1/snapshots")
     if not files:
         return 0
@@ -114,7 +114,7 @@ def test_a_snapshot_in_the_middle_of_a_large_transaction() -> None:
             writer = Thread(target=write_large, args=(node,))
             before = node.status().applied_index
             writer.start()
-            # The first snapshot after it has begun: as a rule its last part is yet to come.
+            # The first snapshot after the transaction starts usually precedes its last part.
             wait_until(
                 "a snapshot",
                 lambda before=before: node.status().snapshot_index > before,
@@ -127,10 +127,10 @@ def test_a_snapshot_in_the_middle_of_a_large_transaction() -> None:
             seen = newest_parts(node)
             node.start()
             node.wait_ready()
-            # Ready is who serves; what stands in the log may still be on its way into the graph.
+            # A ready node may still be applying its log.
             status = wait_until("all of the log to be applied", lambda: all_applied(node), 30)
             found = replay(data(node), status.applied_index)
             assert f"{found.graph.fingerprint:032x}" == status.fingerprint
             if seen:
                 break
-        assert seen, "no kill met a snapshot between two parts"
+        assert seen, "no kill hit a snapshot between two parts"

@@ -1,4 +1,4 @@
-"""Restart after ``kill -9``: nothing acknowledged is lost, nothing is doubled, and the graph is what the disk says."""
+"""Restart after ``kill -9``: no acknowledged write is lost or duplicated, and the graph matches the disk."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.cluster.log.kills import campaign
 pytestmark = pytest.mark.cluster
 
 
-def test_a_node_that_is_killed_again_and_again_loses_nothing() -> None:
+def test_a_node_that_is_killed_repeatedly_loses_nothing() -> None:
     report = campaign(kills=15, seed=7)
     print(*report.lines(), sep="\n")
     assert len(report.kills) == 15
@@ -20,8 +20,10 @@ def test_a_node_that_is_killed_again_and_again_loses_nothing() -> None:
 
 @pytest.mark.long
 @pytest.mark.timeout(3600)
-def test_two_hundred_kills_strike_writes_rotations_snapshots_and_purges() -> None:
+def test_two_hundred_kills_interrupt_writes_rotations_snapshots_and_purges() -> None:
     report = campaign(kills=200, seed=1)
     print(*report.lines(), sep="\n")
-    assert set(report.struck) >= {"writes", "a rotation", "a snapshot", "a purge"}, report.struck
+    assert set(report.interrupted) >= {"writes", "a rotation", "a snapshot", "a purge"}, (
+        report.interrupted
+    )
     assert report.fingerprints == 20

@@ -49,14 +49,14 @@ def test_killed_nodes_keep_every_acknowledged_write() -> None:
 
         is_over = Event()
 
-        def write_on() -> None:
+        def keep_writing() -> None:
             for i in count():
                 if is_over.is_set():
                     return
                 write(i)
 
         with ThreadPoolExecutor(1) as threads:
-            writing = threads.submit(write_on)
+            writing = threads.submit(keep_writing)
             try:
                 for kill in range(KILLS):
                     node = cluster.nodes[kill % 3]
@@ -72,7 +72,7 @@ def test_killed_nodes_keep_every_acknowledged_write() -> None:
 
 
 @pytest.mark.skipif(not can_mount(), reason="not run: needs root, to mount a small file system")
-def test_a_full_disk_refuses_writes_until_there_is_room_and_loses_nothing() -> None:
+def test_a_full_disk_rejects_writes_until_space_is_freed_and_loses_nothing() -> None:
     with closing(Cluster(1, settings=ROCKSDB)) as cluster, SmallDisk(cluster.nodes[0], 160) as disk:
         node, acknowledged = cluster.nodes[0], []
         cluster.start()
@@ -88,18 +88,18 @@ def test_a_full_disk_refuses_writes_until_there_is_room_and_loses_nothing() -> N
 
         # The log itself fills the disk.
         disk.fill(leave_bytes=70 << 20)
-        refused = next(filter(None, map(write, range(1_000))))
-        assert "no space for the log" in refused.message
+        rejected = next(filter(None, map(write, range(1_000))))
+        assert "no space for the log" in rejected.message
         assert numbers(cluster) == acknowledged
         disk.free()
-        wait_until("writes to come back", lambda: write(1_000) is None, 60)
+        wait_until("writes to resume", lambda: write(1_000) is None, 60)
         # Another program takes all space at once. The next write waits, and its outcome is unknown.
         disk.fill()
         assert write(1_001) is not None
         assert node.alive
         node.kill()
         node.start()
-        wait_until("the start to be refused", lambda: not node.alive, 60)
+        wait_until("startup to fail", lambda: not node.alive, 60)
         assert "then restart" in node.log_tail()
         disk.free()
         cluster.start()
@@ -123,7 +123,7 @@ def test_a_log_moves_into_rocksdb_and_back() -> None:
             assert "entries are in" in moved.output
             # The setting still names the other store.
             node.start()
-            wait_until("the start to be refused", lambda node=node: not node.alive)
+            wait_until("startup to fail", lambda node=node: not node.alive)
             assert "samyama log move" in node.log_tail()
             cluster.settings["storage"] = {"log": store}
             cluster.write_config(node)

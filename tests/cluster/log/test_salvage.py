@@ -1,4 +1,4 @@
-"""``samyama log salvage`` on directories that a real node has written and refuses, with several databases."""
+"""``samyama log salvage`` on corrupt multi-database directories written by a real node."""
 
 from __future__ import annotations
 
@@ -78,8 +78,8 @@ def source(written: Path, tmp_path: Path) -> Path:
     return Path(shutil.copytree(written, tmp_path / "source"))
 
 
-def place(source: Path, text: str) -> tuple[Path, int]:
-    """Return the segment and the offset of the first entry that contains a text."""
+def locate(source: Path, text: str) -> tuple[Path, int]:
+    """Return the segment and the offset of the first entry that contains a string."""
     return next(
         (segment.file, record.offset)
         for segment in read_log(source / "log").segments
@@ -100,7 +100,7 @@ def run(source: Path, *options: str) -> Result:
     result = CliRunner().invoke(command, ["salvage", str(source), "--to", str(target), *options])
     assert before == {file: file.read_bytes() for file in source.rglob("*") if file.is_file()}
     assert target.exists() == (result.exit_code == 0), result.output
-    assert not [one for one in target.parent.glob("salvaged/**/*") if one.stat().st_mode & 0o077]
+    assert not [path for path in target.parent.glob("salvaged/**/*") if path.stat().st_mode & 0o077]
     assert not target.exists() or target.stat().st_mode & 0o077 == 0
     return result
 
@@ -110,7 +110,7 @@ def salvaged(source: Path, *options: str) -> tuple[dict[str, Any], dict[str, int
     result, target = run(source, "--json", *options), source.with_name("salvaged")
     assert result.exit_code == 0, result.output
     assert not verify(target).damages
-    report, found = {one["name"]: one for one in json.loads(result.stdout)["databases"]}, {}
+    report, found = {entry["name"]: entry for entry in json.loads(result.stdout)["databases"]}, {}
     with samyama.open(target) as database:
         for name in sorted(report.keys() - {"system"}):
             if report[name]["kept_index"] is None:
@@ -131,19 +131,19 @@ def salvaged(source: Path, *options: str) -> tuple[dict[str, Any], dict[str, int
 
 
 @pytest.mark.parametrize(("name", "offset"), [("films", 100), ("archive", 3)])
-def test_a_damaged_record_costs_only_its_database_the_writes_from_there_on(
+def test_a_corrupt_record_loses_only_later_writes_of_its_database(
     source: Path, name: str, offset: int
 ) -> None:
-    file, record = place(source, f"<{name} 6>")
+    file, record = locate(source, f"<{name} 6>")
     flip(file, record + offset)
     with pytest.raises(OSError, match="samyama log salvage"):
         samyama.open(source)
     report, found = salvaged(source)
     assert found == WRITES | {name: 6}
-    lost = {name: one["lost_entries"] for name, one in report.items()}
+    lost = {name: entry["lost_entries"] for name, entry in report.items()}
     assert lost == dict.fromkeys([*WRITES, "system"], 0) | {name: WRITES[name] - 6}
     assert report["archive"]["is_stopped"]
-    assert not any(one["may_lose_more"] for one in report.values())
+    assert not any(entry["may_lose_more"] for entry in report.values())
 
 
 @pytest.mark.parametrize(
@@ -152,7 +152,7 @@ def test_a_damaged_record_costs_only_its_database_the_writes_from_there_on(
 def test_a_lost_segment_is_reported_exactly(
     source: Path, destroy: Callable[[Path], object]
 ) -> None:
-    destroy(place(source, "<films 20>")[0])
+    destroy(locate(source, "<films 20>")[0])
     report, found = salvaged(source)
     assert 0 < found["films"] <= 20
     for name, count in WRITES.items():
@@ -168,7 +168,7 @@ def test_an_overwritten_newest_segment_may_have_had_writes_of_every_database(sou
     assert "users, privileges" in output
 
 
-def test_a_damaged_snapshot_is_replaced_by_the_one_before_and_the_log(source: Path) -> None:
+def test_a_damaged_snapshot_is_replaced_by_the_previous_one_and_the_log(source: Path) -> None:
     newest, older, *_ = snapshot_files(snapshots_of(source, group_of(source, "busy")))
     flip(newest, 2_000)
     report, found = salvaged(source)
@@ -179,7 +179,7 @@ def test_a_damaged_snapshot_is_replaced_by_the_one_before_and_the_log(source: Pa
 
 
 def damage_system(source: Path, text: str) -> None:
-    """Damage the first entry of `system` that contains a text, its repetitions, and all snapshots of `system`."""
+    """Damage the first entry of `system` that contains a string, its repetitions, and all snapshots of `system`."""
     for snapshot in snapshot_files(source / "snapshots"):
         flip(snapshot, 20)
     records = [
@@ -195,14 +195,14 @@ def damage_system(source: Path, text: str) -> None:
             flip(file, offset + 100)
 
 
-def test_the_loss_of_system_costs_names_but_no_data(source: Path) -> None:
+def test_losing_system_loses_names_but_no_data(source: Path) -> None:
     damage_system(source, "lastGroup")
     report, found = salvaged(source)
     assert found == RENAMED
-    assert [name for name, one in report.items() if one["lost_entries"]] == ["system"]
+    assert [name for name, entry in report.items() if entry["lost_entries"]] == ["system"]
 
 
-def test_a_replaced_neo4j_is_saved_although_system_lists_the_one_before(tmp_path: Path) -> None:
+def test_a_replaced_neo4j_is_saved_although_system_lists_the_previous_one(tmp_path: Path) -> None:
     source = tmp_path / "source"
     with samyama.open(source) as database:
         database.execute_query("CREATE ROLE clerk")
@@ -216,13 +216,13 @@ def test_a_replaced_neo4j_is_saved_although_system_lists_the_one_before(tmp_path
 def test_a_damaged_log_that_ends_with_a_seal_may_have_lost_more(
     source: Path, tmp_path: Path
 ) -> None:
-    file, record = place(source, "<films 6>")
+    file, record = locate(source, "<films 6>")
     flip(file, record + 100)
     max(source.glob("log/*.wal")).unlink()
-    assert all(one.may_lose_more for one in salvage(source, tmp_path / "new").databases)
+    assert all(entry.may_lose_more for entry in salvage(source, tmp_path / "new").databases)
 
 
-def test_a_damaged_list_of_replicas_costs_nothing(source: Path) -> None:
+def test_a_damaged_list_of_replicas_loses_nothing(source: Path) -> None:
     flip(source / "REPLICAS", 12)
     assert salvaged(source)[1] == WRITES
 
@@ -239,14 +239,14 @@ def test_trailing_bytes_are_damage_for_the_node_and_for_verify(source: Path, nam
     assert "1 bytes are left" in str(damage)
 
 
-def test_a_lost_list_of_replicas_is_refused_and_can_be_salvaged(source: Path) -> None:
+def test_a_lost_list_of_replicas_is_rejected_and_can_be_salvaged(source: Path) -> None:
     (source / "REPLICAS").unlink()
     with pytest.raises(OSError, match=r"REPLICAS: missing.*salvage"):
         samyama.open(source)
     assert salvaged(source)[1] == WRITES
 
 
-def test_a_directory_that_is_whole_or_in_use_is_refused(source: Path) -> None:
+def test_a_directory_that_is_intact_or_in_use_is_rejected(source: Path) -> None:
     assert "nothing is damaged" in run(source).output
     with samyama.open(source):
         result = CliRunner().invoke(command, ["salvage", str(source), "--to", f"{source}-new"])
@@ -256,17 +256,18 @@ def test_a_directory_that_is_whole_or_in_use_is_refused(source: Path) -> None:
 def test_a_member_of_a_cluster_is_only_salvaged_as_a_new_cluster(tmp_path: Path) -> None:
     with Cluster(3, settings=SETTINGS) as cluster:
         source = Path(shutil.copytree(fill(cluster), tmp_path / "source"))
-    # If the others are lost, this is also how the newest writes and stopped databases are read from a whole directory.
+    # If the others are lost, this is also how the newest writes and stopped databases are read from an intact
+    # directory.
     assert salvaged(source, "--standalone")[1] == WRITES
     shutil.rmtree(tmp_path / "salvaged")
     without_system = Path(shutil.copytree(source, tmp_path / "other/source"))
     damage_system(without_system, "lastGroup")
     assert salvaged(without_system, "--standalone")[1] == RENAMED
-    file, record = place(source, "<films 6>")
+    file, record = locate(source, "<films 6>")
     flip(file, record + 100)
-    refused = run(source)
-    assert refused.exit_code == Exit.REJECTED
-    assert "samyama cluster replace" in refused.output
+    rejected = run(source)
+    assert rejected.exit_code == Exit.REJECTED
+    assert "samyama cluster replace" in rejected.output
     assert salvaged(source, "--standalone")[1] == WRITES | {"films": 6}
     assert read_identity(tmp_path / "salvaged").cluster != read_identity(source).cluster
 
@@ -284,8 +285,11 @@ def test_a_member_is_recognised_without_the_file_of_its_peers(tmp_path: Path) ->
     for source in (tmp_path / "1/source", tmp_path / "2/source"):
         (source / "PEERS").unlink(missing_ok=True)
         flip(source / "REPLICAS", 12)
-        refused = run(source)
-        assert (refused.exit_code, "belongs to a member" in refused.output) == (Exit.REJECTED, True)
+        rejected = run(source)
+        assert (rejected.exit_code, "belongs to a member" in rejected.output) == (
+            Exit.REJECTED,
+            True,
+        )
         assert salvaged(source, "--standalone")[1] == {"neo4j": 1}
 
 
@@ -304,7 +308,7 @@ def test_a_node_without_peers_and_snapshots_notices_that_its_log_is_gone(
         samyama.open(data).close()
 
 
-def test_a_directory_of_which_only_the_identity_is_left_is_another_disk_to_its_peers(
+def test_peers_treat_a_directory_with_only_an_identity_as_a_new_disk(
     source: Path, tmp_path: Path
 ) -> None:
     (blank := tmp_path / "blank").mkdir()
@@ -324,6 +328,6 @@ def test_a_database_that_begins_with_a_snapshot_survives_earlier_damage(tmp_path
         connection.run("UNWIND range(0, 4) AS i CREATE (:N {i: i})", db="films")
         node.kill()
         source = Path(shutil.copytree(node.directory / "data", tmp_path / "source"))
-    file, record = place(source, "<neo4j 0>")
+    file, record = locate(source, "<neo4j 0>")
     flip(file, record + 100)
     assert salvaged(source)[1] == {"films": 5, "neo4j": 0}

@@ -1,4 +1,4 @@
-"""All databases of a node share its log and the thread of its heartbeats. None of them may hold up the others."""
+"""All databases of a node share its log and heartbeat thread. None may block the others."""
 
 from __future__ import annotations
 
@@ -36,8 +36,8 @@ def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None
                 connection.run(
                     "MERGE (n:N) SET n.text = $text + $i", {"text": "x" * 30_000, "i": i}
                 )
-        # The writes have filled 75 segments. The stopped database keeps three. The other one keeps the entries
-        # since its snapshot before the last, which fill 5 to 15, depending on when the snapshots were made.
+        # The writes have filled 75 segments. The stopped database keeps three. The other one keeps the entries since
+        # its second-newest snapshot, which fill 5 to 15, depending on when the snapshots were made.
         wait_until("the log to be reclaimed", lambda: len(list(log.glob("*.wal"))) < 24, 20)
         assert SEGMENT_BYTES < node.metrics()["samyama_log_disk_bytes"] < 26 * SEGMENT_BYTES
         node.kill()
@@ -48,7 +48,7 @@ def test_a_stopped_database_does_not_keep_the_log_from_being_reclaimed() -> None
             assert connection.run("MATCH (n:Old) RETURN count(n)", db="archive").value == 10
 
 
-def test_followers_that_index_a_long_text_go_on_with_their_other_databases() -> None:
+def test_indexing_a_long_string_does_not_block_other_databases_on_followers() -> None:
     """The longest write is compared with the time of the indexing, so the speed of the machine does not matter."""
     text = " ".join(f"w{i * 7919 % 1_000_003:x}" for i in range(250_000))
     # The readers wait for the indexing, which takes a slow machine longer than a read usually waits.
@@ -71,13 +71,13 @@ def test_followers_that_index_a_long_text_go_on_with_their_other_databases() -> 
         large.run("CREATE DATABASE texts WAIT")
         large.run("CREATE FULLTEXT INDEX words FOR (n:Text) ON EACH [n.text]", db="texts")
         wait_until_applied(large.run("CREATE (:Draft {text: $text})", {"text": text}, db="texts"))
-        # The entry has a few bytes. The followers begin to index the text when the leader has answered.
+        # The entry has a few bytes. The followers begin to index the text when the leader has responded.
         reply = large.run("MATCH (n:Draft) SET n:Text", db="texts")
-        indexing, moments = pool.submit(wait_until_applied, reply), [time.monotonic()]
+        indexing, times = pool.submit(wait_until_applied, reply), [time.monotonic()]
         while not indexing.done():
             small.run("CREATE (:Small)")
-            moments.append(time.monotonic())
+            times.append(time.monotonic())
         indexing.result()
-    longest_s = max(later - earlier for earlier, later in pairwise(moments))
-    print(f"the longest write took {longest_s:.2f} of {moments[-1] - moments[0]:.2f} s")
-    assert longest_s < (moments[-1] - moments[0]) / 2
+    longest_s = max(later - earlier for earlier, later in pairwise(times))
+    print(f"the longest write took {longest_s:.2f} of {times[-1] - times[0]:.2f} s")
+    assert longest_s < (times[-1] - times[0]) / 2

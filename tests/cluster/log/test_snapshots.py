@@ -1,4 +1,4 @@
-"""Writes go on while a snapshot is built; a slice of the campaign, without a judgement of its times."""
+"""A short snapshot campaign: writes continue during a snapshot. Latency is not checked."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from tests.cluster.log.snapshots import campaign
 pytestmark = pytest.mark.cluster
 
 
-def test_writes_go_on_while_snapshots_are_built() -> None:
+def test_writes_continue_while_snapshots_are_built() -> None:
     report = campaign(20_000, 60_000, seconds=5, every=1_000)
     print(*report.lines(), sep="\n")
     assert (report.nodes, report.relationships) == (20_000, 60_000)
     assert report.snapshots_s, "a snapshot was built"
-    assert report.during.writes > 0, "writes were answered meanwhile"
+    assert report.during.writes > 0, "writes were acknowledged meanwhile"

@@ -1,13 +1,11 @@
-"""The rebuilding campaign: a follower of a large graph loses its disk and is replaced under a new id, under writes.
+"""Replaces a follower that lost its disk, with a large graph and under write load.
 
     python -m tests.cluster.members.rebuild --nodes 1000000 --relationships 3000000 --json rebuild.json
 
-Three nodes hold the graph, and none has the whole log any more: what is lost can come back by a snapshot only. Light
-clients send about a thousand writes a second and note each answer's time. A follower is killed and its directory
-removed; a new node with an empty directory and a new id takes its place by `samyama cluster replace`. Measured: how
-long that takes, and the writes meanwhile against those before the follower was lost. Each node builds a snapshot of
-its own every so many entries all the while, before as well as meanwhile. In the end every acknowledged write is
-there, and the graphs of all members are equal.
+All three nodes have purged their logs, so recovery needs a snapshot. Light clients send about a thousand writes per
+second and record each latency. A follower is killed and wiped, and `samyama cluster replace` adds an empty node with
+a new id. The report gives the rebuild time, and write latency before and during it. Nodes build their own periodic
+snapshots throughout. At the end, every acknowledged write must exist and all graphs must be equal.
 """
 
 from __future__ import annotations
@@ -33,7 +31,7 @@ from samyama.testing.bolt import BoltConnection
 __all__ = ["RebuildReport", "rebuild"]
 
 CLIENTS = 8
-#: Of each client, so that all together come to about a thousand writes a second.
+#: Per client, for a total of about a thousand writes per second.
 PAUSE_MS = 4.0
 _POLL_INTERVAL_S = 0.05
 
@@ -43,11 +41,11 @@ class RebuildReport:
     nodes: int
     relationships: int
     snapshot_bytes: int
-    #: From the start of the new node's process until it votes and the old one is no member.
+    #: From the start of the new node's process until it votes and the old one is removed.
     rebuilt_s: float
-    #: Of that, from the first piece of the snapshot that is sent until it is taken over.
+    #: The part of that time from the first snapshot chunk until the snapshot is installed.
     streamed_s: float
-    writes_a_second: float
+    writes_per_s: float
     before: Latencies
     during: Latencies
     unknown: int
@@ -56,7 +54,7 @@ class RebuildReport:
         yield f"{self.nodes} nodes, {self.relationships} relationships; a snapshot of {self.snapshot_bytes >> 20} MiB"
         yield (
             f"rebuilt in {self.rebuilt_s:.1f} s, {self.streamed_s:.1f} s of them by the snapshot,"
-            f" under {self.writes_a_second:.0f} writes/s"
+            f" under {self.writes_per_s:.0f} writes/s"
         )
         yield f"before:    {self.before}"
         yield f"meanwhile: {self.during}"
@@ -64,7 +62,7 @@ class RebuildReport:
 
 
 def rebuild(nodes: int, relationships: int, *, before_s: float, every: int) -> RebuildReport:
-    """``every``: entries from snapshot to snapshot of each node.
+    """``every`` is each node's snapshot interval in entries.
 
     Raises: AssertionError: something acknowledged is lost, the graphs differ, or no snapshot was streamed.
     """
@@ -95,23 +93,25 @@ def rebuild(nodes: int, relationships: int, *, before_s: float, every: int) -> R
             writes = msgspec.convert(worker.stop()["writes"], list[Write])
         cluster.refresh_members()
         assert lost not in cluster.nodes
-        assert sizes, "it was to be rebuilt by a snapshot"
+        assert sizes, "expected a rebuild from a snapshot"
         cluster.wait_converged(timeout_s=60)
-        told = [write for write in writes if write.told == "acknowledged"]
+        acknowledged = [write for write in writes if write.outcome == "acknowledged"]
         _check_written(cluster.node(new.id).bolt, writes)
         assert not cluster.panics()
         status = new.status()
-    lasted_s = (max(w.answered_ns for w in told) - min(w.called_ns for w in told)) / 1e9
+    lasted_s = (
+        max(w.returned_ns for w in acknowledged) - min(w.called_ns for w in acknowledged)
+    ) / 1e9
     return RebuildReport(
-        status.nodes - len(told),
+        status.nodes - len(acknowledged),
         status.relationships,
         max(sizes),
         (ended - began) / 1e9,
         streamed_s,
-        len(told) / lasted_s,
-        Latencies.of([write for write in told if write.answered_ns < began]),
-        Latencies.of([w for w in told if w.called_ns < ended and w.answered_ns >= began]),
-        sum(write.told == "unknown" for write in writes),
+        len(acknowledged) / lasted_s,
+        Latencies.of([write for write in acknowledged if write.returned_ns < began]),
+        Latencies.of([w for w in acknowledged if w.called_ns < ended and w.returned_ns >= began]),
+        sum(write.outcome == "unknown" for write in writes),
     )
 
 
@@ -119,18 +119,18 @@ def _shorten_logs(cluster: Cluster) -> None:
     """Write until every node has a snapshot, and none the whole log."""
     with BoltConnection(cluster.leader().bolt, timeout_s=60) as connection:
 
-        def there() -> bool:
+        def all_purged() -> bool:
             for _ in range(200):
                 connection.run("MATCH (p:P {i: 0}) SET p.count = coalesce(p.count, 0) + 1")
             return all(status.purged_index > 0 for status in cluster.statuses().values())
 
-        wait_until("snapshots, and logs that begin after them", there, 300)
+        wait_until("snapshots, and logs that begin after them", all_purged, 300)
 
 
 def _watch_streaming(
     cluster: Cluster, id: int, done: Future[CompletedProcess[str]]
 ) -> tuple[set[int], float]:
-    """What the leader sends until the command is done. Returns: sizes of snapshots, and for how long."""
+    """Watch the leader until the command finishes. Returns: the snapshot sizes and the streaming time."""
     sizes: set[int] = set()
     seen: list[float] = []
     while not done.done():
@@ -147,9 +147,9 @@ def _check_written(bolt: str, writes: list[Write]) -> None:
     query = "CALL { MATCH (w:W) RETURN w.serial AS serial } RETURN collect(serial) AS serials"
     with BoltConnection(bolt, timeout_s=60) as connection:
         found = connection.run(query).value
-    assert len(found) == len(set(found)), "a write was doubled"
-    missing = {write.serial for write in writes if write.told == "acknowledged"} - set(found)
-    assert not missing, f"acknowledged and gone: {sorted(missing)[:20]}"
+    assert len(found) == len(set(found)), "a write was duplicated"
+    missing = {write.serial for write in writes if write.outcome == "acknowledged"} - set(found)
+    assert not missing, f"lost acknowledged writes: {sorted(missing)[:20]}"
 
 
 @click.command()
@@ -159,9 +159,7 @@ def _check_written(bolt: str, writes: list[Write]) -> None:
     "--before", "before_s", default=40.0, show_default=True, help="Seconds of writing before it."
 )
 @click.option("--every", default=20_000, show_default=True, help="Entries between snapshots.")
-@click.option(
-    "--json", "json_file", type=click.Path(path_type=Path), help="Write the report there."
-)
+@click.option("--json", "json_file", type=click.Path(path_type=Path), help="JSON report file.")
 def main(
     nodes: int, relationships: int, before_s: float, every: int, json_file: Path | None
 ) -> None:

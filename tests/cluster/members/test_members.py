@@ -1,4 +1,4 @@
-"""The members of a running cluster change, with real processes, by the command that operators use."""
+"""Membership changes on a running cluster, through ``samyama cluster``."""
 
 from __future__ import annotations
 
@@ -26,32 +26,32 @@ def write(node: Node, first: int, count: int) -> None:
             connection.run(WRITE, {"i": i})
 
 
-def ask(node: Node, query: str) -> object:
+def run_query(node: Node, query: str) -> object:
     with BoltConnection(node.bolt, timeout_s=30) as connection:
         return connection.run(query).value
 
 
 def wait_until_removed(node: Node) -> None:
-    def knows() -> bool:
+    def is_removed() -> bool:
         status = node.try_status("system")
         return status is not None and status.membership_state == "removed"
 
-    wait_until(f"node {node.id} to know that it was removed", knows)
+    wait_until(f"node {node.id} to know that it was removed", is_removed)
 
 
-def serves_nobody(node: Node, why: str) -> None:
-    """The node answers, and says that it is no member, whatever it is asked."""
+def assert_not_serving(node: Node, reason: str) -> None:
+    """The node rejects every request because it is not a member."""
     for query in (COUNT, "CREATE (:N)"):
         with (
             BoltConnection(node.bolt, timeout_s=10) as connection,
-            pytest.raises(BoltFailure) as told,
+            pytest.raises(BoltFailure) as caught,
         ):
             connection.run(query)
-        assert why in str(told.value), told.value
-        assert told.value.code == "Neo.TransientError.General.DatabaseUnavailable"
+        assert reason in str(caught.value), caught.value
+        assert caught.value.code == "Neo.TransientError.General.DatabaseUnavailable"
     code, text = Admin(node.http).get("/health/ready")
     assert code == 503
-    assert why in text
+    assert reason in text
 
 
 def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
@@ -62,13 +62,15 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
         write(first, 0, 300)
         for count in range(2, 6):
             node = cluster.start_spare()
-            serves_nobody(node, "is waiting to be added")
+            assert_not_serving(node, "is waiting to be added")
             added = cluster_command("add", node.http, first.http)
             assert added.returncode == 0, added.stderr
             assert f"node {node.id} is a voting member" in added.stdout
-            assert ("tolerate" in added.stderr) == (count % 2 == 0), "an even number is remarked on"
+            assert ("tolerate" in added.stderr) == (count % 2 == 0), (
+                "an even voter count gives a warning"
+            )
             assert [member.voter for member in first.status().members] == [True] * count
-            assert node.status().nodes >= 300, "the data are there when the command ends"
+            assert node.status().nodes >= 300, "the data has arrived when the command returns"
             cluster.refresh_members()
             write(node, 1000 * count, 20)
         assert [node.id for node in cluster] == [1, 2, 3, 4, 5]
@@ -78,8 +80,8 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             servers = connection.summary()["rt"]["servers"]
         assert {address for server in servers for address in server["addresses"]} == {
             node.bolt for node in cluster
-        }, "drivers are sent to all of them"
-        for node in cluster:  # all at once: what they know of each other is on their disks
+        }, "the routing table lists all nodes"
+        for node in cluster:  # kill all, to check that membership is persisted
             node.kill()
         cluster.start()
         write(cluster.nodes[4], 9000, 10)
@@ -90,16 +92,16 @@ def test_one_node_grows_to_three_and_five_and_shrinks_back() -> None:
             assert f"node {leader.id} was removed" in gone.stdout
             cluster.refresh_members()
             wait_until_removed(leader)
-            serves_nobody(leader, "was removed")
+            assert_not_serving(leader, "was removed")
             again = cluster_command("remove", str(leader.id), cluster.nodes[0].http)
             assert again.returncode == 4
             assert "is no longer a member" in again.stderr
         (last,) = cluster.nodes
-        refused = cluster_command("remove", str(last.id), last.http)
-        assert refused.returncode == 4
-        assert "the only voter" in refused.stderr
+        rejected = cluster_command("remove", str(last.id), last.http)
+        assert rejected.returncode == 4
+        assert "the only voter" in rejected.stderr
         last.restart()
-        assert ask(last, COUNT) == 300 + 4 * 20 + 10
+        assert run_query(last, COUNT) == 300 + 4 * 20 + 10
         assert not cluster.panics()
 
 
@@ -112,10 +114,10 @@ def test_the_only_node_is_replaced() -> None:
         wait_until_removed(old)
         old.kill()
         write(new, 10, 10)
-        assert ask(new, COUNT) == 20
+        assert run_query(new, COUNT) == 20
 
 
-def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() -> None:
+def test_a_wiped_disk_is_rejected_under_its_old_id_and_accepted_under_a_new_one() -> None:
     with Cluster(
         3, spares=2, settings={"raft": {"snapshot_log_entries": 50, "snapshot_log_percent": 0}}
     ) as cluster:
@@ -125,11 +127,11 @@ def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() 
         shutil.rmtree(lost.directory / "data")
         lost.start()
         wait_until(
-            "it to be refused",
+            "the node to be rejected",
             lambda: "previously connected with a different disk" in lost.log_text(),
         )
         status = wait_until("its status", lambda: lost.try_status("system"))
-        assert (status.applied_index, status.databases) == (0, []), "it was given nothing"
+        assert (status.applied_index, status.databases) == (0, []), "it received no data"
         lost.kill()
         leader = cluster.leader()
         used = samyama_command(
@@ -142,8 +144,8 @@ def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() 
         assert new.id == 4
         assert lost not in cluster.nodes
         cluster.wait_converged()
-        assert ask(new, COUNT) == 200
-        # Its own old directory would be no better: it is told that it was removed.
+        assert run_query(new, COUNT) == 200
+        # Its old directory does not help either: the node learns that it was removed.
         lost.start()
         wait_until_removed(lost)
         status = cluster_command("status", leader.http)
@@ -151,31 +153,31 @@ def test_a_wiped_disk_is_refused_under_its_old_id_and_welcome_under_a_new_one() 
         assert not cluster.panics()
 
 
-def test_what_would_lose_the_majority_or_makes_no_sense_is_refused() -> None:
+def test_invalid_changes_and_changes_that_lose_quorum_are_rejected() -> None:
     with Cluster(3, spares=1) as cluster, Cluster(1) as other:
         leader = cluster.leader(database="system")
-        for arguments, why in (
+        for arguments, reason in (
             (("remove", "9"), "there is no node 9; members are 1, 2 and 3"),
             (("add", other.nodes[0].http), "belongs to cluster"),
             (("replace", "9", cluster.start_spare().http), "there is no node 9"),
         ):
-            refused = cluster_command(*arguments, leader.http)
-            assert refused.returncode == 4, refused.stdout + refused.stderr
-            assert why in refused.stderr
+            rejected = cluster_command(*arguments, leader.http)
+            assert rejected.returncode == 4, rejected.stdout + rejected.stderr
+            assert reason in rejected.stderr
         nobody = cluster_command("add", "127.0.0.1:1", leader.http)
         assert nobody.returncode == 3
         down, up = cluster.followers("system")
         down.kill()
-        refused = cluster_command("remove", str(up.id), leader.http)
-        assert refused.returncode == 4
-        assert f"node {down.id} does not respond: bring it back first" in refused.stderr
+        rejected = cluster_command("remove", str(up.id), leader.http)
+        assert rejected.returncode == 4
+        assert f"node {down.id} does not respond: bring it back first" in rejected.stderr
         assert {member.id for member in leader.status("system").members} == {1, 2, 3}
-        # A page in a browser cannot do it.
+        # Requests from a web page are rejected.
         code, _ = Admin(leader.http).get("/members/remove")
         assert code == 404
 
 
-def test_a_leader_that_is_cut_off_changes_nothing_and_the_majority_does() -> None:
+def test_only_the_majority_side_can_change_membership() -> None:
     with Cluster(3, spares=1, links=True) as cluster:
         write(cluster.leader(), 0, 50)
         old = cluster.leader(database="system")
@@ -183,25 +185,25 @@ def test_a_leader_that_is_cut_off_changes_nothing_and_the_majority_does() -> Non
         cluster.partition([old.id], [node.id for node in cluster if node is not old] + [new.id])
         with ThreadPoolExecutor(1) as thread:
             body: dict[str, object] = {"id": old.id % 3 + 1}
-            told = thread.submit(Admin(old.http).change_membership, "remove", body)
+            pending = thread.submit(Admin(old.http).change_membership, "remove", body)
             leader = cluster.wait_for_leader(other_than=old.id, database="system")
             added = cluster_command("add", new.http, leader.http)
             assert added.returncode == 0, added.stderr
             write(leader, 1000, 50)
-            # The step is refused for now, or its outcome is not known; never is it said to be done.
-            with pytest.raises((Unavailable, Rejected)) as why:
-                told.result()
-            assert "does not respond" in str(why.value) or "do not respond" in str(why.value)
+            # The step is rejected or has an unknown outcome. It is never reported as successful.
+            with pytest.raises((Unavailable, Rejected)) as caught:
+                pending.result()
+            assert "does not respond" in str(caught.value) or "do not respond" in str(caught.value)
         cluster.heal()
         cluster.refresh_members()
         cluster.wait_converged()
         assert {member.id for member in old.status().members} == {1, 2, 3, 4}
-        assert ask(new, COUNT) == 100
+        assert run_query(new, COUNT) == 100
         assert not cluster.panics()
 
 
-def test_a_distant_node_is_added_when_the_timeouts_are_made_for_the_distance() -> None:
-    """A round trip of 200 ms: no greeting fits into what a dial may take by default."""
+def test_a_distant_node_can_be_added_with_longer_timeouts() -> None:
+    """With a 200 ms round trip, the handshake exceeds the default connect timeout."""
     raft = {
         "election_timeout_ms_min": 1_000,
         "election_timeout_ms_max": 2_000,
@@ -215,18 +217,18 @@ def test_a_distant_node_is_added_when_the_timeouts_are_made_for_the_distance() -
         distant = cluster.join()
         write(distant, 1000, 5)
         cluster.wait_converged()
-        assert ask(distant, COUNT) == 55
+        assert run_query(distant, COUNT) == 55
         status = first.status()
-        assert status.term == 1, "nobody was missed"
+        assert status.term == 1, "no election was triggered"
         assert not cluster.panics()
 
 
-def test_an_addition_goes_on_when_the_leader_dies_in_the_middle() -> None:
+def test_adding_a_node_survives_leader_failure() -> None:
     settings = {"raft": {"snapshot_log_entries": 200, "snapshot_log_percent": 0}}
     with Cluster(3, spares=1, settings=settings, links=True) as cluster:
         write(cluster.leader(), 0, 500)
         new = cluster.start_spare()
-        # Slow links, so that it takes its time to catch up.
+        # Slow links delay the catch-up.
         for source, target in cluster.links.wires:
             if new.id in (source, target):
                 cluster.links.delay(source, target, 10)
@@ -236,7 +238,7 @@ def test_an_addition_goes_on_when_the_leader_dies_in_the_middle() -> None:
                 cluster_command, "add", new.http, *(node.http for node in cluster)
             )
             wait_until(
-                "it to be a learner",
+                "the node to become a learner",
                 lambda: any(m.id == new.id for m in leader.status("system").members),
             )
             leader.kill()
@@ -248,5 +250,5 @@ def test_an_addition_goes_on_when_the_leader_dies_in_the_middle() -> None:
         for node in cluster:
             node.wait_ready()
         cluster.wait_converged()
-        assert ask(new, COUNT) == 500
+        assert run_query(new, COUNT) == 500
         assert not cluster.panics()

@@ -1,4 +1,4 @@
-"""Members come back at other addresses. They keep their ids and their data."""
+"""Members restart at new addresses. They keep their ids and their data."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ def move(node: Node, host: str) -> None:
 
 
 def wait_until_known(cluster: Cluster) -> None:
-    """Wait until every node lists every node at its present addresses."""
-    present = {(node.id, node.bolt, node.peer, node.http) for node in cluster}
+    """Wait until every node lists every node at its current addresses."""
+    current = {(node.id, node.bolt, node.peer, node.http) for node in cluster}
 
     def known() -> bool:
         statuses = [*cluster.statuses().values(), *cluster.statuses("system").values()]
         lists = [{(m.id, m.bolt, m.peer, m.http) for m in s.members} for s in statuses]
-        return len(lists) == 2 * len(cluster.nodes) and all(one == present for one in lists)
+        return len(lists) == 2 * len(cluster.nodes) and all(listing == current for listing in lists)
 
     wait_until("all nodes to know all addresses", known)
 
@@ -36,7 +36,7 @@ def test_one_member_moves_and_then_all_at_once() -> None:
         moved = cluster.followers()[0]
         moved.stop()
         move(moved, "127.0.0.2")
-        # The other nodes run on. Their configurations still have the old address.
+        # The other nodes keep running. Their configurations still have the old address.
         cluster.write_config(moved)
         moved.start()
         moved.wait_ready()

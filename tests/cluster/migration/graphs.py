@@ -26,7 +26,7 @@ VALUES = [
         "datetime('2020-01-01T00:00Z')",
         "datetime('2020-01-01T00:00[UTC]')",
         "datetime('2020-01-01T00:00:00.000000001-03:30')",
-        # The clock shows this time twice.
+        # An ambiguous local time.
         "datetime('2020-10-25T02:30+02:00[Europe/Berlin]')",
         "datetime('2020-10-25T02:30+01:00[Europe/Berlin]')",
         "datetime('2020-10-25T02:30:00.000000001+01:00[Europe/Berlin]')",
@@ -71,7 +71,9 @@ SCHEMA = {
 
 def fill(session: Session) -> None:
     """Create the graph and its schema. Every node and relationship has a different ``id``."""
-    values = [one for some in VALUES for one in some] + [f"[{', '.join(some)}]" for some in VALUES]
+    values = [value for some in VALUES for value in some] + [
+        f"[{', '.join(some)}]" for some in VALUES
+    ]
     values += ["[]", "$bytes", "$no_bytes", "[x IN range(1, 16) | x / 4.0]"]
     # The deleted nodes leave a gap in the ids.
     session.run("UNWIND range(1, 5) AS i CREATE (:Gone)")

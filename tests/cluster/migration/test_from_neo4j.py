@@ -1,4 +1,4 @@
-"""The way in from a real Neo4j, and the way back. It needs Maven and a JDK."""
+"""Migration from and back to a real Neo4j. Needs Maven and a JDK."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def run(*arguments: object, code: Exit = Exit.OK) -> str:
     return done.stdout + done.stderr
 
 
-def test_there_and_back(server: str, neo4j: Session, tmp_path: Path) -> None:
+def test_round_trip(server: str, neo4j: Session, tmp_path: Path) -> None:
     with Cluster(3) as cluster, samyama.open() as expected:
         uri = cluster.nodes[0].neo4j_uri
         sides = [server, "--to", uri, "--database", "people"]
@@ -73,7 +73,7 @@ def test_there_and_back(server: str, neo4j: Session, tmp_path: Path) -> None:
         assert "Both sides are equal" in run("migrate", "compare", *sides)
 
 
-def test_a_write_during_the_copy_is_noticed(server: str, neo4j: Session, tmp_path: Path) -> None:
+def test_a_write_during_the_copy_is_detected(server: str, neo4j: Session, tmp_path: Path) -> None:
     source = Endpoint(SOURCE, connect(server))
     migration = Migration(source, NewDirectory(tmp_path / "data"), Choices())
     with pytest.raises(SourceChanged):
@@ -81,12 +81,14 @@ def test_a_write_during_the_copy_is_noticed(server: str, neo4j: Session, tmp_pat
     assert not list(tmp_path.iterdir())
 
 
-def test_what_will_not_work_is_said_beforehand(server: str, neo4j: Session, tmp_path: Path) -> None:
+def test_incompatibilities_are_reported_in_advance(
+    server: str, neo4j: Session, tmp_path: Path
+) -> None:
     options = "OPTIONS {indexConfig: {`fulltext.analyzer`: 'url'}}"
     neo4j.run(f"CREATE FULLTEXT INDEX links FOR (n:Page) ON EACH [n.link] {options}")
-    said = run("migrate", "check", server, code=Exit.FAILED)
-    assert "problem: index `links`" in said
-    assert 'problem: recent query "CREATE FULLTEXT INDEX links' in said
+    output = run("migrate", "check", server, code=Exit.FAILED)
+    assert "problem: index `links`" in output
+    assert 'problem: recent query "CREATE FULLTEXT INDEX links' in output
     assert "problem: index `links`" in run(
         "migrate", server, "--to", tmp_path / "a", code=Exit.FAILED
     )

@@ -1,4 +1,4 @@
-"""``samyama migrate`` with Samyama as the source, which answers as Neo4j Enterprise does."""
+"""``samyama migrate`` with Samyama as the source, which behaves like Neo4j Enterprise."""
 
 from __future__ import annotations
 
@@ -74,9 +74,9 @@ def test_graph_schema_and_roles_arrive_in_a_server(source: Node, target: Node) -
     sides = [source.neo4j_uri, "--to", target.neo4j_uri, "--database", "people"]
     done = migrate(*sides, "--json")
     assert done.returncode == Exit.OK, done.stderr
-    answer = json.loads(done.stdout)
-    assert answer["equal"]
-    assert sorted(answer["schema"]) == sorted(graphs.SCHEMA | RULES)
+    response = json.loads(done.stdout)
+    assert response["equal"]
+    assert sorted(response["schema"]) == sorted(graphs.SCHEMA | RULES)
     with (
         connect(source.bolt_uri, auth=("neo4j", PASSWORD)) as before,
         connect(target.bolt_uri) as after,
@@ -121,7 +121,7 @@ def test_a_directory_gets_roles_with_a_prefix_and_lacks_what_was_skipped(
 
 
 def _at(step: str, action: Callable[[], object]) -> Callable[[str], None]:
-    """Return a function for the progress, which acts once when the step has begun."""
+    """Return a progress callback that acts once when the step starts."""
     pending = [action]
 
     def progress(text: str) -> None:
@@ -143,7 +143,7 @@ def _assert_nothing_is_left(target: Node) -> None:
 
 
 @pytest.mark.parametrize("step", ["copying", "hashing the target"])
-def test_a_write_to_the_source_is_noticed_even_if_it_is_undone(
+def test_a_write_to_the_source_is_detected_even_if_it_is_undone(
     source: Node, target: Node, step: str
 ) -> None:
     def write() -> None:
@@ -165,7 +165,7 @@ def test_an_interruption_leaves_nothing(source: Node, target: Node, tmp_path: Pa
     assert not list(tmp_path.iterdir())
 
 
-def test_a_fault_in_the_copy_is_found_and_the_database_dropped(
+def test_a_mismatch_in_the_copy_is_detected_and_the_database_dropped(
     source: Node, target: Node, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     to_parts, day = types.to_parts, types.Duration(0, 1, 0, 0)
@@ -177,7 +177,7 @@ def test_a_fault_in_the_copy_is_found_and_the_database_dropped(
     _assert_nothing_is_left(target)
 
 
-def test_a_user_who_sees_only_a_part_is_refused(source: Node) -> None:
+def test_a_user_who_sees_only_a_part_is_rejected(source: Node) -> None:
     def view_of(*roles: str) -> str:
         create_user(source, "ada", *roles)
         return Endpoint(

@@ -1,10 +1,10 @@
 """Evaluates the part of PromQL that the alerts and the dashboard use, on sample series.
 
-Instant vectors with ``=``, ``!=``, ``=~`` matchers; ``increase``, ``rate``, ``changes`` and ``predict_linear`` over a
-range; ``sum``, ``max``, ``min``, ``avg``, ``count`` with ``by``; ``histogram_quantile``; ``absent``; ``+ - * /``,
+Instant vectors with ``=``, ``!=``, ``=~`` matchers; ``increase``, ``rate``, ``changes`` and ``predict_linear`` over
+a range; ``sum``, ``max``, ``min``, ``avg``, ``count`` with ``by``; ``histogram_quantile``; ``absent``; ``+ - * /``,
 comparisons and ``and`` between vectors with the same labels, or with a number. Differences from Prometheus: a range
-holds the samples from its first to its last moment and is not extrapolated to its ends; there is no staleness but the
-look-back of five minutes; ``absent`` gives no labels.
+holds the samples from its first to its last timestamp and is not extrapolated to its ends; there is no staleness but
+the look-back of five minutes; ``absent`` gives no labels.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _AGGREGATES: dict[str, Callable[[list[float]], float]] = {
     "avg": lambda values: sum(values) / len(values),
     "count": lambda values: float(len(values)),
 }
-_OVER_A_RANGE = ("increase", "rate", "changes", "max_over_time", "predict_linear")
+_RANGE_FUNCTIONS = ("increase", "rate", "changes", "max_over_time", "predict_linear")
 _COMPARE = {
     "==": operator.eq,
     "!=": operator.ne,
@@ -63,7 +63,7 @@ _ARITHMETIC = {"+": operator.add, "-": operator.sub, "*": operator.mul, "/": _di
 
 @dataclass(frozen=True)
 class Series:
-    """``name{labels}`` with samples ``(moment in seconds, value)``, oldest first."""
+    """``name{labels}`` with samples ``(timestamp in seconds, value)``, oldest first."""
 
     name: str
     labels: Mapping[str, str]
@@ -73,7 +73,7 @@ class Series:
 def evaluate(
     expression: str, series: Sequence[Series], at: float
 ) -> dict[str, Any] | float | Vector:
-    """The value at a moment: a number, or values by their labels."""
+    """Evaluate at a timestamp. Return a scalar, or values by label set."""
     parser = _Parser(expression)
     tree = parser.conjunction()
     assert parser.peek() is None, f"{expression}: `{parser.peek()}` is left over"
@@ -81,7 +81,7 @@ def evaluate(
 
 
 def metric_names(expression: str) -> set[str]:
-    """The metrics that an expression asks for; it has to parse."""
+    """Return the metrics that a valid expression references."""
     parser = _Parser(expression)
     parser.conjunction()
     assert parser.peek() is None, f"{expression}: `{parser.peek()}` is left over"
@@ -120,7 +120,7 @@ class _Parser:
     def conjunction(self) -> Node:
         left = self.comparison()
         while self.peek() in ("and", "unless"):
-            combine = _both if self._take() == "and" else _unless
+            combine = _intersect if self._take() == "and" else _unless
             left = combine(left, self.comparison())
         return left
 
@@ -195,7 +195,7 @@ class _Parser:
             inner = self.comparison()
             self._take(")")
             return lambda series, at: {} if inner(series, at) else {frozenset(): 1.0}
-        assert name in _OVER_A_RANGE, f"{name} is not used by our expressions"
+        assert name in _RANGE_FUNCTIONS, f"{name} is not used by our expressions"
         metric = self._take()
         matchers = self._matchers()
         window_s = _seconds(self._take()[1:-1])
@@ -208,12 +208,16 @@ class _Parser:
 
         def run(series: Sequence[Series], at: float) -> Vector:
             found: Vector = {}
-            for one in _matching(series, metric, matchers):
-                samples = [sample for sample in one.samples if at - window_s <= sample[0] <= at]
+            for candidate in _matching(series, metric, matchers):
+                samples = [
+                    sample for sample in candidate.samples if at - window_s <= sample[0] <= at
+                ]
                 if len(samples) >= 2 and name == "predict_linear":
-                    found[_labels(one)] = _predict(samples, at + ahead_s)
+                    found[_labels(candidate)] = _predict(samples, at + ahead_s)
                 elif len(samples) >= 2:
-                    found[_labels(one)] = _over(name, [value for _, value in samples], window_s)
+                    found[_labels(candidate)] = _range_function(
+                        name, [value for _, value in samples], window_s
+                    )
             return found
 
         return run
@@ -224,10 +228,10 @@ class _Parser:
 
         def run(series: Sequence[Series], at: float) -> Vector:
             found: Vector = {}
-            for one in _matching(series, metric, matchers):
-                recent = [v for when, v in one.samples if at - LOOKBACK_S <= when <= at]
+            for candidate in _matching(series, metric, matchers):
+                recent = [v for when, v in candidate.samples if at - LOOKBACK_S <= when <= at]
                 if recent:
-                    found[_labels(one)] = recent[-1]
+                    found[_labels(candidate)] = recent[-1]
             return found
 
         return run
@@ -248,9 +252,9 @@ class _Parser:
 
 def _seconds(text: str) -> float:
     if text.startswith("$"):
-        return 60.0  # Grafana puts in what fits the picture.
+        return 60.0  # Grafana substitutes an interval that suits the panel.
     found = re.fullmatch(r"(\d+)(ms|s|m|h)", text)
-    assert found is not None, f"`{text}` is no duration"
+    assert found is not None, f"`{text}` is not a duration"
     return int(found[1]) * _SECONDS[found[2]]
 
 
@@ -268,26 +272,28 @@ def _matching(
         "!~": lambda value, pattern: re.fullmatch(pattern, value) is None,
     }
     return [
-        one
-        for one in series
-        if one.name == metric
-        and all(tests[sign](one.labels.get(label, ""), value) for label, sign, value in matchers)
+        candidate
+        for candidate in series
+        if candidate.name == metric
+        and all(
+            tests[sign](candidate.labels.get(label, ""), value) for label, sign, value in matchers
+        )
     ]
 
 
-def _over(function: str, values: Sequence[float], window_s: float) -> float:
+def _range_function(function: str, values: Sequence[float], window_s: float) -> float:
     if function == "max_over_time":
         return max(values)
     pairs = list(pairwise(values))
     if function == "changes":
         return float(sum(a != b for a, b in pairs))
-    # A counter that falls began anew at 0.
+    # A decrease means that the counter was reset to 0.
     increase = sum(b - a if b >= a else b for a, b in pairs)
     return increase if function == "increase" else increase / window_s
 
 
 def _predict(samples: Sequence[tuple[float, float]], at: float) -> float:
-    """The value at a moment of the straight line that fits the samples best."""
+    """Evaluate the least-squares line through the samples at a timestamp."""
     line = statistics.linear_regression(*zip(*samples, strict=True))
     return line.slope * at + line.intercept
 
@@ -302,7 +308,7 @@ def _unless(left: Node, right: Node) -> Node:
     return run
 
 
-def _both(left: Node, right: Node) -> Node:
+def _intersect(left: Node, right: Node) -> Node:
     def run(series: Sequence[Series], at: float) -> Vector:
         others = right(series, at)
         return {labels: value for labels, value in left(series, at).items() if labels in others}

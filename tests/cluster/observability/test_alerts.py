@@ -1,4 +1,4 @@
-"""Every alert fires on what it is about, and not on what looks like it."""
+"""Every alert fires on its condition, and not on similar healthy ones."""
 
 from __future__ import annotations
 
@@ -24,8 +24,8 @@ def always(value: float) -> Value:
     return lambda _: value
 
 
-def from_moment(moment: float, value: float, before: float = 0.0) -> Value:
-    return lambda at: value if at >= moment else before
+def step_at(timestamp: float, value: float, before: float = 0.0) -> Value:
+    return lambda at: value if at >= timestamp else before
 
 
 def growing(per_second: float, since: float = 0.0) -> Value:
@@ -33,24 +33,24 @@ def growing(per_second: float, since: float = 0.0) -> Value:
 
 
 def series(name: str, *values: Value, job: str = "samyama", **labels: str) -> list[Series]:
-    """One for each node."""
+    """Return one series per node."""
     moments = [i * STEP_S for i in range(int(SPAN_S / STEP_S) + 1)]
     return [
         Series(
             name,
             {"job": job, "instance": f"n{i}", **labels},
-            [(moment, value(moment)) for moment in moments],
+            [(timestamp, value(timestamp)) for timestamp in moments],
         )
         for i, value in enumerate(values, 1)
     ]
 
 
 def histogram(name: str, bounds: dict[str, float]) -> list[Series]:
-    """Of one node: so many a second up to each bound."""
+    """Return one node's histogram, from the rate per second up to each bound."""
     return [
-        one
+        bucket
         for bound, per_second in bounds.items()
-        for one in series(f"samyama_{name}_bucket", growing(per_second), le=bound)
+        for bucket in series(f"samyama_{name}_bucket", growing(per_second), le=bound)
     ]
 
 
@@ -68,16 +68,16 @@ class AlertCase(NamedTuple):
 
 FAST = {"0.001": 90.0, "0.25": 100.0, "+Inf": 100.0}
 LATE = SPAN_S - 20
-SHOP_IS_LED = series("samyama_raft_is_leader", always(1), database="shop")
+SHOP_HAS_LEADER = series("samyama_raft_is_leader", always(1), database="shop")
 CASES = [
-    AlertCase("SamyamaNoLeader", True, series("samyama_raft_is_leader", always(0)) + SHOP_IS_LED),
     AlertCase(
-        "SamyamaTwoLeaders", False, series("samyama_raft_is_leader", always(1)) + SHOP_IS_LED
+        "SamyamaNoLeader", True, series("samyama_raft_is_leader", always(0)) + SHOP_HAS_LEADER
     ),
-    AlertCase("SamyamaNodeDown", True, series("up", always(1), from_moment(3000, 0, 1), always(1))),
     AlertCase(
-        "SamyamaNodeDown", False, series("up", always(1), from_moment(LATE, 0, 1), always(1))
+        "SamyamaTwoLeaders", False, series("samyama_raft_is_leader", always(1)) + SHOP_HAS_LEADER
     ),
+    AlertCase("SamyamaNodeDown", True, series("up", always(1), step_at(3000, 0, 1), always(1))),
+    AlertCase("SamyamaNodeDown", False, series("up", always(1), step_at(LATE, 0, 1), always(1))),
     AlertCase("SamyamaNodeDown", False, series("up", always(0), job="other")),
     AlertCase("SamyamaQuorumLost", True, series("up", always(1), always(0), always(0))),
     AlertCase("SamyamaQuorumLost", True, series("up", always(1), always(0))),
@@ -89,7 +89,7 @@ CASES = [
     AlertCase(
         "SamyamaNoLeader",
         False,
-        series("samyama_raft_is_leader", from_moment(SPAN_S - 5, 0, 1), always(0)),
+        series("samyama_raft_is_leader", step_at(SPAN_S - 5, 0, 1), always(0)),
     ),
     AlertCase(
         "SamyamaLeaderUnknown", True, series("samyama_raft_leader_known", always(1), always(0))
@@ -101,17 +101,17 @@ CASES = [
     AlertCase(
         "SamyamaTwoLeaders",
         False,
-        series("samyama_raft_is_leader", from_moment(SPAN_S - 10, 0, 1), from_moment(LATE, 1)),
+        series("samyama_raft_is_leader", step_at(SPAN_S - 10, 0, 1), step_at(LATE, 1)),
     ),
     AlertCase(
         "SamyamaElectionsUnstable",
         True,
-        series("samyama_raft_elections_started_total", from_moment(3600, 3), from_moment(3700, 2)),
+        series("samyama_raft_elections_started_total", step_at(3600, 3), step_at(3700, 2)),
     ),
     AlertCase(
         "SamyamaElectionsUnstable",
         False,
-        series("samyama_raft_elections_started_total", from_moment(100, 30), always(2)),
+        series("samyama_raft_elections_started_total", step_at(100, 30), always(2)),
     ),
     AlertCase(
         "SamyamaHeartbeatTimeouts",
@@ -121,17 +121,17 @@ CASES = [
     AlertCase(
         "SamyamaHeartbeatTimeouts",
         False,
-        series("samyama_raft_heartbeat_timeouts_total", *[from_moment(3600, 3)] * 2),
+        series("samyama_raft_heartbeat_timeouts_total", *[step_at(3600, 3)] * 2),
     ),
     AlertCase(
         "SamyamaFollowerLagging",
         True,
-        series("samyama_raft_replication_lag_ms", from_moment(3900, 6000), follower="2"),
+        series("samyama_raft_replication_lag_ms", step_at(3900, 6000), follower="2"),
     ),
     AlertCase(
         "SamyamaFollowerLagging",
         False,
-        series("samyama_raft_replication_lag_ms", from_moment(LATE, 6000, 10), follower="2"),
+        series("samyama_raft_replication_lag_ms", step_at(LATE, 6000, 10), follower="2"),
     ),
     *(
         AlertCase(
@@ -171,7 +171,7 @@ CASES = [
     AlertCase(
         "SamyamaUnknownOutcomes",
         True,
-        series("samyama_writer_unknown_outcomes_total", from_moment(3900, 1)),
+        series("samyama_writer_unknown_outcomes_total", step_at(3900, 1)),
     ),
     AlertCase(
         "SamyamaUnknownOutcomes", False, series("samyama_writer_unknown_outcomes_total", always(7))
@@ -179,7 +179,7 @@ CASES = [
     AlertCase(
         "SamyamaDatabaseErrors",
         True,
-        series("samyama_statement_failures_total", from_moment(3900, 1), **{"class": "database"}),
+        series("samyama_statement_failures_total", step_at(3900, 1), **{"class": "database"}),
     ),
     AlertCase(
         "SamyamaDatabaseErrors",
@@ -207,18 +207,18 @@ CASES = [
     AlertCase(
         "SamyamaConnectionsRefused",
         True,
-        series("samyama_bolt_connections_refused_total", from_moment(3900, 1)),
+        series("samyama_bolt_connections_refused_total", step_at(3900, 1)),
     ),
     AlertCase(
         "SamyamaConnectionsRefused",
         False,
-        series("samyama_bolt_connections_refused_total", from_moment(100, 9)),
+        series("samyama_bolt_connections_refused_total", step_at(100, 9)),
     ),
     AlertCase("SamyamaPlannerBusy", True, series("samyama_planner_queue_length", always(50))),
     AlertCase(
         "SamyamaPlannerBusy",
         False,
-        series("samyama_planner_queue_length", from_moment(SPAN_S - 30, 50)),
+        series("samyama_planner_queue_length", step_at(SPAN_S - 30, 50)),
     ),
     AlertCase(
         "SamyamaPlanCacheMisses",
@@ -280,7 +280,7 @@ CASES = [
     # It takes longer than four hours; more than half is free; a file was written just now.
     AlertCase("SamyamaDiskFillsUp", False, disk(free=lambda at: 40e9 - 1e6 * at)),
     AlertCase("SamyamaDiskFillsUp", False, disk(free=lambda at: 90e9 - 6e6 * at)),
-    AlertCase("SamyamaDiskFillsUp", False, disk(free=from_moment(LATE, 20e9, 40e9))),
+    AlertCase("SamyamaDiskFillsUp", False, disk(free=step_at(LATE, 20e9, 40e9))),
     AlertCase("SamyamaSlowStatements", True, series("samyama_slow_statements_total", growing(0.1))),
     AlertCase(
         "SamyamaSlowStatements", False, series("samyama_slow_statements_total", growing(0.01))
@@ -288,14 +288,14 @@ CASES = [
     AlertCase(
         "SamyamaLogLinesDropped",
         True,
-        series("samyama_log_lines_dropped_total", from_moment(3900, 1), log="audit"),
+        series("samyama_log_lines_dropped_total", step_at(3900, 1), log="audit"),
     ),
     AlertCase(
         "SamyamaLogLinesDropped",
         False,
         series("samyama_log_lines_dropped_total", always(3), log="audit"),
     ),
-    AlertCase("SamyamaPanics", True, series("samyama_panics_total", from_moment(3900, 1))),
+    AlertCase("SamyamaPanics", True, series("samyama_panics_total", step_at(3900, 1))),
     AlertCase("SamyamaPanics", False, series("samyama_panics_total", always(3))),
     AlertCase(
         "SamyamaRestartLoop",
@@ -305,10 +305,10 @@ CASES = [
     AlertCase(
         "SamyamaRestartLoop",
         False,
-        series("samyama_process_start_time_seconds", from_moment(3900, 3900)),
+        series("samyama_process_start_time_seconds", step_at(3900, 3900)),
     ),
     AlertCase("SamyamaArchiveBehind", True, series("samyama_archive_lag_ms", growing(1_000))),
-    # A member that the archiver cannot reach has older word than the others.
+    # A member that the archiver cannot reach reports stale progress.
     AlertCase(
         "SamyamaArchiveBehind", False, series("samyama_archive_lag_ms", growing(1_000), always(900))
     ),
@@ -331,11 +331,11 @@ CASES = [
 
 
 def is_firing(alert: Alert, given: Sequence[Series]) -> bool:
-    """For every set of labels apart: whether it has held for as long as asked, up to the last moment."""
+    """Return whether any label set has matched for the alert's `for` duration, up to the last sample."""
     moments = [SPAN_S - i * STEP_S for i in range(int(alert.for_s / STEP_S) + 1)]
     holding: set[object] | None = None
-    for moment in moments:
-        found = evaluate(alert.expression, given, moment)
+    for timestamp in moments:
+        found = evaluate(alert.expression, given, timestamp)
         assert isinstance(found, dict), f"{alert.name} gives a number, not a vector"
         holding = set(found) if holding is None else holding & set(found)
     return bool(holding)
@@ -347,13 +347,13 @@ def test_the_alert_fires_when_it_should(case: AlertCase) -> None:
     assert is_firing(alert, case.given) == case.fires
 
 
-def test_every_alert_is_shown_firing_and_quiet() -> None:
+def test_every_alert_has_a_firing_and_a_quiet_case() -> None:
     shown = {(case.alert, case.fires) for case in CASES}
     assert shown == {(alert.name, fires) for alert in ALERTS for fires in (True, False)}
 
 
 def exposed() -> set[str]:
-    """Every name of a sample; ``up`` is Prometheus' own."""
+    """Return all sample names. Prometheus itself adds ``up``."""
     names = {"up"}
     for metric in METRICS:
         full = f"samyama_{metric.name}"
@@ -362,7 +362,7 @@ def exposed() -> set[str]:
     return names
 
 
-def test_expressions_ask_for_metrics_that_exist() -> None:
+def test_expressions_reference_metrics_that_exist() -> None:
     asked = {name for alert in ALERTS for name in metric_names(alert.expression)}
     asked |= {
         name
@@ -373,7 +373,7 @@ def test_expressions_ask_for_metrics_that_exist() -> None:
     assert asked <= exposed(), asked - exposed()
 
 
-def test_the_dashboard_shows_what_operators_ask_first() -> None:
+def test_the_dashboard_shows_the_key_metrics() -> None:
     shown = {
         name
         for panel in PANELS

@@ -1,4 +1,4 @@
-"""A real Prometheus reads three nodes with two databases, and evaluates the alerts and the dashboard's queries."""
+"""A real Prometheus scrapes three nodes with two databases, and evaluates the alerts and the dashboard's queries."""
 
 from __future__ import annotations
 
@@ -30,21 +30,21 @@ pytestmark = [
 TIMEOUT_S = 60
 
 
-def ask(prometheus: str, path: str) -> Any:
-    with urlopen(f"http://{prometheus}/api/v1/{path}", timeout=TIMEOUT_S) as answer:
-        return json.load(answer)["data"]
+def api_get(prometheus: str, path: str) -> Any:
+    with urlopen(f"http://{prometheus}/api/v1/{path}", timeout=TIMEOUT_S) as response:
+        return json.load(response)["data"]
 
 
-def curves(prometheus: str, expression: str) -> list[dict[str, str]]:
-    """Returns the labels of each series. The variables of Grafana get values first."""
+def series_labels(prometheus: str, expression: str) -> list[dict[str, str]]:
+    """Returns the labels of each series. Grafana variables are substituted first."""
     query = expression.replace("$job", "samyama").replace("$__rate_interval", "5m")
-    found = ask(prometheus, "query?" + urlencode({"query": query}))
-    return [one["metric"] for one in found["result"]]
+    found = api_get(prometheus, "query?" + urlencode({"query": query}))
+    return [series["metric"] for series in found["result"]]
 
 
-def has_read_all_twice(prometheus: str) -> bool:
+def has_scraped_all_twice(prometheus: str) -> bool:
     try:
-        return len(curves(prometheus, "rate(samyama_raft_term[5m])")) == 3 * 3
+        return len(series_labels(prometheus, "rate(samyama_raft_term[5m])")) == 3 * 3
     except OSError:
         return False
 
@@ -71,7 +71,7 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         with subprocess.Popen(command, cwd=folder) as process:
             try:
                 wait_until(
-                    "two samples of each node", lambda: has_read_all_twice(address), TIMEOUT_S
+                    "two samples of each node", lambda: has_scraped_all_twice(address), TIMEOUT_S
                 )
                 yield address
             finally:
@@ -79,17 +79,17 @@ def prometheus(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
 
 
 def test_all_alerts_are_loaded_and_can_be_evaluated(prometheus: str) -> None:
-    rules = [rule for group in ask(prometheus, "rules")["groups"] for rule in group["rules"]]
+    rules = [rule for group in api_get(prometheus, "rules")["groups"] for rule in group["rules"]]
     assert [rule["name"] for rule in rules] == [alert.name for alert in ALERTS]
     for rule in rules:
-        curves(prometheus, rule["query"])
+        series_labels(prometheus, rule["query"])
 
 
-def test_a_leader_for_each_database_is_no_alarm(prometheus: str) -> None:
+def test_one_leader_per_database_raises_no_alert(prometheus: str) -> None:
     about_leaders = [alert.expression for alert in ALERTS if "raft_is_leader" in alert.expression]
     wait_until(
         "no alert about leaders",
-        lambda: not any(curves(prometheus, expression) for expression in about_leaders),
+        lambda: not any(series_labels(prometheus, expression) for expression in about_leaders),
         TIMEOUT_S,
     )
 
@@ -98,10 +98,12 @@ def legend_of(template: str, labels: dict[str, str]) -> str:
     return re.sub(r"{{(\w+)}}", lambda name: labels.get(name[1], ""), template)
 
 
-def test_every_panel_has_curves_that_its_legend_tells_apart(prometheus: str) -> None:
+def test_every_panel_has_series_with_distinct_legends(prometheus: str) -> None:
     for panel in PANELS:
         legends = []
         for expression, legend in panel.queries:
-            found = wait_until(expression, lambda e=expression: curves(prometheus, e), TIMEOUT_S)
+            found = wait_until(
+                expression, lambda e=expression: series_labels(prometheus, e), TIMEOUT_S
+            )
             legends += [legend_of(legend, labels) for labels in found]
         assert len(set(legends)) == len(legends), (panel.title, legends)

@@ -1,4 +1,4 @@
-"""The evaluator that judges the alerts gives what Prometheus documents."""
+"""The PromQL evaluator for the alert tests follows the Prometheus documentation."""
 
 from __future__ import annotations
 
@@ -55,12 +55,12 @@ def test_an_expression_has_its_value(expression: str, expected: dict[str, float]
     assert values(expression) == pytest.approx(expected)
 
 
-def test_what_is_old_is_not_seen_and_nothing_divided_by_nothing_is_not_a_number() -> None:
+def test_stale_samples_are_ignored_and_zero_divided_by_zero_is_nan() -> None:
     assert values("m", 1000) == {}
     assert math.isnan(values("(m - m) / (m - m)")["1,a"])
 
 
 @pytest.mark.parametrize("wrong", ["m{", "sum by (job m", "deriv(m[2m])", "m > ", "m m"])
-def test_what_it_does_not_know_it_refuses(wrong: str) -> None:
+def test_unsupported_expressions_are_rejected(wrong: str) -> None:
     with pytest.raises(AssertionError):
         evaluate(wrong, SERIES, 0)

@@ -1,4 +1,4 @@
-"""``samyama cluster`` against real nodes: what it says, what it does, how it exits."""
+"""``samyama cluster`` against real nodes: output, effects and exit codes."""
 
 from __future__ import annotations
 
@@ -20,23 +20,23 @@ def data(*arguments: str) -> Any:
     return json.loads(cluster_command(*arguments, "--json").stdout)
 
 
-def test_a_cluster_from_well_to_lost_and_back() -> None:
+def test_status_from_healthy_to_unavailable_and_back() -> None:
     with Cluster(3, settings=STEADY) as cluster, cluster.driver() as driver:
         first = cluster.nodes[0]
         driver.execute_query("UNWIND range(1, 5) AS i CREATE (:N {i: i})-[:R]->(:N)")
         cluster.wait_converged()
-        well = cluster_command("status", first.http)
+        healthy = cluster_command("status", first.http)
         leader = cluster.leader()
-        assert well.returncode == 0, well.stdout + well.stderr
-        assert well.stdout.startswith(f"node {leader.id} leads neo4j in term ")
-        assert "10 nodes, 5 relationships at log index" in well.stdout
-        assert max(map(len, well.stdout.splitlines())) <= 80
-        assert well.stdout.count("follower") == 2
+        assert healthy.returncode == 0, healthy.stdout + healthy.stderr
+        assert healthy.stdout.startswith(f"node {leader.id} leads neo4j in term ")
+        assert "10 nodes, 5 relationships at log index" in healthy.stdout
+        assert max(map(len, healthy.stdout.splitlines())) <= 80
+        assert healthy.stdout.count("follower") == 2
 
         document = data("status", first.http)
         assert document["healthy"] is True
         assert (document["leader"], document["findings"]) == (leader.id, [])
-        assert [answer["id"] for answer in document["nodes"]] == [1, 2, 3]
+        assert [response["id"] for response in document["nodes"]] == [1, 2, 3]
 
         for address in (n.http for n in cluster):
             assert address in cluster_command("members", first.http).stdout
@@ -45,11 +45,11 @@ def test_a_cluster_from_well_to_lost_and_back() -> None:
 
         follower, other = cluster.followers()
         follower.kill()
-        hurt = cluster_command("status", leader.http)
-        assert hurt.returncode == 1
+        degraded = cluster_command("status", leader.http)
+        assert degraded.returncode == 1
         assert (
             f"warning: node {follower.id} ({follower.http}) is unreachable"
-            in hurt.stdout.replace("\n", " ")
+            in degraded.stdout.replace("\n", " ")
         )
         other.kill()
         lost = data("status", leader.http)
@@ -73,7 +73,7 @@ def test_a_cluster_from_well_to_lost_and_back() -> None:
         assert cluster_command("verify", first.http).returncode == 3
 
 
-def test_leadership_goes_where_it_is_sent() -> None:
+def test_leadership_transfers_to_the_requested_node() -> None:
     with Cluster(3, settings=STEADY) as cluster:
         leader, target = cluster.leader(), cluster.followers()[0]
         asked = cluster.nodes[0].http
@@ -82,24 +82,24 @@ def test_leadership_goes_where_it_is_sent() -> None:
         assert (sent.returncode, sent.stdout) == (0, both), sent.stderr
         assert cluster.leader() is cluster.leader(database="system") is target
         again = cluster_command("transfer-leader", str(target.id), asked)
-        assert again.stdout == both, "it does already"
+        assert again.stdout == both, "it already leads"
         anybody = data("transfer-leader", asked)
         assert anybody["leader"] != target.id
         assert cluster.leader().id == cluster.leader(database="system").id == anybody["leader"]
         data("transfer-leader", "--database", "system", str(target.id), asked)
         assert data("status", asked)["leader"] == anybody["leader"]
         assert cluster.leader(database="system") is target
-        stranger = cluster_command("transfer-leader", "9", asked)
-        assert (stranger.returncode, "not a voting member" in stranger.stderr) == (4, True)
+        outsider = cluster_command("transfer-leader", "9", asked)
+        assert (outsider.returncode, "not a voting member" in outsider.stderr) == (4, True)
         assert cluster_command("transfer-leader", "two", asked).returncode == 2
         assert leader.alive
 
 
-def test_a_single_node_has_nobody_to_hand_over_to() -> None:
+def test_a_single_node_has_no_transfer_target() -> None:
     with Cluster(1) as cluster:
-        refused = cluster_command("transfer-leader", cluster.nodes[0].http)
-        assert refused.returncode == 4
-        assert "no other voter" in refused.stderr
+        rejected = cluster_command("transfer-leader", cluster.nodes[0].http)
+        assert rejected.returncode == 4
+        assert "no other voter" in rejected.stderr
 
 
 def test_the_commands_need_no_neo4j() -> None:
@@ -115,7 +115,7 @@ def test_the_commands_need_no_neo4j() -> None:
         assert data("verify", node.http)["equal"] is True
 
 
-def test_graphs_is_value_used_while_writes_go_on() -> None:
+def test_graphs_can_be_compared_during_writes() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         stop = threading.Event()
         written = [0]
@@ -140,9 +140,9 @@ def test_graphs_is_value_used_while_writes_go_on() -> None:
             assert len(set(verdict["fingerprints"].values())) == 1
             assert set(verdict["fingerprints"]) == {"1", "2", "3"}
         assert second["index"] > first["index"]
-        said = cluster_command("verify", cluster.nodes[0].http).stdout
+        output = cluster_command("verify", cluster.nodes[0].http).stdout
         for name in ("neo4j", "system"):
-            assert f"{name}: nodes 1, 2, 3 have the same graph at log index " in said
+            assert f"{name}: nodes 1, 2, 3 have the same graph at log index " in output
 
         cluster.followers()[0].kill()
         partial = cluster_command("verify", "--timeout-s", "0.2", cluster.leader().http)
@@ -159,9 +159,7 @@ def test_graphs_is_value_used_while_writes_go_on() -> None:
         ({"X-Samyama-Request": "1", "Host": "localhost:7474"}, 200),
     ],
 )
-def test_what_changes_the_cluster_is_not_done_for_a_page_in_a_browser(
-    headers: dict[str, str], code: int
-) -> None:
+def test_cluster_changes_from_a_web_page_are_rejected(headers: dict[str, str], code: int) -> None:
     with Cluster(3) as cluster:
         leader = cluster.leader()
         host, port = leader.http.split(":")

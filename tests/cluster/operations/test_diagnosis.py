@@ -1,4 +1,4 @@
-"""What is said of clusters in every state that operators meet."""
+"""The diagnosis of each cluster state that operators encounter."""
 
 from __future__ import annotations
 
@@ -37,27 +37,29 @@ def node(id: int, of: int = 3, **other: Any) -> NodeStatus:
 
 
 def survey(*statuses: NodeStatus, silent: tuple[int, ...] = ()) -> Survey:
-    answers = [NodeResponse(http=f"h{s.id}:7474", id=s.id, status=s) for s in statuses]
-    answers += [NodeResponse(http=f"h{i}:7474", id=i, status=None, error="refused") for i in silent]
-    return Survey(responses=answers)
+    responses = [NodeResponse(http=f"h{s.id}:7474", id=s.id, status=s) for s in statuses]
+    responses += [
+        NodeResponse(http=f"h{i}:7474", id=i, status=None, error="refused") for i in silent
+    ]
+    return Survey(responses=responses)
 
 
-def said(one: Survey) -> list[str]:
-    return [f"{finding.severity}: {finding.text}" for finding in diagnose(one)]
+def messages(cluster: Survey) -> list[str]:
+    return [f"{finding.severity}: {finding.text}" for finding in diagnose(cluster)]
 
 
-def test_nothing_is_said_of_a_cluster_that_is_well() -> None:
+def test_a_healthy_cluster_has_no_findings() -> None:
     assert diagnose(survey(node(1), node(2), node(3))) == []
     assert diagnose(survey(node(1, of=1))) == []
 
 
-def test_a_full_disk_is_said() -> None:
-    why = "data/log/: no space for the log"
-    assert said(survey(node(1, shortage=why), node(2), node(3))) == [
-        f"critical: node 1, a leader, rejects writes: {why}"
+def test_a_full_disk_is_reported() -> None:
+    reason = "data/log/: no space for the log"
+    assert messages(survey(node(1, shortage=reason), node(2), node(3))) == [
+        f"critical: node 1, a leader, rejects writes: {reason}"
     ]
-    assert said(survey(node(1), node(2, shortage=why), node(3))) == [
-        f"warning: node 2 is out of space: {why}"
+    assert messages(survey(node(1), node(2, shortage=reason), node(3))) == [
+        f"warning: node 2 is out of space: {reason}"
     ]
 
 
@@ -66,21 +68,21 @@ def test_a_follower_that_is_cut_off_is_reported_although_nothing_is_written() ->
         members = [member(1), *(member(i, lag_entries=0, answered_ms_ago=ms * i) for i in (2, 3))]
         return survey(node(1, members=members), node(2), node(3))
 
-    assert said(with_silence(50)) == []
-    assert said(with_silence(2_000)) == [
+    assert messages(with_silence(50)) == []
+    assert messages(with_silence(2_000)) == [
         "warning: database system: node 3 is not responding to its leader, node 1"
     ]
 
 
-def test_silence_is_weighed_against_the_majority() -> None:
-    assert said(survey(node(1), node(2), silent=(3,))) == [
+def test_the_severity_of_unreachable_nodes_depends_on_quorum() -> None:
+    assert messages(survey(node(1), node(2), silent=(3,))) == [
         "warning: node 3 (h3:7474) is unreachable: 2 of 3 voters are up, and can tolerate no more failures"
     ]
-    assert said(survey(*(node(i, of=5) for i in (1, 2, 3, 4)), silent=(5,))) == [
+    assert messages(survey(*(node(i, of=5) for i in (1, 2, 3, 4)), silent=(5,))) == [
         "warning: node 5 (h5:7474) is unreachable: 4 of 5 voters are up, and can tolerate 1 more failure"
     ]
     gone = survey(node(3, role="follower", leader=None), silent=(1, 2))
-    assert said(gone) == [
+    assert messages(gone) == [
         "critical: nodes 1 (h1:7474) and 2 (h2:7474) are unreachable: 1 of 3 voters are up, and a quorum needs 2",
         "critical: database system has no leader with a quorum, so writes fail;"
         " 1 of its 3 primaries serve it",
@@ -88,52 +90,56 @@ def test_silence_is_weighed_against_the_majority() -> None:
     assert "restart at least 1 of them" in diagnose(gone)[0].advice
 
 
-def test_a_majority_without_a_leader_is_an_election_or_trouble() -> None:
+def test_a_majority_without_a_leader_is_an_election_or_a_failure() -> None:
     found = survey(*(node(i, role="candidate", leader=None) for i in (1, 2, 3)))
-    assert said(found) == [
+    assert messages(found) == [
         "critical: database system has no leader with a quorum, so writes fail;"
         " 3 of its 3 primaries serve it"
     ]
 
 
-def test_one_that_believes_it_leads_and_one_that_follows_another() -> None:
+def test_nodes_that_disagree_about_the_leader() -> None:
     old = node(2, role="leader", term=3, leader=2)
-    assert said(survey(node(1), old, node(3))) == [
+    assert messages(survey(node(1), old, node(3))) == [
         "warning: database system has two leaders: node 2 in term 3, and node 1"
     ]
-    assert said(survey(node(1), node(2), node(3, leader=2))) == [
+    assert messages(survey(node(1), node(2), node(3, leader=2))) == [
         "warning: database system: node 3 does not follow its leader, node 1"
     ]
-    assert said(survey(node(1), node(2), node(3, leader=None))) == [
+    assert messages(survey(node(1), node(2), node(3, leader=None))) == [
         "warning: database system: node 3 does not follow its leader, node 1"
     ]
 
 
 def test_a_leader_without_acknowledgements_is_in_a_minority() -> None:
     found = survey(node(1, quorum_acked_ms_ago=3000), node(2), node(3))
-    assert said(found) == [
+    assert messages(found) == [
         "critical: database system has no leader with a quorum, so writes fail;"
         " 3 of its 3 primaries serve it"
     ]
-    assert diagnose(survey(node(1, of=1, quorum_acked_ms_ago=9000))) == [], "alone it asks nobody"
+    assert diagnose(survey(node(1, of=1, quorum_acked_ms_ago=9000))) == [], (
+        "a single node needs no acknowledgements"
+    )
 
 
-def test_lag_is_told_in_entries_and_time_unless_the_node_is_silent() -> None:
+def test_lag_is_reported_in_entries_and_time_unless_the_node_is_unreachable() -> None:
     lagging = [member(1), member(2, lag_entries=5000, lag_ms=7000), member(3, lag_entries=9)]
     leader = node(1, members=lagging)
-    assert said(survey(leader, node(2), node(3))) == [
+    assert messages(survey(leader, node(2), node(3))) == [
         "warning: database system: node 2 is 5000 entries and 7.0 s behind"
     ]
-    assert len(said(survey(leader, node(3), silent=(2,)))) == 1, "its silence says it all"
+    assert len(messages(survey(leader, node(3), silent=(2,)))) == 1, (
+        "an unreachable node is reported only once"
+    )
 
 
 def test_failed_and_stopping_nodes() -> None:
     failed = node(3, fatal="the log's disk is full")
-    assert said(survey(node(1), node(2), failed)) == [
+    assert messages(survey(node(1), node(2), failed)) == [
         "warning: node 3 has failed: the log's disk is full"
     ]
     stopping = survey(node(1), node(2), node(3, draining=True))
-    assert said(stopping) == ["note: node 3 is stopping"]
+    assert messages(stopping) == ["note: node 3 is stopping"]
     assert is_healthy(diagnose(stopping))
 
 
@@ -141,7 +147,7 @@ def test_different_graphs_at_one_index_come_first() -> None:
     found = survey(
         node(1), node(2, fingerprint="g"), node(3, applied_index=9, fingerprint="h", version="2")
     )
-    assert said(found) == [
+    assert messages(found) == [
         "critical: nodes 1, 2 have different graphs of system at log index 10",
         "note: the nodes run different versions: 1 on 2, 2 on 1",
     ]
@@ -157,43 +163,50 @@ def test_a_healthy_system_database_does_not_hide_the_state_of_the_data() -> None
         copy = msgspec.structs.replace(node(id, **other).system, name="neo4j", group=1)
         return node(id, listed=[listed], databases=[copy])
 
-    assert said(survey(with_data(1), with_data(2, fingerprint="g"), node(3))) == [
+    assert messages(survey(with_data(1), with_data(2, fingerprint="g"), node(3))) == [
         "critical: nodes 1, 2 have different graphs of neo4j at log index 10",
         "warning: database neo4j: node 3 does not serve it yet",
     ]
     assert not is_healthy(diagnose(survey(node(1, of=1, is_placement_pending=True))))
 
 
-def test_nodes_of_two_clusters_are_not_judged_together() -> None:
-    assert said(survey(node(1), node(2, cluster_id="other"))) == [
+def test_nodes_of_two_clusters_are_not_diagnosed_together() -> None:
+    assert messages(survey(node(1), node(2, cluster_id="other"))) == [
         "critical: the nodes belong to 2 clusters: h1:7474; h2:7474"
     ]
 
 
-def test_a_member_without_an_http_address_cannot_be_asked() -> None:
+def test_a_member_without_an_http_address_cannot_be_queried() -> None:
     members = [member(1), member(2), Follower(id=3)]
     found = survey(node(1, members=members), node(2, members=members))
-    assert said(found) == ["note: node 3 advertises no HTTP address, so it cannot be queried"]
+    assert messages(found) == ["note: node 3 advertises no HTTP address, so it cannot be queried"]
 
 
-def remembered(id: int, **entries: str) -> Fingerprints:
+def with_fingerprints(id: int, **entries: str) -> Fingerprints:
     return Fingerprints(id=id, entries=[(int(i[1:]), f) for i, f in entries.items()])
 
 
 @pytest.mark.parametrize(
     ("nodes", "expected"),
     [
-        ([remembered(1, i1="a", i2="b"), remembered(2, i2="b", i3="c")], (2, {1: "b", 2: "b"})),
-        ([remembered(1, i1="a"), remembered(2, i3="c")], None),
-        ([remembered(1), remembered(2, i3="c")], None),
         (
-            [remembered(1, i5="x"), remembered(2, i5="y"), remembered(3, i5="x")],
+            [with_fingerprints(1, i1="a", i2="b"), with_fingerprints(2, i2="b", i3="c")],
+            (2, {1: "b", 2: "b"}),
+        ),
+        ([with_fingerprints(1, i1="a"), with_fingerprints(2, i3="c")], None),
+        ([with_fingerprints(1), with_fingerprints(2, i3="c")], None),
+        (
+            [
+                with_fingerprints(1, i5="x"),
+                with_fingerprints(2, i5="y"),
+                with_fingerprints(3, i5="x"),
+            ],
             (5, {1: "x", 2: "y", 3: "x"}),
         ),
         ([], None),
     ],
 )
-def test_graphs_are_compared_at_the_newest_entry_that_all_remember(
+def test_graphs_are_compared_at_the_newest_common_entry(
     nodes: list[Fingerprints], expected: object
 ) -> None:
     assert compare(nodes) == expected
@@ -207,7 +220,7 @@ def test_equal_means_all_were_compared() -> None:
     assert not Verdict(index=None, fingerprints={}, silent={}).equal
 
 
-def test_the_first_answers_of_a_process_are_decoded_by_many_threads_at_once() -> None:
+def test_the_first_responses_of_a_process_are_decoded_by_many_threads_concurrently() -> None:
     program = """if True:
         import sys
         from concurrent.futures import ThreadPoolExecutor

@@ -1,4 +1,4 @@
-"""What a node writes into its log: in words, once for each change, and not a line for each client that misbehaves."""
+"""The node log is readable, has one line per change, and is rate-limited for misbehaving clients."""
 
 from __future__ import annotations
 
@@ -20,73 +20,73 @@ def lines(node: Node, text: str) -> list[str]:
     return [line for line in node.log_text().splitlines() if text in line]
 
 
-def of_neo4j(node: Node, text: str) -> list[str]:
+def neo4j_lines(node: Node, text: str) -> list[str]:
     return [line for line in lines(node, text) if "{database=neo4j}" in line]
 
 
-def test_members_and_leaders_are_told_in_words() -> None:
+def test_membership_and_leader_changes_are_logged() -> None:
     with Cluster(3, settings=STEADY) as cluster:
         leader = cluster.leader()
         followers = cluster.followers()
         for follower in followers:
             wait_until(
-                "the line",
-                lambda f=follower: bool(of_neo4j(f, f"node {leader.id} is the leader in term")),
+                "the log line",
+                lambda f=follower: bool(neo4j_lines(f, f"node {leader.id} is the leader in term")),
             )
-        led = of_neo4j(leader, "this node is the leader in term")
+        led = neo4j_lines(leader, "this node is the leader in term")
         assert led[-1].endswith(f" {leader.status().term}")
-        assert len({line.split()[-1] for line in led}) == len(led), "a term is told once"
+        assert len({line.split()[-1] for line in led}) == len(led), "a term is logged once"
         for node in cluster:
-            (members,) = of_neo4j(node, "members: ")
-            assert len(lines(node, "members: ")) == 2, "those of system are told once, too"
+            (members,) = neo4j_lines(node, "members: ")
+            assert len(lines(node, "members: ")) == 2, "terms of system are also logged once"
             assert re.search(r"members: (node \d \(peer 127\.0\.0\.1:\d+\)(, )?){3}$", members)
             (runs,) = lines(node, "node started")
             assert f"bolt={node.bolt}" in runs
             # With these timeouts, the first election can take so long that a node rightly warns of it.
             starting, _, running = node.log_text().partition(
-                of_neo4j(node, " is the leader in term ")[0]
+                neo4j_lines(node, " is the leader in term ")[0]
             )
             early = [line for line in starting.splitlines() if " WARN " in line]
             assert all("no leader: a quorum" in line for line in early)
-            assert " WARN " not in running, "it is well"
+            assert " WARN " not in running, "the node is healthy"
 
         # A warning from the first election does not show that the leader has stepped down.
-        warned = len(of_neo4j(leader, "no leader: a quorum"))
+        warned = len(neo4j_lines(leader, "no leader: a quorum"))
         for follower in followers:
             follower.kill()
-        wait_until("the line", lambda: len(of_neo4j(leader, "no leader: a quorum")) > warned)
+        wait_until("the log line", lambda: len(neo4j_lines(leader, "no leader: a quorum")) > warned)
         followers[0].start()
         wait_until(
-            "the next leader", lambda: len(of_neo4j(leader, " is the leader in term")) > len(led)
+            "the next leader", lambda: len(neo4j_lines(leader, " is the leader in term")) > len(led)
         )
-        assert len(of_neo4j(leader, "no leader: a quorum")) == warned + 1
+        assert len(neo4j_lines(leader, "no leader: a quorum")) == warned + 1
 
 
-def test_a_thousand_refusals_are_a_line() -> None:
+def test_a_thousand_rejections_log_one_line() -> None:
     with (
         Cluster(1, settings={"limits": {"connections_max": 5}}) as cluster,
-        ExitStack() as open_ones,
+        ExitStack() as connections,
     ):
         node = cluster.nodes[0]
         host, port = node.bolt.split(":")
         for _ in range(500):
             connection = socket.create_connection((host, int(port)))
-            open_ones.enter_context(connection)
-        refused = "samyama_bolt_connections_refused_total"
-        # 32 clients may try to log on beyond the limit, because one may be an administrator.
-        wait_until("the refusals", lambda: node.metrics()[refused] >= 490 - 32)
+            connections.enter_context(connection)
+        rejected = "samyama_bolt_connections_refused_total"
+        # 32 clients may try to log in beyond the limit, because one may be an administrator.
+        wait_until("the rejections", lambda: node.metrics()[rejected] >= 490 - 32)
         assert 1 <= len(lines(node, "limits.connections_max is reached")) <= 3
 
 
-def test_strangers_are_a_line() -> None:
+def test_invalid_connections_log_one_line() -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
         host, port = node.bolt.split(":")
         for _ in range(200):
-            with socket.create_connection((host, int(port))) as stranger:
-                stranger.sendall(b"GET / HTTP/1.1\r\n\r\n")
-                assert stranger.recv(16).startswith(b"HTTP/1.1 400")
-        said = lines(node, "connection terminated")
-        assert 1 <= len(said) <= 3
-        assert "an HTTP client connected to the Bolt port" in said[0]
-        assert 'client="127.0.0.1:' in said[0]
+            with socket.create_connection((host, int(port))) as outsider:
+                outsider.sendall(b"GET / HTTP/1.1\r\n\r\n")
+                assert outsider.recv(16).startswith(b"HTTP/1.1 400")
+        output = lines(node, "connection terminated")
+        assert 1 <= len(output) <= 3
+        assert "an HTTP client connected to the Bolt port" in output[0]
+        assert 'client="127.0.0.1:' in output[0]

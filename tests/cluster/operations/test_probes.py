@@ -1,4 +1,4 @@
-"""Probes get through whatever others do to the HTTP port."""
+"""Health probes succeed while the HTTP port is under attack."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from samyama.testing import Cluster, wait_until
 pytestmark = pytest.mark.cluster
 
 
-def test_connections_that_say_nothing_more_give_their_places_up() -> None:
+def test_idle_connections_release_their_slots() -> None:
     with Cluster(1) as cluster, ExitStack() as idle:
         http = cluster.nodes[0].http
         host, port = http.split(":")
@@ -32,8 +32,8 @@ def test_connections_that_say_nothing_more_give_their_places_up() -> None:
         wait_until("a probe to get through", is_live, 60.0)
 
 
-def test_bodies_that_never_end_stop_no_probe() -> None:
-    """More requests than there are places begin to change the members, and do not say how."""
+def test_unfinished_request_bodies_do_not_block_probes() -> None:
+    """More membership requests than there are slots send their headers but no body."""
     with Cluster(1) as cluster, ExitStack() as idle:
         http = cluster.nodes[0].http
         host, port = http.split(":")
@@ -42,15 +42,15 @@ def test_bodies_that_never_end_stop_no_probe() -> None:
             idle.enter_context(socket.create_connection((host, int(port)), 10)) for _ in range(100)
         ]
         for connection in connections:
-            with suppress(OSError):  # The oldest were closed, to make room.
+            with suppress(OSError):  # The oldest were closed, to free slots.
                 connection.sendall(f"{head}Content-Length: 1000\r\n\r\n{{".encode())
         for page in ("/health/live", "/health/ready", "/metrics"):
             assert Admin(http).get(page, 1.0)[0] == 200
-        assert connections[-1].recv(100).startswith(b"HTTP/1.1 408"), "none waits for ever"
+        assert connections[-1].recv(100).startswith(b"HTTP/1.1 408"), "none waits forever"
 
 
 def test_a_node_without_a_majority_is_not_ready() -> None:
-    """The leader notices by itself: no election tells it that the others are gone."""
+    """The leader detects quorum loss without an election."""
     with Cluster(3) as cluster:
         leader, followers = cluster.leader(), cluster.followers()
         for node in followers:

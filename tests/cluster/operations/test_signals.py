@@ -1,4 +1,4 @@
-"""How a node ends when it is told to: in order, with code 0, and without a word that sounds like a fault."""
+"""On a signal, a node shuts down gracefully, exits with code 0, and logs no errors."""
 
 from __future__ import annotations
 
@@ -17,10 +17,10 @@ pytestmark = pytest.mark.cluster
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
-def test_a_node_stops_in_order_and_says_nothing_of_a_failure(number: signal.Signals) -> None:
+def test_a_node_stops_gracefully_without_logging_errors(number: signal.Signals) -> None:
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
-        assert node.pid is not None, "it runs"
+        assert node.pid is not None, "the node is running"
         os.kill(node.pid, number)
         assert node.stop() == 0
         log = node.log_text()
@@ -28,7 +28,7 @@ def test_a_node_stops_in_order_and_says_nothing_of_a_failure(number: signal.Sign
     assert not [line for line in log.splitlines() if " ERROR " in line or " WARN " in line]
 
 
-def test_a_leader_hands_over_and_says_nothing_of_a_failure() -> None:
+def test_a_leader_transfers_leadership_without_logging_errors() -> None:
     with Cluster(3) as cluster:
         for _ in range(3):
             leader = cluster.leader()
@@ -47,18 +47,18 @@ def test_another_signal_while_it_stops_changes_nothing() -> None:
             connection.begin()
             connection.run("CREATE (:N)")
             pid = node.pid
-            assert pid is not None, "it runs"
+            assert pid is not None, "the node is running"
             os.kill(pid, signal.SIGTERM)
             os.kill(pid, signal.SIGTERM)
             connection.commit()
 
-        def is_gone() -> bool:
+        def has_exited() -> bool:
             if node.alive:
                 os.kill(pid, signal.SIGTERM)
             return not node.alive
 
-        # Until the process is gone: the last moments count, too.
-        wait_until("the end", is_gone, interval_s=0.001)
+        # Keep signalling until the process exits, to cover the end of shutdown.
+        wait_until("the node to exit", has_exited, interval_s=0.001)
         assert node.exit_code == 0
 
 
@@ -72,10 +72,10 @@ def test_a_node_under_nohup_outlives_its_terminal(tmp_path: Path) -> None:
         stderr=subprocess.PIPE,
         text=True,
     ) as process:
-        assert process.stderr is not None, "it is a pipe"
+        assert process.stderr is not None, "opened with PIPE"
         try:
             while "node started" not in process.stderr.readline():
-                assert process.poll() is None, "it ended"
+                assert process.poll() is None, "the node exited"
             process.send_signal(signal.SIGHUP)
             process.send_signal(signal.SIGTERM)
             assert process.wait(20) == 0

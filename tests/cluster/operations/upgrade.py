@@ -37,7 +37,7 @@ def _count(transaction: neo4j.ManagedTransaction, key: str) -> int:
 
 
 class Client(threading.Thread):
-    """Writes and reads until it is told to stop. Notes what was acknowledged and what failed."""
+    """Writes and reads until stopped, recording acknowledgements and failures."""
 
     def __init__(self, number: int, driver: neo4j.Driver) -> None:
         super().__init__(daemon=True)
@@ -55,7 +55,7 @@ class Client(threading.Thread):
                 with self.driver.session() as session:
                     session.execute_write(_write, key)
                     found = session.execute_read(_count, key)
-                assert found == 1, f"{key} was acknowledged and is there {found} times"
+                assert found == 1, f"{key} was acknowledged and exists {found} times"
                 self.acknowledged += 1
             except Exception as error:  # Whatever the driver does not retry is a finding.
                 self.failures.append(f"{type(error).__name__}: {error}")
@@ -75,7 +75,7 @@ def _configure(cluster: Cluster, node: Node, changes: dict[str, dict[str, Any]])
 def _steps(cluster: Cluster, files: Path) -> list[tuple[str, dict[str, dict[str, Any]]]]:
     """Return each step with the settings that hold during it."""
     secret = {"cluster": {"secret_file": str(cluster.secret_file)}}
-    logon = {**secret, "security": {"authentication": "on"}}
+    login = {**secret, "security": {"authentication": "on"}}
     certificate = {
         "certificate_file": str(files / "certificate.pem"),
         "key_file": str(files / "key.pem"),
@@ -87,40 +87,40 @@ def _steps(cluster: Cluster, files: Path) -> list[tuple[str, dict[str, dict[str,
         ("the new version, with the old settings", {"cluster": {"secret_file": ""}}),
         ("a secret, and peers without it allowed", introduction),
         ("only peers with the secret", secret),
-        ("authentication", logon),
-        ("TLS for clients that want it", {**logon, "tls": certificate}),
+        ("authentication", login),
+        ("TLS for clients that want it", {**login, "tls": certificate}),
         (
             "TLS between nodes that have it",
-            {**logon, "tls": {**between_nodes, "peers": "optional"}},
+            {**login, "tls": {**between_nodes, "peers": "optional"}},
         ),
-        ("TLS between all nodes", {**logon, "tls": {**between_nodes, "peers": "required"}}),
+        ("TLS between all nodes", {**login, "tls": {**between_nodes, "peers": "required"}}),
     ]
 
 
 def _check_that_security_is_on(node: Node) -> list[str]:
-    """Return a complaint if strangers may read, or if the user cannot log on over TLS."""
-    wrong = []
-    with neo4j.GraphDatabase.driver(node.bolt_uri) as stranger:
+    """Return a problem if unauthenticated clients can read, or if the user cannot log in over TLS."""
+    problems = []
+    with neo4j.GraphDatabase.driver(node.bolt_uri) as outsider:
         try:
-            stranger.execute_query("RETURN 1")
-            wrong.append("a client without a password may read")
+            outsider.execute_query("RETURN 1")
+            problems.append("a client without a password may read")
         except neo4j.exceptions.AuthError:
             pass
     with neo4j.GraphDatabase.driver(f"bolt+ssc://{node.bolt}", auth=("neo4j", PASSWORD)) as user:
         user.verify_connectivity()
-    return wrong
+    return problems
 
 
 def _restart_all(cluster: Cluster, settings: dict[str, dict[str, Any]]) -> None:
     """Restart the followers, and then the leader."""
     leader = cluster.leader()
-    for node in [*(one for one in cluster.nodes if one is not leader), leader]:
+    for node in [*(member for member in cluster.nodes if member is not leader), leader]:
         _configure(cluster, node, settings)
         node.restart(60)
 
 
-def upgrade(old: Path, told: Any) -> list[str]:
-    """Run all steps. ``told`` gets a line about each. Return what went wrong."""
+def upgrade(old: Path, log: Any) -> list[str]:
+    """Run all steps, calling ``log`` for each. Return the problems."""
     cluster = Cluster(3)
     files = create_cluster(cluster.directory / "certificates", ["127.0.0.1"], 30)[0]
     for node in cluster:
@@ -140,7 +140,7 @@ def upgrade(old: Path, told: Any) -> list[str]:
             time.sleep(1)
             for node in cluster:
                 node.interpreter = sys.executable
-            wrong = []
+            problems = []
             for name, settings in _steps(cluster, files):
                 before = sum(client.acknowledged for client in clients)
                 began = time.monotonic()
@@ -149,10 +149,10 @@ def upgrade(old: Path, told: Any) -> list[str]:
                 _restart_all(cluster, settings)
                 done = sum(client.acknowledged for client in clients) - before
                 failures = [failure for client in clients for failure in client.failures]
-                wrong += [f"{name}: {failure}" for failure in failures]
+                problems += [f"{name}: {failure}" for failure in failures]
                 for client in clients:
                     client.failures.clear()
-                told(
+                log(
                     f"{name}: {time.monotonic() - began:.1f} s, {done:,} writes, {len(failures)} failed,"
                     f" the slowest took {max(client.longest_s for client in clients):.1f} s"
                 )
@@ -165,13 +165,13 @@ def upgrade(old: Path, told: Any) -> list[str]:
             ).records[0]
             acknowledged = sum(client.acknowledged for client in clients)
             if facts[1] < acknowledged or facts[0] != facts[1]:
-                wrong.append(
+                problems.append(
                     f"{acknowledged} writes were acknowledged, and the graph has {facts[0]} facts"
                 )
             cluster.wait_converged()
-            wrong += _check_that_security_is_on(cluster.leader())
-            told(f"{acknowledged:,} acknowledged writes, all there, and all graphs equal")
-    return wrong
+            problems += _check_that_security_is_on(cluster.leader())
+            log(f"{acknowledged:,} acknowledged writes, all there, and all graphs equal")
+    return problems
 
 
 @click.command()
@@ -180,10 +180,10 @@ def main(python: Path) -> None:
     """Upgrade a cluster of the version in the environment of PYTHON to this one."""
     # The driver warns about every retry.
     logging.getLogger("neo4j").setLevel(logging.ERROR)
-    wrong = upgrade(python.absolute(), click.echo)
-    for one in wrong[:20]:
-        click.echo(one, err=True)
-    sys.exit(bool(wrong))
+    problems = upgrade(python.absolute(), click.echo)
+    for problem in problems[:20]:
+        click.echo(problem, err=True)
+    sys.exit(bool(problems))
 
 
 if __name__ == "__main__":

@@ -48,16 +48,16 @@ class Pods:
         return file
 
     def certify(self) -> Path:
-        """Make the certificate of all pods. Returns that of its authority."""
-        authority = trustme.CA()
-        issued = authority.issue_cert(*(f"{self._network}.{pod}" for pod in range(1, 4)))
+        """Issue the certificate for all pods. Returns the CA certificate."""
+        ca = trustme.CA()
+        issued = ca.issue_cert(*(f"{self._network}.{pod}" for pod in range(1, 4)))
         self._write("tls/tls.crt", b"".join(part.bytes() for part in issued.cert_chain_pems))
         self._write("tls/tls.key", issued.private_key_pem.bytes())
-        return self._write("tls/ca.crt", authority.cert_pem.bytes())
+        return self._write("tls/ca.crt", ca.cert_pem.bytes())
 
     def start(self, chart: str, pod: int) -> Node:
-        """Start a pod as this text of the chart describes it."""
-        objects = {one["kind"]: one for one in yaml.safe_load_all(chart) if one}
+        """Start a pod from the rendered chart."""
+        objects = {document["kind"]: document for document in yaml.safe_load_all(chart) if document}
         name = f"samyama-{pod}"
         text = objects["ConfigMap"]["data"][f"{name}.toml"]
         for other in range(1, 4):
@@ -91,7 +91,7 @@ def pods(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Pods]:
 
 
 def count(node: Node) -> int:
-    """Log on, and add a node to the graph. Returns how many there are."""
+    """Log in, and add a node to the graph. Returns how many there are."""
     with neo4j.GraphDatabase.driver(node.neo4j_uri, auth=("neo4j", PASSWORD)) as driver:
         driver.execute_query("CREATE ()")
         return int(driver.execute_query("MATCH (n) RETURN count(n)").records[0].value())
@@ -106,11 +106,11 @@ def test_the_pods_find_each_other(pods: Pods) -> None:
 
 
 @pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
-def test_a_pod_without_its_disk_comes_back_as_another_node(
+def test_a_pod_without_its_disk_rejoins_as_a_new_node(
     pods: Pods, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    authority = str(pods.certify())
-    monkeypatch.setenv("SSL_CERT_FILE", authority)
+    ca = str(pods.certify())
+    monkeypatch.setenv("SSL_CERT_FILE", ca)
     values = ("--set", "tlsSecret=certificate")
     nodes = [pods.start(render(*values), pod) for pod in (1, 2, 3)]
     for node in nodes:
@@ -123,8 +123,8 @@ def test_a_pod_without_its_disk_comes_back_as_another_node(
     new = pods.start(
         render(*values, "--set", "newIds.2=4", "--set-string", f"clusterId={cluster}"), 2
     )
-    wait_until("the new node to answer", new.try_status)
-    secured = ("--ca", authority, "--password-file", str(pods.password))
+    wait_until("the new node to respond", new.try_status)
+    secured = ("--ca", ca, "--password-file", str(pods.password))
     done = cluster_command("replace", *secured, "2", new.http_url, nodes[0].http_url)
     assert done.returncode == 0, done.stdout + done.stderr
     new.wait_ready()

@@ -1,6 +1,6 @@
 """The files in ``deploy`` agree with the program, with each other, and with the versions in the tree.
 
-``test_wheel.py`` beside this file tries what is installed. Containers cannot be started here.
+``test_wheel.py`` tests the installed packages. Containers cannot be started here.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ DOCKERFILE = (DEPLOY / "Dockerfile").read_text("utf-8")
 
 
 def settings(text: str, directory: Path, **environment: str) -> Settings:
-    """What a node makes of a configuration file and of its environment. It must accept them."""
+    """Load a node's settings from a configuration file and environment, which must be valid."""
     file = directory / "samyama.toml"
     file.write_text(text, "utf-8")
     return load(file, environment=environment).settings
@@ -38,7 +38,7 @@ def port(address: str) -> int:
     return int(address.rpartition(":")[2])
 
 
-def variables_of_the_image() -> dict[str, str]:
+def image_variables() -> dict[str, str]:
     return dict(re.findall(r"(SAMYAMA_\w+)=(\S+)", DOCKERFILE))
 
 
@@ -62,12 +62,10 @@ def test_the_image_is_built_with_the_pinned_tools() -> None:
 
 
 def test_the_image_exposes_and_probes_the_ports_of_its_node(tmp_path: Path) -> None:
-    listen = settings(
-        "", tmp_path, **variables_of_the_image(), SAMYAMA_LISTEN__INSECURE="true"
-    ).listen
+    listen = settings("", tmp_path, **image_variables(), SAMYAMA_LISTEN__INSECURE="true").listen
     (exposed,) = re.findall(r"^EXPOSE (.*)$", DOCKERFILE, re.MULTILINE)
-    assert {int(one) for one in exposed.split()} == {
-        port(one) for one in (listen.bolt, listen.peer, listen.http)
+    assert {int(entry) for entry in exposed.split()} == {
+        port(address) for address in (listen.bolt, listen.peer, listen.http)
     }
     probe = (DEPLOY / "healthcheck.py").read_text("utf-8")
     assert f"127.0.0.1:{port(listen.http)}/health/live" in probe
@@ -76,7 +74,7 @@ def test_the_image_exposes_and_probes_the_ports_of_its_node(tmp_path: Path) -> N
 def test_compose_starts_one_cluster_whose_clients_find_it(tmp_path: Path) -> None:
     compose = yaml.safe_load((DEPLOY / "compose.yaml").read_text("utf-8"))
     nodes = {
-        name: settings("", tmp_path, **variables_of_the_image() | service["environment"])
+        name: settings("", tmp_path, **image_variables() | service["environment"])
         for name, service in compose["services"].items()
     }
     first, *others = nodes.values()
@@ -84,10 +82,10 @@ def test_compose_starts_one_cluster_whose_clients_find_it(tmp_path: Path) -> Non
     assert (
         len(nodes) == len(first.cluster.members) == len({node.node.id for node in nodes.values()})
     )
-    volumes = [volume for one in compose["services"].values() for volume in one["volumes"]]
+    volumes = [volume for service in compose["services"].values() for volume in service["volumes"]]
     assert {volume.partition(":")[0] for volume in volumes} == set(compose["volumes"])
     for name, node in nodes.items():
-        member = next(one for one in first.cluster.members if one.id == node.node.id)
+        member = next(member for member in first.cluster.members if member.id == node.node.id)
         assert member.peer == f"{name}:{port(node.listen.peer)}"
         assert member.http == f"{name}:{port(node.listen.http)}"
         published = f"127.0.0.1:{port(member.bolt)}:{port(node.listen.bolt)}"
@@ -95,7 +93,7 @@ def test_compose_starts_one_cluster_whose_clients_find_it(tmp_path: Path) -> Non
         assert published in compose["services"][name]["ports"]
 
 
-def test_the_service_of_systemd_finds_its_files(tmp_path: Path) -> None:
+def test_the_systemd_service_finds_its_files(tmp_path: Path) -> None:
     unit = configparser.RawConfigParser(strict=False)
     unit.optionxform = str  # type: ignore[assignment, method-assign]
     unit.read(DEPLOY / "systemd/samyama.service")
@@ -113,12 +111,12 @@ def test_the_service_of_systemd_finds_its_files(tmp_path: Path) -> None:
 @pytest.mark.skipif(
     shutil.which("systemd-analyze") is None, reason="systemd-analyze is not installed"
 )
-def test_systemd_understands_the_service_and_finds_it_confined(tmp_path: Path) -> None:
+def test_systemd_accepts_the_service_and_rates_it_as_sandboxed(tmp_path: Path) -> None:
     unit = tmp_path / "samyama.service"
     text = (DEPLOY / "systemd/samyama.service").read_text("utf-8")
-    # systemd wants to find the program, which is not installed here.
+    # systemd requires the program, which is not installed here.
     unit.write_text(text.replace("/usr/bin/samyama", sys.executable), "utf-8")
-    # From 0 (confined) to 100. Services that nobody has confined have 96.
+    # From 0 (fully sandboxed) to 100. An unrestricted service scores 96.
     security = ("security", "--offline=true", "--threshold=15", "--no-pager")
     for check in (("verify", "--man=no"), security):
         done = subprocess.run(
@@ -131,9 +129,9 @@ def test_systemd_understands_the_service_and_finds_it_confined(tmp_path: Path) -
 
 
 def objects(text: str) -> dict[tuple[str, str], Any]:
-    """What is created, by kind and name."""
-    found = [one for one in yaml.safe_load_all(text) if one]
-    return {(one["kind"], one["metadata"]["name"]): one for one in found}
+    """Return the Kubernetes objects by kind and name."""
+    found = [document for document in yaml.safe_load_all(text) if document]
+    return {(document["kind"], document["metadata"]["name"]): document for document in found}
 
 
 def test_the_rendered_chart_is_up_to_date() -> None:
@@ -164,7 +162,7 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
     assert "--config=/etc/samyama/settings/$(POD_NAME).toml" in container["args"]
     assert set(configuration) == {f"{name}.toml" for name in names}
     found = {
-        name: settings(configuration[f"{name}.toml"], directory, **variables_of_the_image())
+        name: settings(configuration[f"{name}.toml"], directory, **image_variables())
         for name in names
     }
     service = created["Service", nodes["serviceName"]]["spec"]
@@ -179,8 +177,10 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
         created["NetworkPolicy", "samyama"]["spec"]["podSelector"]["matchLabels"],
     ]
     assert all(selector.items() <= labels.items() for selector in selectors)
-    ports = {one["name"]: one["containerPort"] for one in container["ports"]}
-    mounted = [Path(one["mountPath"]) for one in container["volumeMounts"] if one["name"] == "data"]
+    ports = {entry["name"]: entry["containerPort"] for entry in container["ports"]}
+    mounted = [
+        Path(mount["mountPath"]) for mount in container["volumeMounts"] if mount["name"] == "data"
+    ]
     for name, node in found.items():
         host = f"{name}.{nodes['serviceName']}.samyama.svc.cluster.local"
         for kind, number in ports.items():
@@ -190,10 +190,10 @@ def check_cluster(created: dict[tuple[str, str], Any], directory: Path) -> dict[
         secrets = [node.security.initial_password_file, node.cluster.secret_file]
         secrets += [node.tls.key_file] if node.tls.key_file else []
         assert {str(Path(file).parent) for file in secrets} <= {
-            one["mountPath"] for one in container["volumeMounts"]
+            mount["mountPath"] for mount in container["volumeMounts"]
         }
         if node.cluster.members:
-            (own,) = (one for one in node.cluster.members if one.id == node.node.id)
+            (own,) = (member for member in node.cluster.members if member.id == node.node.id)
             assert (own.bolt, own.peer, own.http) == (
                 node.advertise.bolt,
                 node.advertise.peer,
@@ -238,9 +238,9 @@ antiAffinity: preferred
     assert {node.tls.clients for node in nodes.values()} == {"optional"}
     assert {node.tls.peers for node in nodes.values()} == {"required"}
     rules = created["NetworkPolicy", "samyama"]["spec"]["ingress"]
-    assert all(rule["from"] for rule in rules), "an empty list would let everybody in"
+    assert all(rule["from"] for rule in rules), "an empty list would allow all clients"
     assert objects(render()) == objects(RENDERED.read_text("utf-8"))
-    for wrong, complaint in {
+    for wrong, message in {
         "firstMembers=2": "firstMembers",
         "replicas=2": "replicas",
         "antiAffinity=never": "antiAffinity",
@@ -248,5 +248,5 @@ antiAffinity: preferred
         "clusterId=a,newIds.1=2": "pods 1 and 2 would both be node 2",
         "tlsPeers=required": "tlsPeers",
     }.items():
-        with pytest.raises(ValueError, match=complaint):
+        with pytest.raises(ValueError, match=message):
             render("--set", wrong)

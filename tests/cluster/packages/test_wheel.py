@@ -1,4 +1,4 @@
-"""The wheel works where nothing else of the repository is: in an empty virtual environment, and as a Debian package.
+"""The wheel works without the repository: in an empty virtual environment, and as a Debian package.
 
 ``wheels.py`` says how the wheel is made.
 """
@@ -38,7 +38,7 @@ follow_imports_for_stubs = true
 
 
 def run(*command: str | Path, cwd: Path) -> str:
-    """The output of a command that sees nothing of this process's Python packages."""
+    """Run a command isolated from this process's Python packages, and return its output."""
     environment = {
         name: value
         for name, value in os.environ.items()
@@ -77,7 +77,7 @@ def test_the_wheel_does_not_take_the_name_of_another_project(wheel: Path) -> Non
     assert wheel.name.startswith(f"samyama_db-{samyama.__version__}-cp311-abi3-")
 
 
-def test_the_installed_program_says_its_version_and_opens_a_database(
+def test_the_installed_program_prints_its_version_and_opens_a_database(
     programs: Path, tmp_path: Path
 ) -> None:
     version = run(programs / "samyama", "--version", cwd=tmp_path)
@@ -98,8 +98,8 @@ print(json.dumps([samyama.__file__, [record["name"] for record in records]]))
 def test_the_examples_have_correct_types_against_the_installed_wheel(
     programs: Path, tmp_path: Path
 ) -> None:
-    # This environment sees the installed wheel, and behind it the other libraries of the examples.
-    # Python does not read the .pth files of these two folders, so it does not see the repository.
+    # This environment sees the installed wheel, and then the other libraries of the examples. Python does not read
+    # the .pth files of these two folders, so it does not see the repository.
     run(sys.executable, "-m", "venv", "--without-pip", "both", cwd=tmp_path)
     (installed,) = programs.parent.glob("lib/*/site-packages")
     (packages,) = tmp_path.glob("both/lib/*/site-packages")
@@ -136,15 +136,15 @@ def test_the_installed_server_serves_a_driver_and_stops(programs: Path, tmp_path
     try:
         with neo4j.GraphDatabase.driver(f"neo4j://{bolt}") as driver:
 
-            def answers() -> bool:
-                assert server.poll() is None, "the server has ended"
+            def responds() -> bool:
+                assert server.poll() is None, "the server exited"
                 try:
                     driver.verify_connectivity()
                 except neo4j.exceptions.DriverError:
                     return False
                 return True
 
-            wait_until("the server answers", answers)
+            wait_until("the server to respond", responds)
             assert driver.execute_query("RETURN 6 * 7 AS n").records[0]["n"] == 42
         with urlopen(Request(f"http://{http}/", headers={"Accept": "text/html"})) as page:
             assert page.read() == (ROOT / "python/samyama/_engine/console/index.html").read_bytes()

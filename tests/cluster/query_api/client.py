@@ -1,6 +1,4 @@
-"""Clients of the Query API: single requests, and one that stands in for a Bolt connection in the checks of other
-folders.
-"""
+"""Query API clients: single requests, and a drop-in replacement for a Bolt connection."""
 
 from __future__ import annotations
 
@@ -17,7 +15,7 @@ from tests.cluster.query_api.typed_json import TypedJson
 
 from samyama.testing.bolt import BoltFailure, ConnectionLost, Reply
 
-__all__ = ["ARROW", "QUERY", "Answer", "QueryConnection", "request"]
+__all__ = ["ARROW", "QUERY", "Response", "QueryConnection", "request"]
 
 QUERY = "/db/neo4j/query/v2"
 ARROW = "application/vnd.apache.arrow.stream"
@@ -25,7 +23,7 @@ _TYPED = "application/vnd.neo4j.query.v1.2"
 
 
 @dataclass(frozen=True)
-class Answer:
+class Response:
     status: int
     headers: http.client.HTTPMessage
     body: bytes
@@ -36,7 +34,7 @@ class Answer:
 
     @property
     def table(self) -> Any:
-        """The rows of an answer in Arrow."""
+        """The rows of an Arrow response."""
         import pyarrow
 
         return pyarrow.ipc.open_stream(self.body).read_all()
@@ -62,18 +60,18 @@ def request(
     body: Any = None,
     method: str = "POST",
     **headers: str,
-) -> Answer:
-    """Send a request to an address, or over a connection. A body that is no string is sent as JSON."""
+) -> Response:
+    """Send a request to an address, or over a connection. A body that is not a string is sent as JSON."""
     if isinstance(via, str):
         with closing(http.client.HTTPConnection(via, timeout=120)) as connection:
             return request(connection, path, body, method, **headers)
     text = body if body is None or isinstance(body, str) else json.dumps(body)
     named = {"Content-Type": "application/json"} | {
-        key.replace("_", "-"): one for key, one in headers.items()
+        key.replace("_", "-"): value for key, value in headers.items()
     }
-    via.request(method, path, text, {key: one for key, one in named.items() if one})
+    via.request(method, path, text, {key: value for key, value in named.items() if value})
     response = via.getresponse()
-    return Answer(response.status, response.headers, response.read())
+    return Response(response.status, response.headers, response.read())
 
 
 class QueryConnection:
@@ -97,7 +95,7 @@ class QueryConnection:
     def __exit__(self, *_: object) -> None:
         self._connection.close()
 
-    def _request(self, path: str, body: dict[str, Any], method: str, **headers: str) -> Answer:
+    def _request(self, path: str, body: dict[str, Any], method: str, **headers: str) -> Response:
         try:
             self._connection.close()
             self._connection.connect()
@@ -109,33 +107,33 @@ class QueryConnection:
             raise ConnectionLost(str(error), in_flight=True) from None
 
     def _send(self, path: str, body: dict[str, Any], method: str = "POST") -> Any:
-        answer = self._request(path, body, method).json
-        if "errors" in answer:
+        response = self._request(path, body, method).json
+        if "errors" in response:
             self._transaction = None
-            raise BoltFailure(answer["errors"][0])
-        return answer
+            raise BoltFailure(response["errors"][0])
+        return response
 
     def run(self, query: str, parameters: dict[str, Any] | None = None, **extra: Any) -> Reply:
         path, options = (self._transaction, {}) if self._transaction else _addressed(**extra)
         written = {name: self._values.write(value) for name, value in (parameters or {}).items()}
-        answer = self._send(
+        response = self._send(
             path, {"statement": query, "parameters": written, "includeCounters": True, **options}
         )
-        rows = [[self._values.read(value) for value in row] for row in answer["data"]["values"]]
+        rows = [[self._values.read(value) for value in row] for row in response["data"]["values"]]
         counters = {
-            re.sub("([A-Z])", r"-\1", name).lower(): n for name, n in answer["counters"].items()
+            re.sub("([A-Z])", r"-\1", name).lower(): n for name, n in response["counters"].items()
         }
-        return Reply(answer["data"]["fields"], rows, {"stats": counters})
+        return Reply(response["data"]["fields"], rows, {"stats": counters})
 
     def arrow(self, query: str, db: str) -> Any:
         """Return the rows of a linearizable read as an Arrow table."""
         body = {"statement": query, "txMetadata": {"samyama.read": "linearizable"}}
-        answer = self._request(
+        response = self._request(
             _addressed(db)[0], body, "POST", Accept=ARROW, Content_Type="application/json"
         )
-        if (last_line := answer.body.rpartition(b"\n")[2]).startswith(b'{"errors"'):
+        if (last_line := response.body.rpartition(b"\n")[2]).startswith(b'{"errors"'):
             raise BoltFailure(json.loads(last_line)["errors"][0])
-        return answer.table
+        return response.table
 
     def begin(self, **extra: Any) -> None:
         path, options = _addressed(**extra)

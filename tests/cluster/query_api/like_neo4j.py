@@ -1,6 +1,6 @@
-"""Requests whose answers are compared with those of Neo4j 2026.08.1.
+"""Requests whose responses are compared with those of Neo4j 2026.08.1.
 
-``python -m tests.cluster.query_api.like_neo4j`` asks Neo4j, and writes its answers to ``neo4j_answers.txt``.
+``python -m tests.cluster.query_api.like_neo4j`` queries Neo4j, and writes its responses to ``neo4j_responses.txt``.
 """
 
 from __future__ import annotations
@@ -17,9 +17,9 @@ from tests.embedded.against_neo4j.neo4j import CURRENT, Neo4j
 
 from samyama.testing.ports import PortBlock
 
-__all__ = ["ANSWERS", "transcript"]
+__all__ = ["RESPONSES", "transcript"]
 
-ANSWERS = Path(__file__).with_name("neo4j_answers.txt")
+RESPONSES = Path(__file__).with_name("neo4j_responses.txt")
 _OLD = "/db/neo4j/tx"
 _TYPED = "application/vnd.neo4j.query"
 _ENTITIES = "CREATE p = (a:A {x: 1})<-[r:R {y: [1.5]}]-(b) RETURN a, r, p, [a, {k: r}] AS nested"
@@ -83,14 +83,14 @@ def _query_api() -> Iterator[_Request]:
         "{",
     ]
     yield from ((QUERY, body, {}) for body in bodies)
-    one = {"statement": "RETURN 1"}
-    yield "/db/missing/query/v2", one, {}
-    yield QUERY, one, {"Content_Type": "text/plain"}
-    yield QUERY, one, {"Accept": "text/xml"}
-    yield f"{QUERY}/tx", one, {}
+    simple = {"statement": "RETURN 1"}
+    yield "/db/missing/query/v2", simple, {}
+    yield QUERY, simple, {"Content_Type": "text/plain"}
+    yield QUERY, simple, {"Accept": "text/xml"}
+    yield f"{QUERY}/tx", simple, {}
     yield f"{QUERY}/tx/{{id}}", {}, {}
     yield f"{QUERY}/tx/{{id}}", {"statement": "CREATE (:Kept)"}, {}
-    yield f"{QUERY}/tx/{{id}}/commit", one, {}
+    yield f"{QUERY}/tx/{{id}}/commit", simple, {}
     yield f"{QUERY}/tx/{{id}}/commit", None, {}
     yield f"{QUERY}/tx", {"statement": "CREATE (:Kept)"}, {}
     yield f"{QUERY}/tx/{{id}}", None, {"method": "DELETE"}
@@ -122,10 +122,10 @@ def _transactional_api() -> Iterator[_Request]:
 
 
 def _masked(value: Any, key: str = "") -> Any:
-    """Return an answer without what differs from server to server: ids, times, bookmarks and messages."""
+    """Mask the parts of a response that vary between servers: ids, times, bookmarks and messages."""
     match value:
         case dict():
-            # Neo4j warns of the older API in each of its answers.
+            # Neo4j adds a deprecation warning to every response of the older API.
             return {
                 name: _masked(item, name)
                 for name, item in sorted(value.items())
@@ -141,20 +141,22 @@ def _masked(value: Any, key: str = "") -> Any:
 
 
 def transcript(address: str) -> str:
-    """Send all requests to an empty database, and return them with their answers."""
+    """Send all requests to an empty database, and return them with their responses."""
     lines, id = [], ""
     for path, body, headers in (*_query_api(), *_transactional_api()):
-        answer = request(
+        response = request(
             address, path.replace("{id}", id), body, **{"Accept": "application/json", **headers}
         )
-        documents = [json.loads(line) for line in answer.text.splitlines() if line.strip()]
+        documents = [json.loads(line) for line in response.text.splitlines() if line.strip()]
         if path.endswith("/tx"):
             id = (
                 documents[0]["transaction"].get("id")
-                or answer.headers["Location"].rpartition("/")[2]
+                or response.headers["Location"].rpartition("/")[2]
             )
         lines.append(f"{path} {json.dumps(body)} {headers or ''}".strip())
-        lines += [f"    {answer.status} {json.dumps(_masked(document))}" for document in documents]
+        lines += [
+            f"    {response.status} {json.dumps(_masked(document))}" for document in documents
+        ]
     return "".join(f"{line}\n" for line in lines)
 
 
@@ -163,4 +165,4 @@ if __name__ == "__main__":
         closing(PortBlock(1)) as block,
         Neo4j(options=["-Xmx1g", f"-DhttpPort={block.ports[0]}"], version=CURRENT),
     ):
-        ANSWERS.write_text(transcript(f"127.0.0.1:{block.ports[0]}"), "utf-8")
+        RESPONSES.write_text(transcript(f"127.0.0.1:{block.ports[0]}"), "utf-8")

@@ -1,4 +1,4 @@
-"""Queries over HTTP have Neo4j's answers, and the privileges, limits and durability of those over Bolt."""
+"""The Query API matches Neo4j's responses, and has the same privileges, limits and durability as Bolt."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from contextlib import ExitStack, closing
 from typing import Any
 
 import pytest
-from tests.cluster.query_api.client import ARROW, QUERY, Answer, request
-from tests.cluster.query_api.like_neo4j import ANSWERS, transcript
+from tests.cluster.query_api.client import ARROW, QUERY, Response, request
+from tests.cluster.query_api.like_neo4j import RESPONSES, transcript
 from tests.cluster.security.tenants import PASSWORD, administer, basic_auth, create_user, secured
 from tests.cluster.steady import STEADY
 
@@ -33,9 +33,9 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster
 
 
-def ask(
+def send_query(
     node: Node, statement: str | None, user: str = "ada", path: str = QUERY, **keys: Any
-) -> Answer:
+) -> Response:
     return request(
         node.http, path, {"statement": statement, **keys}, Authorization=basic_auth(user)
     )
@@ -43,9 +43,7 @@ def ask(
 
 def begin(node: Node, statement: str, **keys: Any) -> str:
     """Return the path of a new transaction."""
-    return (
-        f"{QUERY}/tx/{ask(node, statement, path=f'{QUERY}/tx', **keys).json['transaction']['id']}"
-    )
+    return f"{QUERY}/tx/{send_query(node, statement, path=f'{QUERY}/tx', **keys).json['transaction']['id']}"
 
 
 def running(node: Node, text: str) -> list[list[Any]]:
@@ -53,10 +51,10 @@ def running(node: Node, text: str) -> list[list[Any]]:
     return administer(node, show).rows
 
 
-def test_the_answers_are_those_of_neo4j_and_pages_of_other_sites_get_none() -> None:
+def test_responses_match_neo4j_and_cross_origin_requests_are_rejected() -> None:
     with Cluster(1) as cluster:
         address, body = cluster.nodes[0].http, {"statement": "CREATE (:Forged)"}
-        assert transcript(address).splitlines() == ANSWERS.read_text("utf-8").splitlines()
+        assert transcript(address).splitlines() == RESPONSES.read_text("utf-8").splitlines()
         assert request(address, QUERY, body, Origin="http://evil.example").status == 403
         assert request(address, QUERY, body, Host="evil.example").status == 403
         assert request(address, QUERY, {"statement": "MATCH (n:Forged) RETURN n"}).values == []
@@ -66,11 +64,14 @@ def test_a_user_has_the_same_privileges_as_over_bolt(cluster: Cluster) -> None:
     node, body = cluster.followers()[0], {"statement": "RETURN 1"}
     for path in (QUERY, f"{QUERY}/tx", "/db/neo4j/tx/commit"):
         for credentials in ("", "Basic bm9ib2R5Ong=", "Bearer x", "samyama-forwarded ada"):
-            answer = request(node.http, path, body, Authorization=credentials)
-            assert (answer.status, answer.headers["Connection"]) == (401, "close")
-    assert ask(node, "CREATE ()", "bob").error == (403, "Forbidden")
-    assert ask(node, "CREATE ()", "neo4j", impersonatedUser="bob").error == (403, "Forbidden")
-    assert ask(node, "RETURN 1", "bob", impersonatedUser="neo4j").error == (403, "Forbidden")
+            response = request(node.http, path, body, Authorization=credentials)
+            assert (response.status, response.headers["Connection"]) == (401, "close")
+    assert send_query(node, "CREATE ()", "bob").error == (403, "Forbidden")
+    assert send_query(node, "CREATE ()", "neo4j", impersonatedUser="bob").error == (
+        403,
+        "Forbidden",
+    )
+    assert send_query(node, "RETURN 1", "bob", impersonatedUser="neo4j").error == (403, "Forbidden")
     assert request(
         node.http, QUERY, body, Authorization=basic_auth("bob"), Host="balancer.example"
     ).values == [[1]]
@@ -79,31 +80,37 @@ def test_a_user_has_the_same_privileges_as_over_bolt(cluster: Cluster) -> None:
 def test_a_transaction_belongs_to_its_user_and_its_database(cluster: Cluster) -> None:
     node, other = cluster.followers()
     path = begin(node, "CREATE (:Owned)")
-    assert ask(node, None, "neo4j", f"{path}/commit").status == 404
-    assert ask(node, "CREATE (:Owned)", path=path.replace("neo4j", "system")).status == 404
-    assert ask(other, None, path=f"{path}/commit").status == 404
+    assert send_query(node, None, "neo4j", f"{path}/commit").status == 404
+    assert send_query(node, "CREATE (:Owned)", path=path.replace("neo4j", "system")).status == 404
+    assert send_query(other, None, path=f"{path}/commit").status == 404
     # Bad input changes nothing, so the transaction stays open.
-    assert ask(node, "CREATE (:Owned)", path=path, accessMode="READ").error == (400, "Invalid")
-    bookmarks = ask(node, None, path=f"{path}/commit").json["bookmarks"]
-    assert ask(other, "MATCH (n:Owned) RETURN count(n)", bookmarks=bookmarks).values == [[1]]
+    assert send_query(node, "CREATE (:Owned)", path=path, accessMode="READ").error == (
+        400,
+        "Invalid",
+    )
+    bookmarks = send_query(node, None, path=f"{path}/commit").json["bookmarks"]
+    assert send_query(other, "MATCH (n:Owned) RETURN count(n)", bookmarks=bookmarks).values == [[1]]
 
 
 def test_a_failure_or_an_operator_ends_a_transaction(cluster: Cluster) -> None:
     node = cluster.leader()
     path = begin(node, "CREATE (:Lost)")
-    assert ask(node, "UNWIND [1, 0] AS x RETURN 1 / x", path=path).error == (400, "ArithmeticError")
-    assert ask(node, None, path=f"{path}/commit").status == 404
+    assert send_query(node, "UNWIND [1, 0] AS x RETURN 1 / x", path=path).error == (
+        400,
+        "ArithmeticError",
+    )
+    assert send_query(node, None, path=f"{path}/commit").status == 404
     path = begin(node, "CREATE (:Lost)", txMetadata={"mine": True})
     ((id,),) = administer(
         node,
         "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mine RETURN transactionId",
     ).rows
     administer(node, f"TERMINATE TRANSACTION '{id}'")
-    assert ask(node, None, path=f"{path}/commit").error == (400, "Terminated")
-    assert ask(node, "MATCH (n:Lost) RETURN n").values == []
+    assert send_query(node, None, path=f"{path}/commit").error == (400, "Terminated")
+    assert send_query(node, "MATCH (n:Lost) RETURN n").values == []
 
 
-def test_a_long_answer_streams_and_ends_with_its_client(cluster: Cluster) -> None:
+def test_a_long_response_streams_and_ends_with_its_client(cluster: Cluster) -> None:
     node = cluster.followers()[0]
     headers = {
         "Authorization": basic_auth("ada"),
@@ -125,20 +132,20 @@ def test_a_long_answer_streams_and_ends_with_its_client(cluster: Cluster) -> Non
         wait_until("the query to end", lambda: not running(node, ENDLESS), 120)
 
 
-def test_a_failure_behind_the_first_rows_stands_at_the_end(cluster: Cluster) -> None:
-    answer = ask(cluster.leader(), "UNWIND range(100000, 0, -1) AS i RETURN i, 1 / i")
-    assert answer.error == (202, "ArithmeticError")
-    assert answer.json["data"]["values"][0] == [100_000, 0]
-    assert "bookmarks" not in answer.json
+def test_a_failure_after_the_first_rows_is_reported_at_the_end(cluster: Cluster) -> None:
+    response = send_query(cluster.leader(), "UNWIND range(100000, 0, -1) AS i RETURN i, 1 / i")
+    assert response.error == (202, "ArithmeticError")
+    assert response.json["data"]["values"][0] == [100_000, 0]
+    assert "bookmarks" not in response.json
 
 
-def test_large_and_deep_requests_are_refused(cluster: Cluster) -> None:
+def test_large_and_deep_requests_are_rejected(cluster: Cluster) -> None:
     node, deep = cluster.leader(), json.loads("[" * 100 + "]" * 100)
-    assert ask(node, "RETURN $p", parameters={"p": deep}).error == (400, "Invalid")
-    assert ask(node, "RETURN 1" + " " * BODY_BYTES_MAX).error == (413, "Invalid")
+    assert send_query(node, "RETURN $p", parameters={"p": deep}).error == (400, "Invalid")
+    assert send_query(node, "RETURN 1" + " " * BODY_BYTES_MAX).error == (413, "Invalid")
 
 
-def test_connections_of_users_do_not_push_each_other_out(cluster: Cluster) -> None:
+def test_authenticated_connections_do_not_evict_each_other(cluster: Cluster) -> None:
     node = cluster.leader()
     with ExitStack() as stack:
         slow = stack.enter_context(closing(http.client.HTTPConnection(node.http, timeout=120)))
@@ -146,10 +153,10 @@ def test_connections_of_users_do_not_push_each_other_out(cluster: Cluster) -> No
         slow.request("POST", QUERY, json.dumps({"statement": f"{ENDLESS} RETURN sum(0)"}), headers)
         ((id, _),) = wait_until("the query to run", lambda: running(node, ENDLESS), 120)
         for _ in range(100):
-            stranger = stack.enter_context(
+            outsider = stack.enter_context(
                 closing(http.client.HTTPConnection(node.http, timeout=120))
             )
-            assert request(stranger, "/health/live", method="GET").status == 200
+            assert request(outsider, "/health/live", method="GET").status == 200
         administer(node, f"TERMINATE TRANSACTION '{id}'")
         assert b"Terminated" in slow.getresponse().read()
 
@@ -176,37 +183,37 @@ def test_probes_find_the_leader_and_a_transaction_outlives_it(cluster: Cluster) 
     leader.kill()
     cluster.wait_for_leader(other_than=leader.id)
     cluster.wait_for_leader(other_than=leader.id, database="system")
-    wait_until("logons to work again", lambda: ask(node, "RETURN 1").status == 202, 120)
-    assert ask(node, None, path=f"{path}/commit").status == 202
-    assert ask(node, "MATCH (n:Survivor) RETURN count(n)").values == [[1]]
+    wait_until("logins to work again", lambda: send_query(node, "RETURN 1").status == 202, 120)
+    assert send_query(node, None, path=f"{path}/commit").status == 202
+    assert send_query(node, "MATCH (n:Survivor) RETURN count(n)").values == [[1]]
     leader.restart()
 
 
-def test_rows_come_as_an_arrow_stream_that_never_ends_early_unnoticed(cluster: Cluster) -> None:
+def test_an_arrow_stream_is_never_silently_truncated(cluster: Cluster) -> None:
     node, many = cluster.followers()[0], "UNWIND range(150000, 0, -1) AS i"
 
-    def arrow(statement: str, path: str = QUERY, **keys: Any) -> Answer:
+    def arrow(statement: str, path: str = QUERY, **keys: Any) -> Response:
         body = {"statement": statement, **keys}
         return request(node.http, path, body, Accept=ARROW, Authorization=basic_auth("ada"))
 
     late = f"{many} RETURN i, CASE WHEN i = 0 THEN 'last' END AS late"
-    answer = arrow(late, columnTypes={"late": "STRING"})
-    assert answer.headers["Content-Type"] == ARROW
-    assert answer.table["i"].to_pylist() == list(range(150_000, -1, -1))
-    assert answer.table["late"].drop_null().to_pylist() == ["last"]
+    response = arrow(late, columnTypes={"late": "STRING"})
+    assert response.headers["Content-Type"] == ARROW
+    assert response.table["i"].to_pylist() == list(range(150_000, -1, -1))
+    assert response.table["late"].drop_null().to_pylist() == ["last"]
     assert arrow("UNWIND [] AS x RETURN x").table.column_names == ["x"]
     for statement, word in [(late, "TypeError"), (f"{many} RETURN 1 / i", "ArithmeticError")]:
-        answer = arrow(statement)
+        response = arrow(statement)
         with pytest.raises(ValueError, match="Expected to read"):
-            _ = answer.table
-        assert json.loads(answer.body.rpartition(b"\n")[2])["errors"][0]["code"].endswith(word)
+            _ = response.table
+        assert json.loads(response.body.rpartition(b"\n")[2])["errors"][0]["code"].endswith(word)
     assert arrow("UNWIND [1, 'a'] AS x RETURN x").error == (400, "TypeError")
     assert arrow(f"{ENDLESS} RETURN time()").error == (400, "TypeError")
     assert arrow("CREATE (n:FromArrow) RETURN n").error == (400, "AccessMode")
-    for refused in (
+    for rejected in (
         arrow("RETURN 1", f"{QUERY}/tx"),
         arrow("RETURN 1", accessMode="WRITE"),
         arrow("RETURN 1 AS x", columnTypes={"y": "FLOAT"}),
-        ask(node, "RETURN 1 AS x", columnTypes={"x": "FLOAT"}),
+        send_query(node, "RETURN 1 AS x", columnTypes={"x": "FLOAT"}),
     ):
-        assert refused.error == (400, "Invalid")
+        assert rejected.error == (400, "Invalid")

@@ -98,8 +98,8 @@ def _number(element_id: str) -> int:
 
 def _path(parts: list[Structure]) -> Structure:
     nodes, relationships, steps = parts[::2], [], []
-    for at, one in enumerate(parts[1::2], 1):
-        id, start, _, type, properties, element_id, *_ = one.fields
+    for at, relationship in enumerate(parts[1::2], 1):
+        id, start, _, type, properties, element_id, *_ = relationship.fields
         relationships.append(_structure("r", id, type, properties, element_id))
         steps += [at if start == nodes[at - 1].fields[0] else -at, at]
     return _structure("P", nodes, relationships, steps)

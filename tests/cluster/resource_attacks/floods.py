@@ -1,4 +1,4 @@
-"""Pipelines Bolt requests without waiting for their answers, which attacks the serving threads and the decoder."""
+"""Pipelines Bolt requests without waiting for their responses, which attacks the serving threads and the decoder."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ FLOODS: dict[str, Callable[[Attack], _Messages]] = {
 }
 
 _HANDSHAKE = MAGIC + b"\0\0\4\5" + bytes(12)
-#: The port, the first write, and the bytes that are repeated after the server has answered it.
+#: The port, the first write, and the bytes that are repeated after the server responds.
 ANONYMOUS_FLOODS = {
     "noop_flood": ("bolt", _HANDSHAKE, b"\0\0"),
     "fragment_flood": (
@@ -69,7 +69,7 @@ ANONYMOUS_FLOODS = {
 
 
 def flood_anonymously(node: Node, kind: str, duration_s: float) -> None:
-    """Send without logging on, and reconnect whenever the node disconnects."""
+    """Send without logging in, and reconnect whenever the node disconnects."""
     listener, opening, repeated = ANONYMOUS_FLOODS[kind]
     host, port = getattr(node, listener).split(":")
     repeated *= 1 + _WRITE_BYTES_MIN // len(repeated)
@@ -86,7 +86,7 @@ def flood_anonymously(node: Node, kind: str, duration_s: float) -> None:
 
 
 def flood(connection: BoltConnection, messages: _Messages, duration_s: float) -> None:
-    """Repeat the requests, and discard the answers."""
+    """Repeat the requests, and discard the responses."""
     encoded = encode_messages(*messages)
     encoded *= 1 + _WRITE_BYTES_MIN // len(encoded)
     deadline = time.monotonic() + duration_s

@@ -1,4 +1,4 @@
-"""Attacks three small nodes, and checks that none exits, exceeds its memory limit or stops answering."""
+"""Attacks three small nodes, and checks that none exits, exceeds its memory limit or stops responding."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from unittest.mock import patch
 from tests.cluster.resource_attacks.clients import FORMATS, send_all
 from tests.cluster.resource_attacks.floods import ANONYMOUS_FLOODS, FLOODS
 from tests.cluster.resource_attacks.statements import FIXTURE, Attack, Routine, generate
-from tests.cluster.security.certificates import Files
+from tests.cluster.security.certificates import CertificateFiles
 from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
 
 from samyama.testing import Cluster, Node
@@ -37,8 +37,8 @@ __all__ = [
 
 LIMIT_BYTES = 512_000_000
 PEAK_BYTES_MAX = LIMIT_BYTES * 11 // 10
-#: An attacker disconnects after this time without an answer. The nodes have no query timeout, as by default.
-PATIENCE_S = 5.0
+#: An attacker disconnects after this time without a response. The nodes have no query timeout, as by default.
+CLIENT_TIMEOUT_S = 5.0
 #: What attacks have written is deleted this often, so that the graph is sometimes full and sometimes not.
 CLEANUP_INTERVAL_S = 60.0
 IDLE_TIMEOUT_S = 120
@@ -57,7 +57,7 @@ def target_cluster(directory: Path | None, size: int = 3) -> Iterator[Cluster]:
             size,
             directory,
             limits={"memory_bytes_max": LIMIT_BYTES},
-            tls=Files(Path(certificates)).settings("off", "required")["tls"],
+            tls=CertificateFiles(Path(certificates)).settings("off", "required")["tls"],
         ) as cluster,
     ):
         node = cluster.leader()
@@ -187,7 +187,7 @@ class AttackRun:
                 if (seed := next(seeds, None)) is None:
                     return
                 self._running.add(seed)
-            outcomes = send_all(*self.draw(seed), PATIENCE_S)
+            outcomes = send_all(*self.draw(seed), CLIENT_TIMEOUT_S)
             with self._lock:
                 self._running.remove(seed)
                 self._finished.append(seed)
@@ -218,7 +218,7 @@ class AttackRun:
                 was_over[node.id] = peak_bytes > PEAK_BYTES_MAX
 
     def _probe(self) -> None:
-        """Log on as the administrator, and run a statement that is not in the plan cache."""
+        """Log in as the administrator, and run a statement that is not in the plan cache."""
         for number, node in enumerate(itertools.cycle(self._cluster)):
             started = time.monotonic()
             try:

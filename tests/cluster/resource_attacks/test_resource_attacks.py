@@ -171,10 +171,10 @@ def test_transactions_can_be_listed_and_terminated_while_reads_are_unavailable()
 def test_omitted_notifications_are_reported(cluster: Cluster) -> None:
     labels = "|".join(f"Unknown{number}" for number in range(100))
     body = {"statements": [{"statement": f"EXPLAIN MATCH (n:{labels}) RETURN n"}] * 12}
-    answer = request(
+    response = request(
         cluster.leader().http, "/db/neo4j/tx/commit", body, Authorization=basic_auth("writer")
     )
-    assert [notice["title"] for notice in answer.json["notifications"][1_000:]] == [
+    assert [notice["title"] for notice in response.json["notifications"][1_000:]] == [
         "Notifications were omitted."
     ]
 
@@ -314,7 +314,7 @@ def test_a_query_does_not_exempt_later_pages_from_the_connection_limit(cluster: 
             connect_all()
 
 
-def test_a_large_failed_answer_is_streamed(cluster: Cluster) -> None:
+def test_a_large_failed_response_is_streamed(cluster: Cluster) -> None:
     columns = ", ".join(f"1 AS {'x' * 9_000}{number}" for number in range(10))
     body = json.dumps({"statements": [{"statement": f"UNWIND [0] AS i RETURN 1 / i, {columns}"}]})
     headers = {"Authorization": basic_auth("writer"), "Content-Type": "application/json"}
@@ -325,7 +325,9 @@ def test_a_large_failed_answer_is_streamed(cluster: Cluster) -> None:
         assert b"ArithmeticError" in response.read()
 
 
-def test_a_suspended_user_loses_an_http_connection_with_an_unread_answer(cluster: Cluster) -> None:
+def test_a_suspended_user_loses_an_http_connection_with_an_unread_response(
+    cluster: Cluster,
+) -> None:
     create_user(node := cluster.leader(), "leaving")
     headers = {"Authorization": basic_auth("leaving"), "Content-Type": "application/json"}
     body = '{"statement": "UNWIND range(1, 100000000) AS i RETURN i"}'

@@ -1,4 +1,4 @@
-"""``make bench NAME=tenants``: what the tenant ``good`` keeps while the tenant ``evil`` or a stranger takes all it can.
+"""``make bench NAME=tenants``: the throughput of tenant ``good`` under abuse by tenant ``evil`` or anonymous clients.
 
 ``test_fair_share.py`` runs the same abuses against lower limits, and checks that no request fails.
 """
@@ -21,7 +21,7 @@ from tests.cluster.security.tenants import (
     basic_auth,
     connect,
     create_user,
-    logon,
+    login_token,
     secured,
 )
 
@@ -34,7 +34,7 @@ __all__ = ["ABUSES", "SOURCE", "abused", "http_status", "prepare"]
 
 #: The address of the abuser.
 SOURCE = "127.0.0.66"
-REFUSALS = (BoltFailure, ConnectionLost, OSError, http.client.HTTPException)
+REJECTIONS = (BoltFailure, ConnectionLost, OSError, http.client.HTTPException)
 ENDLESS = "UNWIND range(1, 9000) AS a UNWIND range(1, 9000) AS b UNWIND range(1, 9000) AS c WITH sum(a + b % c) AS n"
 MEGABYTES = "x" * (4 << 20)
 RATE_SHARE_MIN = 0.4
@@ -49,13 +49,13 @@ class Abuser(ExitStack):
         self.is_over = threading.Event()
 
     def on_connections(self, count: int, action: Callable[[BoltConnection], object]) -> None:
-        """Open connections and act on each, until the node refuses something."""
-        with suppress(*REFUSALS):
+        """Open connections and act on each, until the node rejects something."""
+        with suppress(*REJECTIONS):
             for _ in range(count):
                 action(self.enter_context(connect(self.node, "evil", source=SOURCE)))
 
     def start(self, query: str, times: int = 1) -> None:
-        """Send a query on forty connections, and read no answer."""
+        """Send a query on forty connections, and read no response."""
         messages = [(RUN, query, {}, {}), (PULL, {"n": -1})] * times
         self.on_connections(40, lambda connection: connection.send(*messages))
 
@@ -64,7 +64,7 @@ class Abuser(ExitStack):
 
         def work() -> None:
             while not self.is_over.is_set():
-                with suppress(*REFUSALS):
+                with suppress(*REJECTIONS):
                     action(next(numbers))
 
         pool = self.enter_context(ThreadPoolExecutor(threads))
@@ -94,7 +94,9 @@ def abuse(function: Callable[[Abuser], None]) -> None:
 def guesses_for_the_victim(abuser: Abuser) -> None:
     abuser.repeat(
         8,
-        lambda n: BoltConnection(abuser.node.bolt, auth=logon("good", f"guess {n}"), source=SOURCE),
+        lambda n: BoltConnection(
+            abuser.node.bolt, auth=login_token("good", f"guess {n}"), source=SOURCE
+        ),
     )
 
 
@@ -102,7 +104,7 @@ def guesses_for_the_victim(abuser: Abuser) -> None:
 def guesses_for_made_up_names(abuser: Abuser) -> None:
     abuser.repeat(
         abuser.count // 4,
-        lambda n: BoltConnection(abuser.node.bolt, auth=logon(f"u{n}"), source=SOURCE),
+        lambda n: BoltConnection(abuser.node.bolt, auth=login_token(f"u{n}"), source=SOURCE),
     )
 
 
@@ -176,7 +178,7 @@ def repeated_parts(abuser: Abuser) -> None:
 
 
 @abuse
-def long_texts(abuser: Abuser) -> None:
+def long_queries(abuser: Abuser) -> None:
     with connect(abuser.node, "evil") as connection, suppress(BoltFailure):
         connection.run(f"WITH 1 AS a RETURN size([{'a+1,' * 400_000}1])")
 
@@ -207,7 +209,7 @@ def repeated_nodes(abuser: Abuser) -> None:
     connection.send((RUN, query, {}, {}))
     connection.summary()
     connection.send((PULL, {"n": -1}))
-    wait_until("the answer", connection.waiting_bytes)
+    wait_until("the response", connection.waiting_bytes)
 
 
 @abuse
@@ -325,7 +327,7 @@ def abused(node: Node, name: str, count: int) -> Iterator[None]:
 
 
 def _rates(node: Node, seconds: float) -> tuple[list[float], int]:
-    """Return the rates of point reads and of point writes, and how many of them have failed."""
+    """Return the rates of point reads and of point writes, and how many of them failed."""
     reports = [
         run_load(
             Load(
@@ -341,8 +343,8 @@ def _rates(node: Node, seconds: float) -> tuple[list[float], int]:
         )
         for rest in ("RETURN n.n", "SET n.n = n.n + 1 CREATE (:Written)")
     ]
-    return [one.per_s for one in reports], sum(
-        sum(one.errors.values()) + one.connections_lost for one in reports
+    return [report.per_s for report in reports], sum(
+        sum(report.errors.values()) + report.connections_lost for report in reports
     )
 
 
@@ -351,19 +353,19 @@ def _rates(node: Node, seconds: float) -> tuple[list[float], int]:
 @click.option("--seconds", default=1.0, help="How long each rate is measured.")
 @click.option("--rounds", default=3, help="Measurements with and without each abuse.")
 def main(names: tuple[str, ...], seconds: float, rounds: int) -> None:
-    """Print the share of its rate that a tenant keeps. Exit code 1: it is below 40 %, or a request has failed."""
+    """Print the fraction of its throughput that a tenant retains. Exits with 1 below 40 %, or if a request failed."""
     is_fair = True
     for name in names or ABUSES:
         with secured(1, None, limits={"memory_bytes_max": 400 << 20}) as cluster:
             prepare(node := cluster.nodes[0])
-            calm = [_rates(node, seconds) for _ in range(rounds)]
+            baseline = [_rates(node, seconds) for _ in range(rounds)]
             with abused(node, name, 1_200):
                 time.sleep(0.5)
                 loaded = [_rates(node, seconds) for _ in range(rounds)]
                 used = node.metrics()["samyama_memory_used_bytes"] / 2**20
         reads, writes = (
             statistics.median(rates[kind] for rates, _ in loaded)
-            / statistics.median(rates[kind] for rates, _ in calm)
+            / statistics.median(rates[kind] for rates, _ in baseline)
             for kind in (0, 1)
         )
         failed = sum(count for _, count in loaded)

@@ -7,11 +7,11 @@ from pathlib import Path
 
 import trustme
 
-__all__ = ["Files"]
+__all__ = ["CertificateFiles"]
 
 
-class Files:
-    """A certificate that all nodes of a cluster have, and the authority that has signed it, as files."""
+class CertificateFiles:
+    """The files of a certificate shared by all nodes, and of its CA."""
 
     def __init__(self, directory: Path) -> None:
         self._authority = trustme.CA()

@@ -1,6 +1,6 @@
-"""``python -m tests.cluster.security.client_ports KIND SECONDS ADDRESS...``: a stranger at the ports for clients.
+"""``python -m tests.cluster.security.client_ports KIND SECONDS ADDRESS...``: attacks the client ports.
 
-Prints the number of connections that the stranger opened.
+Prints the number of connections that the attacker opened.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ __all__ = ["ATTACKS"]
 HANDSHAKE = MAGIC + bytes((0, 0, 8, 5)) + bytes(12)
 
 
-def _noise(source: random.Random, beginnings: tuple[bytes, ...]) -> bytes:
-    return source.choice(beginnings) + source.randbytes(500)
+def _noise(source: random.Random, prefixes: tuple[bytes, ...]) -> bytes:
+    return source.choice(prefixes) + source.randbytes(500)
 
 
 def _bolt(source: random.Random) -> bytes:
@@ -37,12 +37,12 @@ def _http(source: random.Random) -> bytes:
 
 
 def _password(source: random.Random) -> bytes:
-    logon = {
+    login = {
         "scheme": "basic",
         "principal": f"user{source.randrange(10**6)}",
         "credentials": "guessed",
     }
-    return HANDSHAKE + HELLO + message(0x6A, logon)
+    return HANDSHAKE + HELLO + message(0x6A, login)
 
 
 #: What is sent over each new connection, by the kind of the attack.

@@ -1,8 +1,8 @@
-"""``python -m tests.cluster.security.floods``: what floods cost the clients of a cluster.
+"""``python -m tests.cluster.security.floods``: measures throughput during floods.
 
-A stranger opens 5,000 connections to the peer port, sends random bytes to any port, or guesses passwords, while a
-client writes. The command prints which share of its usual rate the client keeps, for one node and for three. The
-stranger has a processor of its own, because its work is not done by the nodes in real life either.
+An attacker opens 5,000 connections to the peer port, sends random bytes to any port, or guesses passwords, while a
+client writes. The command prints the fraction of baseline throughput that remains, for one node and for three. The
+attacker gets a dedicated CPU, because a real one would not run on the nodes.
 """
 
 from __future__ import annotations
@@ -18,14 +18,14 @@ from functools import partial
 
 import click
 import msgspec
-from tests.cluster.security.certificates import Files
+from tests.cluster.security.certificates import CertificateFiles
 from tests.cluster.security.client_ports import ATTACKS
 from tests.cluster.security.peer_client import Target
 
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection
 
-__all__ = ["KINDS", "WRITE", "Writing", "flood", "target_of"]
+__all__ = ["KINDS", "WRITE", "BackgroundWriter", "flood", "target_of"]
 
 #: The floods at the peer port.
 KINDS = ("connections", "noise", "handshakes")
@@ -37,7 +37,7 @@ def target_of(node: Node) -> Target:
     return Target(node.peer, node.id, node.status().cluster_id)
 
 
-class Writing:
+class BackgroundWriter:
     """A client that writes all the time, and the number of its acknowledged writes."""
 
     def __init__(self, node: Node, auth: dict[str, str] | None = None) -> None:
@@ -65,10 +65,10 @@ class Writing:
         return (self.count - before) / (time.monotonic() - began)
 
 
-def flood(cluster: Cluster, kind: str, seconds: float, processor: int | None = None) -> int:
-    """Attack all nodes, from one processor if it is given.
+def flood(cluster: Cluster, kind: str, seconds: float, cpu: int | None = None) -> int:
+    """Attack all nodes, optionally pinned to one CPU.
 
-    Returns: how many connections were closed, or how many pieces of noise were sent.
+    Returns: how many connections were closed, or how many random payloads were sent.
     """
     if kind in KINDS:
         module = "tests.cluster.security.peer_client"
@@ -76,7 +76,7 @@ def flood(cluster: Cluster, kind: str, seconds: float, processor: int | None = N
     else:
         module = "tests.cluster.security.client_ports"
         targets = [node.http if kind == "http" else node.bolt for node in cluster]
-    place = ["taskset", "--cpu-list", str(processor)] if processor is not None else []
+    place = ["taskset", "--cpu-list", str(cpu)] if cpu is not None else []
     attack = [*place, sys.executable, "-m", module, kind, str(seconds), *targets]
     finished = subprocess.run(attack, capture_output=True, text=True, check=False)
     assert finished.returncode == 0, finished.stderr
@@ -87,32 +87,32 @@ def flood(cluster: Cluster, kind: str, seconds: float, processor: int | None = N
 @click.option("--seconds", default=5.0, help="How long each flood lasts.")
 @click.option("--rounds", default=3, help="Floods of each kind.")
 def main(seconds: float, rounds: int) -> None:
-    """Print the share of the usual rate that writes keep during a flood."""
+    """Print the fraction of baseline write throughput during a flood."""
     *others, last = sorted(os.sched_getaffinity(0))
     if not others:
-        raise click.ClickException("this needs two processors: one is for the stranger")
+        raise click.ClickException("this needs two CPUs, one of them for the attacker")
     os.sched_setaffinity(0, others)
     os.environ["SAMYAMA_PASSWORD"] = PASSWORD
     for size in (1, 3):
         cluster = Cluster(size, settings={"security": {"authentication": "on"}})
-        files = Files(cluster.directory)
+        files = CertificateFiles(cluster.directory)
         cluster.settings |= files.settings("off", "required")
         for node in cluster:
             cluster.write_config(node)
             node.environment["SAMYAMA_INITIAL_PASSWORD"] = PASSWORD
         with cluster:
-            logon = {"scheme": "basic", "principal": "neo4j", "credentials": PASSWORD}
-            writing = Writing(cluster.leader(), logon)
+            login = {"scheme": "basic", "principal": "neo4j", "credentials": PASSWORD}
+            writing = BackgroundWriter(cluster.leader(), login)
             for kind in (*KINDS, *ATTACKS):
                 shares = []
                 for _ in range(rounds):
-                    calm = writing.rate_during(lambda: time.sleep(seconds / 2))
+                    baseline = writing.rate_during(lambda: time.sleep(seconds / 2))
                     attacked = writing.rate_during(partial(flood, cluster, kind, seconds, last))
-                    calm = (calm + writing.rate_during(lambda: time.sleep(seconds / 2))) / 2
-                    shares.append(attacked / calm)
+                    baseline = (baseline + writing.rate_during(lambda: time.sleep(seconds / 2))) / 2
+                    shares.append(attacked / baseline)
                 click.echo(
                     f"{size} nodes, {kind}: writes keep {statistics.median(shares):.0%} of their rate"
-                    f" (worst {min(shares):.0%}, last {calm:,.0f}/s without the flood)"
+                    f" (worst {min(shares):.0%}, last {baseline:,.0f}/s without the flood)"
                 )
             writing.stop()
 

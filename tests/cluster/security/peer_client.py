@@ -1,7 +1,7 @@
-"""Speaks the protocol between nodes, as an attacker would (``docs/format/peer_frames.md``).
+"""A malicious client for the peer protocol (``docs/format/peer_frames.md``).
 
-Run as a program, it attacks a node for some seconds in a process of its own, with low priority: an attacker does not
-share the processors of the nodes.
+As a program, it attacks a node for a few seconds at low priority, because a real attacker would not share the nodes'
+CPUs.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ __all__ = [
     "HIGHEST_TERM",
     "NOISY_CONNECTIONS_MIN",
     "PeerClient",
-    "Refused",
+    "Rejected",
     "Target",
     "read_index",
     "send_all_and_wait",
@@ -39,16 +39,16 @@ MAGIC = b"SAMYPEER"
 TIMEOUT_S = 5.0
 PROTOCOL_WITH_PROOF = 10
 CHALLENGE = 3
-#: Each node gets random bytes on so many connections at least.
+#: The minimum number of connections that send random bytes to each node.
 NOISY_CONNECTIONS_MIN = 50
 
 
-class Refused(ConnectionError):
-    """The node has refused the hello, or has closed the connection."""
+class Rejected(ConnectionError):
+    """The node rejected the hello or closed the connection."""
 
 
 class Target(msgspec.Struct, frozen=True):
-    """A node, and what everybody can find out about it."""
+    """A node and its publicly discoverable identity."""
 
     peer: str
     id: int
@@ -75,7 +75,7 @@ def vote(term: int, node: int, *, is_trial: bool = False, is_transfer: bool = Tr
 
 
 def append(term: int, node: int) -> bytes:
-    """The first entry of a log, from a node that says that it leads."""
+    """The first entry of a log, from a node that claims to lead."""
     entry = struct.pack("<QQQBI", term, node, 0, 0, 0)
     return struct.pack("<BQQBBBI", 1, term, node, 1, 0, 0, 1) + entry + b"\0"
 
@@ -96,12 +96,12 @@ def read_index() -> bytes:
 
 @dataclass
 class PeerClient:
-    """One connection to the peer port of ``target``, in the name of node ``id``."""
+    """One connection to the peer port of ``target``, posing as node ``id``."""
 
     target: Target
     id: int
-    #: The incarnation that the target has told. It does so after the hello only.
-    incarnation_told: int = 0
+    #: The incarnation that the target reports, which it does only after the hello.
+    reported_incarnation: int = 0
     #: The incarnation that the hello expects of the target; 0 stands for any.
     expected: int = 0
 
@@ -115,15 +115,15 @@ class PeerClient:
         self.socket.close()
 
     def read(self, size: int) -> bytes:
-        """Read so many bytes. Raises: Refused: the connection ended before."""
+        """Read exactly this many bytes. Raises: Rejected: the connection closed first."""
         data = b""
         while len(data) < size:
             try:
                 piece = self.socket.recv(size - len(data))
             except ConnectionError as error:
-                raise Refused(str(error)) from error
+                raise Rejected(str(error)) from error
             if not piece:
-                raise Refused(f"closed after {data!r}")
+                raise Rejected(f"closed after {data!r}")
             data += piece
         return data
 
@@ -133,21 +133,21 @@ class PeerClient:
             "<QQQQB", self.id, self.target.id, incarnation, self.expected, channel
         )
 
-    def _read_answer(self, head: bytes) -> bytes:
-        verdict, self.incarnation_told, length = struct.unpack("<BQH", head + self.read(10))
+    def _read_response(self, head: bytes) -> bytes:
+        verdict, self.reported_incarnation, length = struct.unpack("<BQH", head + self.read(10))
         text = self.read(length)
         if verdict != 0:
-            raise Refused(text.decode())
+            raise Rejected(text.decode())
         return text
 
     def hello_without_proof(self, incarnation: int = 1, channel: int = 0) -> None:
-        """Say the hello of protocol version 2. Raises: Refused: with the node's reason."""
+        """Send the hello of protocol version 2. Raises: Rejected: with the node's reason."""
         introduction = self._introduction(incarnation, channel)
         self.socket.sendall(sealed(2, introduction[:40] + introduction[48:]))
-        self._read_answer(self.read(1))
+        self._read_response(self.read(1))
 
     def hello(self, secret: bytes | None, incarnation: int = 1, channel: int = 0) -> None:
-        """Say the hello of version 6, with a proof made with this secret, or without one. Raises: Refused."""
+        """Send the hello of version 6, with a proof made with this secret, or without one. Raises: Rejected."""
         version, nonce = PROTOCOL_WITH_PROOF, os.urandom(32)
         self.socket.sendall(sealed(version, nonce + bytes([secret is not None]) + bytes(8)))
         challenge = self.read(34)
@@ -159,12 +159,12 @@ class PeerClient:
         self.socket.sendall(introduction + hmac.new(key, text, hashlib.sha256).digest())
         head = self.read(1)
         if head == b"\x04":
-            raise Refused("no valid proof")
-        self._read_answer(head)
+            raise Rejected("no valid proof")
+        self._read_response(head)
         self.read(32)
 
-    def ask(self, request: bytes) -> bytes:
-        """Send a request, and return the answer. Raises: Refused: the connection was closed instead."""
+    def request(self, request: bytes) -> bytes:
+        """Send a request, and return the response. Raises: Rejected: the connection was closed instead."""
         head = struct.pack("<IBBHQ", 0, 1, 1, 0, 1) + request
         self.socket.sendall(struct.pack("<II", len(head) + 4, crc32c(head)) + head)
         (length,) = struct.unpack("<I", self.read(4))
@@ -172,7 +172,7 @@ class PeerClient:
 
 
 def hold_connections(targets: list[Target], count: int, seconds: float) -> int:
-    """Open connections that say nothing, and hold them. Returns how many the nodes have closed before the end."""
+    """Open idle connections and hold them. Returns how many the nodes closed."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
     end, held = time.monotonic() + seconds, []
@@ -201,8 +201,8 @@ def send_all_and_wait(connection: socket.socket, sent: bytes) -> None:
         pass
 
 
-def beginning_of_tls() -> bytes:
-    """Return the first message of a TLS handshake. The answer costs the node a signature."""
+def tls_client_hello() -> bytes:
+    """Return the first message of a TLS handshake. The response costs the node a signature."""
     sent = ssl.MemoryBIO()
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
@@ -212,12 +212,12 @@ def beginning_of_tls() -> bytes:
 
 
 def send_noise(target: Target, seconds: float, seed: int, *, in_tls: bool) -> int:
-    """Send random bytes, some of them behind the beginning of a right hello or of TLS.
+    """Send random bytes, sometimes after a valid hello or TLS prefix.
 
     Returns: the number of connections.
     """
     source, end, count = random.Random(seed), time.monotonic() + seconds, 0
-    handshake = beginning_of_tls()
+    handshake = tls_client_hello()
     while count < NOISY_CONNECTIONS_MIN or time.monotonic() < end:
         right = sealed(PROTOCOL_WITH_PROOF, source.randbytes(32) + bytes(9))
         right = handshake if in_tls else right[: source.choice((0, 8, 54, 55))]

@@ -1,8 +1,8 @@
 """The rows of the privilege matrix: an example of each command, procedure and HTTP route, with its privileges.
 
-The privileges are written down from Neo4j's operations manual, and for what Neo4j lacks from our own documents.
-They are not read from the product's tables. ``<a|b>`` in a privilege says that it is needed on the object a,
-and is of no use on b.
+The privileges are taken from Neo4j's operations manual, and for what Neo4j lacks from our own documents. They are
+not read from the product's tables. ``<a|b>`` in a privilege says that it is needed on the object a, and is of no use
+on b.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from tests.cluster.security.tenants import PASSWORD
 
 from samyama._engine.procedures import built_in
 
-#: A ready hash saves the time for hashing.
+#: A precomputed hash saves time.
 HASHED = "SET ENCRYPTED PASSWORD '$argon2id$v=19$m=19456,t=2,p=1$c2FsdHNhbHQ$aGFzaGhhc2g'"
 
 Kind = Literal["read", "write", "commits", "schema", "show", "administration", "http"]
@@ -23,14 +23,14 @@ Kind = Literal["read", "write", "commits", "schema", "show", "administration", "
 
 @dataclass(frozen=True)
 class Row:
-    """A statement counts as refused if it is forbidden, or if it has columns and no rows."""
+    """A statement counts as rejected if it is forbidden, or if it has columns and no rows."""
 
     #: Its key in the product's table.
     name: str
     kind: Kind
     text: str
     needs: tuple[str, ...]
-    #: What restores the state after it has run.
+    #: The statement that restores the state afterwards.
     undo: str
 
 
@@ -319,7 +319,11 @@ def _rows(kind: Kind, table: str) -> Iterator[Row]:
     """Read lines of a name, an example, privileges, and what undoes it. In the example, ``...`` repeats the name."""
     for line in table.strip().splitlines():
         name, text, needs, undo = [*map(str.strip, line.split(" |")), "", ""][:4]
-        full = (one if " ON " in one else f"{one} ON DBMS" for one in needs.split("; ") if one)
+        full = (
+            privilege if " ON " in privilege else f"{privilege} ON DBMS"
+            for privilege in needs.split("; ")
+            if privilege
+        )
         yield Row(name, kind, text.replace("...", name), tuple(full), undo)
 
 

@@ -38,7 +38,7 @@ class Provider:
         self.keys[name] = (algorithm, ALGORITHMS[algorithm]())
 
     def key_set(self) -> str:
-        """Return the public keys, as the provider shows them to everybody."""
+        """Return the published key set."""
         algorithms = get_default_algorithms()
         keys = [
             {**json.loads(algorithms[algorithm].to_jwk(key.public_key())), "kid": name}
@@ -46,14 +46,14 @@ class Provider:
         ]
         return json.dumps({"keys": keys})
 
-    def claims(self, user: str, lasts_s: float = 600, **more: Any) -> dict[str, Any]:
-        """Return what a token says that a node accepts for another ``lasts_s`` seconds. None removes a claim."""
-        expires_s = int(time.time() + lasts_s) - CLOCK_TOLERANCE_S
+    def claims(self, user: str, lifetime_s: float = 600, **more: Any) -> dict[str, Any]:
+        """Return claims that a node accepts for another ``lifetime_s`` seconds. None removes a claim."""
+        expires_s = int(time.time() + lifetime_s) - CLOCK_TOLERANCE_S
         claims = {"sub": user, "iss": ISSUER, "aud": AUDIENCE, "exp": expires_s, **more}
         return {name: value for name, value in claims.items() if value is not None}
 
-    def token(self, user: str, lasts_s: float = 600, key: str = "first", **more: Any) -> str:
+    def token(self, user: str, lifetime_s: float = 600, key: str = "first", **more: Any) -> str:
         """Return a signed token."""
         algorithm, private = self.keys[key]
-        claims = self.claims(user, lasts_s, **more)
+        claims = self.claims(user, lifetime_s, **more)
         return jwt.PyJWS().encode(json.dumps(claims).encode(), private, algorithm, {"kid": key})

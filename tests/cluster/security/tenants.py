@@ -15,7 +15,7 @@ __all__ = [
     "basic_auth",
     "connect",
     "create_user",
-    "logon",
+    "login_token",
     "secured",
     "wait_for_logs",
 ]
@@ -27,7 +27,7 @@ PASSWORD = "the first password"
 def secured(
     size: int, directory: Path | None, *, links: bool = False, **settings: dict[str, Any]
 ) -> Cluster:
-    """Make a cluster in which clients have to log on. It is not started yet."""
+    """Create a cluster with authentication, without starting it."""
     security = {"authentication": "on", "audit_file": "audit.jsonl"} | settings.pop("security", {})
     cluster = Cluster(
         size, settings={"security": security, **settings}, directory=directory, links=links
@@ -37,7 +37,7 @@ def secured(
     return cluster
 
 
-def logon(user: str, password: str = PASSWORD) -> dict[str, str]:
+def login_token(user: str, password: str = PASSWORD) -> dict[str, str]:
     return {"scheme": "basic", "principal": user, "credentials": password}
 
 
@@ -47,7 +47,7 @@ def basic_auth(user: str) -> str:
 
 
 def connect(node: Node, user: str = "neo4j", **options: Any) -> BoltConnection:
-    return BoltConnection(node.bolt, auth=logon(user), **options)
+    return BoltConnection(node.bolt, auth=login_token(user), **options)
 
 
 def administer(node: Node, *statements: str, db: str = "neo4j") -> Reply:

@@ -1,4 +1,4 @@
-"""Who may log on: real nodes, and the official driver as client."""
+"""Authentication, with real nodes and the official driver."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 pytestmark = pytest.mark.cluster
 
 ADMIN = ("neo4j", PASSWORD)
-WHO = "SHOW CURRENT USER YIELD user RETURN user"
+CURRENT_USER = "SHOW CURRENT USER YIELD user RETURN user"
 PREFIX = "Neo.ClientError.Security."
 
 
 def with_authentication(size: int, directory: Path, *, links: bool = False) -> Cluster:
-    """Make a cluster in which clients have to log on. It is not started yet."""
+    """Create a cluster with authentication, without starting it."""
     log = {"slow_query_ms": 1, "slow_query_parameters": True}
     return secured(size, directory, links=links, log=log)
 
@@ -41,30 +41,32 @@ def driver(node: Node, auth: tuple[str, str] | None = ADMIN) -> neo4j.Driver:
     return neo4j.GraphDatabase.driver(node.bolt_uri, auth=auth, max_transaction_retry_time=0)
 
 
-def ask(node: Node, query: str, auth: tuple[str, str] | None = ADMIN, **parameters: Any) -> Any:
+def run_query(
+    node: Node, query: str, auth: tuple[str, str] | None = ADMIN, **parameters: Any
+) -> Any:
     """Run a query on a connection of its own. Return the only value of each row."""
     with driver(node, auth) as own, own.session() as session:
         return session.run(query, parameters).value()
 
 
-def refusal(node: Node, auth: tuple[str, str] | None, query: str = "RETURN 1") -> str:
-    """Return the code with which a query is refused, without its usual beginning."""
-    with pytest.raises(neo4j.exceptions.Neo4jError) as refused:
-        ask(node, query, auth)
-    assert refused.value.code is not None
-    return refused.value.code.removeprefix(PREFIX)
+def rejection_code(node: Node, auth: tuple[str, str] | None, query: str = "RETURN 1") -> str:
+    """Return the code with which a query is rejected, without its common prefix."""
+    with pytest.raises(neo4j.exceptions.Neo4jError) as caught:
+        run_query(node, query, auth)
+    assert caught.value.code is not None
+    return caught.value.code.removeprefix(PREFIX)
 
 
 def test_the_queries_of_procedures_have_the_privileges_of_their_caller(node: Node) -> None:
     caller = ("caller", "the password of the caller")
-    ask(node, "CREATE USER caller SET PASSWORD $p CHANGE NOT REQUIRED", p=caller[1])
-    ask(node, "CREATE ROLE calling")
-    ask(node, "GRANT MATCH {*} ON GRAPH * NODES Shown TO calling")
-    ask(node, "GRANT ROLE calling TO caller")
-    ask(node, "CREATE (:Shown {k: 1}), (:Concealed {k: 1})")
-    assert ask(node, "CALL apoc.meta.data() YIELD label RETURN label", caller) == ["Shown"]
+    run_query(node, "CREATE USER caller SET PASSWORD $p CHANGE NOT REQUIRED", p=caller[1])
+    run_query(node, "CREATE ROLE calling")
+    run_query(node, "GRANT MATCH {*} ON GRAPH * NODES Shown TO calling")
+    run_query(node, "GRANT ROLE calling TO caller")
+    run_query(node, "CREATE (:Shown {k: 1}), (:Concealed {k: 1})")
+    assert run_query(node, "CALL apoc.meta.data() YIELD label RETURN label", caller) == ["Shown"]
     iterate = "CALL apoc.periodic.iterate('MATCH (n) RETURN n', 'DELETE n') YIELD operations RETURN operations"
-    (operations,) = ask(node, iterate, caller)
+    (operations,) = run_query(node, iterate, caller)
     assert (operations["total"], operations["committed"]) == (1, 0)
     for call in (
         "apoc.cypher.doIt('MATCH (n:Shown) DELETE n', {})",
@@ -73,108 +75,110 @@ def test_the_queries_of_procedures_have_the_privileges_of_their_caller(node: Nod
         "apoc.periodic.iterate('RETURN 1 AS i', 'CALL samyama.node() YIELD id RETURN id')",
         "samyama.node()",
     ):
-        assert refusal(node, caller, f"CALL {call}") == "Forbidden", call
-    assert ask(node, "MATCH (n:Shown|Concealed) DELETE n RETURN count(*)") == [2]
-    ask(node, "DROP USER caller")
+        assert rejection_code(node, caller, f"CALL {call}") == "Forbidden", call
+    assert run_query(node, "MATCH (n:Shown|Concealed) DELETE n RETURN count(*)") == [2]
+    run_query(node, "DROP USER caller")
 
 
 def test_only_the_right_password_lets_a_client_in(node: Node) -> None:
-    assert ask(node, WHO) == ["neo4j"]
-    assert refusal(node, None) == "Unauthorized"
-    assert refusal(node, ("nobody", PASSWORD)) == "Unauthorized"
+    assert run_query(node, CURRENT_USER) == ["neo4j"]
+    assert rejection_code(node, None) == "Unauthorized"
+    assert rejection_code(node, ("nobody", PASSWORD)) == "Unauthorized"
     events = [(event["event"], event["user"]) for event in audit(node)]
     assert {("logged_on", "neo4j"), ("logon_failed", "nobody")} <= set(events)
 
 
-def test_a_guesser_learns_nothing_during_the_pause_and_keeps_nobody_out(node: Node) -> None:
+def test_login_throttling_leaks_nothing_and_locks_out_no_other_client(node: Node) -> None:
     def guess(password: str) -> str:
         auth = {"scheme": "basic", "principal": "neo4j", "credentials": password}
-        with pytest.raises(BoltFailure) as refused:
+        with pytest.raises(BoltFailure) as caught:
             BoltConnection(node.bolt, auth=auth, source="127.0.0.2")
-        return refused.value.code.removeprefix(PREFIX)
+        return caught.value.code.removeprefix(PREFIX)
 
-    assert ask(node, WHO) == ["neo4j"], "from now on the node remembers the right password"
+    assert run_query(node, CURRENT_USER) == ["neo4j"], "the correct password is now cached"
     assert [guess("wrong") for _ in range(3)] == ["Unauthorized"] * 3
     assert guess(PASSWORD) == guess("wrong") == "AuthenticationRateLimit"
-    assert ask(node, WHO) == ["neo4j"], "the user at another address is not kept out"
+    assert run_query(node, CURRENT_USER) == ["neo4j"], (
+        "the user at another address is not locked out"
+    )
 
 
 def test_impersonation_is_granted_for_exactly_the_named_user(node: Node) -> None:
     for name in ("deputy", "ben", "Ben"):
-        ask(node, f"CREATE USER {name} SET PASSWORD 'one of three' CHANGE NOT REQUIRED")
-    ask(node, "CREATE ROLE acting")
-    ask(node, "GRANT IMPERSONATE (ben) ON DBMS TO acting")
-    ask(node, "GRANT ROLE acting TO deputy")
+        run_query(node, f"CREATE USER {name} SET PASSWORD 'one of three' CHANGE NOT REQUIRED")
+    run_query(node, "CREATE ROLE acting")
+    run_query(node, "GRANT IMPERSONATE (ben) ON DBMS TO acting")
+    run_query(node, "GRANT ROLE acting TO deputy")
     with driver(node, ("deputy", "one of three")) as own:
         with own.session(impersonated_user="ben") as session:
-            assert session.run(WHO).value() == ["ben"]
+            assert session.run(CURRENT_USER).value() == ["ben"]
         with own.session(impersonated_user="Ben") as session, pytest.raises(Forbidden):
-            session.run(WHO).consume()
+            session.run(CURRENT_USER).consume()
 
 
 def test_an_idempotency_key_belongs_to_its_user(node: Node) -> None:
-    ask(node, "CREATE USER kim SET PASSWORD 'has own keys' CHANGE NOT REQUIRED")
-    ask(node, "GRANT ROLE publisher TO kim")
+    run_query(node, "CREATE USER kim SET PASSWORD 'has own keys' CHANGE NOT REQUIRED")
+    run_query(node, "GRANT ROLE publisher TO kim")
     order = neo4j.Query("CREATE (:Order)", metadata={"samyama.idempotency_key": "k" * 128})
     for auth in (ADMIN, ("kim", "has own keys")) * 2:
         with driver(node, auth) as own, own.session() as session:
             session.run(order).consume()
-    assert ask(node, "MATCH (o:Order) RETURN count(o)") == [2]
+    assert run_query(node, "MATCH (o:Order) RETURN count(o)") == [2]
 
 
 def test_a_new_user_changes_the_password_first(node: Node) -> None:
-    ask(node, "CREATE USER ada SET PASSWORD $given", given="from the admin")
-    ask(node, "GRANT ROLE reader TO ada")
+    run_query(node, "CREATE USER ada SET PASSWORD $given", given="from the admin")
+    run_query(node, "GRANT ROLE reader TO ada")
     old, new = ("ada", "from the admin"), ("ada", "her own choice")
-    assert refusal(node, old) == "CredentialsExpired"
+    assert rejection_code(node, old) == "CredentialsExpired"
     change = "ALTER CURRENT USER SET PASSWORD FROM '{}' TO 'her own choice'"
     with pytest.raises(ClientError, match="Invalid principal or credentials"):
-        ask(node, change.format("not the old one"), old)
-    ask(node, change.format("from the admin"), old)
-    assert refusal(node, old) == "Unauthorized"
-    assert ask(node, WHO, new) == ["ada"]
+        run_query(node, change.format("not the old one"), old)
+    run_query(node, change.format("from the admin"), old)
+    assert rejection_code(node, old) == "Unauthorized"
+    assert run_query(node, CURRENT_USER, new) == ["ada"]
 
 
-def test_open_connections_notice_what_happens_to_their_user(node: Node) -> None:
+def test_open_connections_see_changes_to_their_user(node: Node) -> None:
     create = "CREATE USER {} SET PASSWORD 'not for long' CHANGE NOT REQUIRED"
     for name, end in {"bob": "DROP USER bob", "eve": "ALTER USER eve SET STATUS SUSPENDED"}.items():
-        ask(node, create.format(name))
+        run_query(node, create.format(name))
         with driver(node, (name, "not for long")) as own, own.session() as session:
-            assert session.run(WHO).value() == [name]
-            ask(node, end)
+            assert session.run(CURRENT_USER).value() == [name]
+            run_query(node, end)
             with pytest.raises(AuthError):
-                session.run(WHO).consume()
-        assert refusal(node, (name, "not for long")) == "Unauthorized"
+                session.run(CURRENT_USER).consume()
+        assert rejection_code(node, (name, "not for long")) == "Unauthorized"
 
 
 def test_a_connection_can_be_used_by_another_user(node: Node) -> None:
-    ask(node, "CREATE USER carl SET PASSWORD 'second user' CHANGE NOT REQUIRED")
+    run_query(node, "CREATE USER carl SET PASSWORD 'second user' CHANGE NOT REQUIRED")
     with driver(node) as own:
         for auth in (("carl", "second user"), ADMIN, ("carl", "second user")):
             with own.session(auth=auth) as session:
-                assert session.run(WHO).value() == [auth[0]]
+                assert session.run(CURRENT_USER).value() == [auth[0]]
         assert own.verify_authentication(("carl", "second user"))
         assert not own.verify_authentication(("carl", "something else"))
         with own.session(impersonated_user="carl") as session:
-            assert session.run(WHO).value() == ["carl"]
+            assert session.run(CURRENT_USER).value() == ["carl"]
         with own.session(impersonated_user="nobody") as session, pytest.raises(Forbidden):
-            session.run(WHO).consume()
+            session.run(CURRENT_USER).consume()
 
 
-def test_passwords_are_written_nowhere(node: Node) -> None:
+def test_passwords_are_never_written_to_disk(node: Node) -> None:
     secret = "never_to_be_seen"
     sleep = "CALL apoc.util.sleep(5)"
-    ask(node, f"CREATE USER dora SET PASSWORD '{secret}'")
-    ask(node, "ALTER USER dora SET PASSWORD $secret", secret=secret)
+    run_query(node, f"CREATE USER dora SET PASSWORD '{secret}'")
+    run_query(node, "ALTER USER dora SET PASSWORD $secret", secret=secret)
     with pytest.raises(ClientError):
-        ask(node, f"ALTER USER dora SET PASSWORD '{secret}' {sleep}")
+        run_query(node, f"ALTER USER dora SET PASSWORD '{secret}' {sleep}")
     url = f"https://user:{secret}@host/file.csv"
-    ask(node, f"{sleep} RETURN '{url}'")
-    ask(node, f"{sleep} RETURN $url", url=url)
-    ask(node, f'{sleep} RETURN "https://o\'brien:{secret}@host"')
+    run_query(node, f"{sleep} RETURN '{url}'")
+    run_query(node, f"{sleep} RETURN $url", url=url)
+    run_query(node, f'{sleep} RETURN "https://o\'brien:{secret}@host"')
     with driver(node) as own, own.session() as session, session.begin_transaction() as transaction:
         transaction.run(f"ALTER USER dora SET PASSWORD '{secret}'").consume()
-        row = ask(
+        row = run_query(
             node, "SHOW TRANSACTIONS YIELD username, currentQuery RETURN [username, currentQuery]"
         )
         assert ["neo4j", "ALTER USER dora SET PASSWORD '******'"] in row
@@ -189,19 +193,19 @@ def test_passwords_are_written_nowhere(node: Node) -> None:
 
 def test_wrong_passwords_do_not_delay_others(node: Node) -> None:
     def guess(number: int) -> str:
-        return refusal(node, (f"user {number}", "a guess"))
+        return rejection_code(node, (f"user {number}", "a guess"))
 
     with driver(node) as own, own.session() as session, ThreadPoolExecutor(40) as guessers:
         session.run("RETURN 1").consume()
         guesses = [guessers.submit(guess, number) for number in range(40)]
         for _ in range(20):
             session.run("RETURN 1").consume()
-        assert ask(node, WHO) == ["neo4j"], "its password was right a moment ago"
+        assert run_query(node, CURRENT_USER) == ["neo4j"], "its password was right a moment ago"
         assert not all(guess.done() for guess in guesses), "the guesses were not faster"
         assert {guess.result() for guess in guesses} == {"Unauthorized"}
 
 
-def test_http_wants_an_administrator(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_http_requires_an_administrator(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
     for path in ("/metrics", "/health/live", "/health/ready"):
         assert Admin(node.http).get(path)[0] == 200
     for path in ("/status", "/fingerprints", "/log/1"):
@@ -212,7 +216,7 @@ def test_http_wants_an_administrator(node: Node, monkeypatch: pytest.MonkeyPatch
     assert node.status().id == node.id
 
 
-def test_http_answers_no_pages_of_others(node: Node) -> None:
+def test_http_rejects_cross_origin_requests(node: Node) -> None:
     import http.client
 
     token = base64.b64encode(":".join(ADMIN).encode()).decode()
@@ -229,11 +233,9 @@ def test_http_answers_no_pages_of_others(node: Node) -> None:
     assert code("GET", "/status", Origin=f"http://{node.http}") == 200
     assert code("GET", "/status", Origin="http://evil.example") == 403
     assert code("GET", "/metrics", Host="evil.example") == 403
-    assert code("POST", "/leadership/transfer") == 403, (
-        "the header that says it is meant is missing"
-    )
+    assert code("POST", "/leadership/transfer") == 403, "the confirmation header is missing"
     wait_until(
-        "the line about it",
+        "the log line",
         lambda: any(event["event"] == "administration" for event in audit(node)),
     )
 
@@ -244,35 +246,37 @@ def test_three_nodes_have_the_same_users(tmp_path: Path, monkeypatch: pytest.Mon
         leader = cluster.leader()
         first, second = cluster.followers()
         for node in cluster:
-            assert ask(node, WHO) == ["neo4j"]
-        ask(first, "CREATE USER ada SET PASSWORD 'on one node' CHANGE NOT REQUIRED")
-        ask(first, "GRANT ROLE publisher TO ada")
-        assert ask(second, WHO, ("ada", "on one node")) == ["ada"], "at once on every node"
-        # The write is forwarded, and the leader knows for whom.
+            assert run_query(node, CURRENT_USER) == ["neo4j"]
+        run_query(first, "CREATE USER ada SET PASSWORD 'on one node' CHANGE NOT REQUIRED")
+        run_query(first, "GRANT ROLE publisher TO ada")
+        assert run_query(second, CURRENT_USER, ("ada", "on one node")) == ["ada"], (
+            "immediately on every node"
+        )
+        # The write is forwarded with the user's identity.
         with (
             driver(first, ("ada", "on one node")) as own,
             own.session() as session,
             session.begin_transaction() as transaction,
         ):
             transaction.run("MERGE (n:Seen) RETURN n").consume()
-            assert "ada" in ask(leader, "SHOW TRANSACTIONS YIELD username RETURN username")
+            assert "ada" in run_query(leader, "SHOW TRANSACTIONS YIELD username RETURN username")
         events = audit(cluster.leader(database="system"))
         (created,) = [event for event in events if "CREATE USER ada" in event["what"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "neo4j")
-        # A member vouches for its clients. Nobody else can.
+        # Only a member may assert the identity of a client.
         with pytest.raises(BoltFailure, match="samyama-forwarded"):
             BoltConnection(first.bolt, auth={"scheme": "samyama-forwarded", "principal": "neo4j"})
-        users = {node.id: ask(node, "SHOW USERS YIELD user RETURN user") for node in cluster}
+        users = {node.id: run_query(node, "SHOW USERS YIELD user RETURN user") for node in cluster}
         assert set(map(tuple, users.values())) == {("ada", "neo4j")}
 
 
-def test_a_node_that_is_behind_does_not_refuse_what_was_just_allowed(
+def test_a_lagging_node_honours_a_new_grant(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     with with_authentication(3, tmp_path, links=True) as cluster:
         leader, late = cluster.leader(), cluster.followers()[0]
-        ask(leader, "CREATE USER ada SET PASSWORD 'from the admin'")
+        run_query(leader, "CREATE USER ada SET PASSWORD 'from the admin'")
         cluster.wait_converged()
         with (
             driver(late, ("ada", "from the admin")) as as_ada,
@@ -296,12 +300,10 @@ def test_a_node_that_is_behind_does_not_refuse_what_was_just_allowed(
                 as_admin.session(impersonated_user="bob") as session,
                 session.begin_transaction() as transaction,
             ):
-                assert transaction.run(WHO).value() == ["bob"]
+                assert transaction.run(CURRENT_USER).value() == ["bob"]
 
 
-def test_a_node_that_is_behind_does_not_show_what_was_just_denied(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_a_lagging_node_honours_a_new_deny(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     count = "MATCH (n) RETURN count(n)"
     run, pull = 0x10, (0x3F, {"n": -1})
@@ -337,17 +339,17 @@ def test_a_node_that_is_behind_does_not_show_what_was_just_denied(
             assert rows == [[1]], "a read that finds the read index of another"
 
 
-def test_a_drawn_password_is_printed_once_and_has_to_be_changed(tmp_path: Path) -> None:
+def test_a_generated_password_is_printed_once_and_has_to_be_changed(tmp_path: Path) -> None:
     settings = {"security": {"authentication": "on"}}
     with Cluster(1, settings=settings, directory=tmp_path) as cluster:
         node = cluster.nodes[0]
         pattern = re.compile(r"user `neo4j` with the password (\S+)")
         (drawn,) = wait_until("the password", lambda: pattern.findall(node.log_text()))
-        assert refusal(node, ("neo4j", drawn)) == "CredentialsExpired"
+        assert rejection_code(node, ("neo4j", drawn)) == "CredentialsExpired"
         change = f"ALTER CURRENT USER SET PASSWORD FROM '{drawn}' TO '{PASSWORD}'"
-        ask(node, change, ("neo4j", drawn))
+        run_query(node, change, ("neo4j", drawn))
         node.restart()
-        assert ask(node, WHO) == ["neo4j"]
+        assert run_query(node, CURRENT_USER) == ["neo4j"]
         assert pattern.findall(node.log_text()) == [drawn]
 
 
@@ -358,10 +360,10 @@ def test_authentication_begins_with_the_first_administrator(tmp_path: Path) -> N
         with driver(node, ("ada", "her password")) as before, before.session() as session:
             create = "CREATE USER ada SET PASSWORD 'her password' CHANGE NOT REQUIRED"
             session.run(create).consume()
-            assert ask(node, "RETURN 1", None) == [1], (
+            assert run_query(node, "RETURN 1", None) == [1], (
                 "ada may not create users, so somebody else has to"
             )
             session.run("GRANT ROLE admin TO ada").consume()
-            assert refusal(node, None) == "Unauthorized"
+            assert rejection_code(node, None) == "Unauthorized"
             # The credentials that the driver has sent at the beginning are checked now.
-            assert session.run(WHO).value() == ["ada"]
+            assert session.run(CURRENT_USER).value() == ["ada"]

@@ -1,4 +1,4 @@
-"""No tenant and no stranger can take all of a node."""
+"""No tenant or unauthenticated client can monopolize a node."""
 
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress
@@ -6,7 +6,14 @@ from pathlib import Path
 
 import pytest
 from tests.cluster.security.abuses import ABUSES, abused, http_status, prepare
-from tests.cluster.security.tenants import administer, audit, connect, create_user, logon, secured
+from tests.cluster.security.tenants import (
+    administer,
+    audit,
+    connect,
+    create_user,
+    login_token,
+    secured,
+)
 
 from samyama.testing import Node, wait_until
 from samyama.testing.bolt import BoltConnection, BoltFailure
@@ -15,7 +22,7 @@ from samyama.testing.bolt.connection import LOGOFF, LOGON, PULL, RUN
 pytestmark = pytest.mark.cluster
 
 CONNECTIONS_MAX = 80
-#: It needs a read thread, and more memory than a statement gets without asking.
+#: It needs a read thread, and more memory than a statement initially reserves.
 LONG_READ = "UNWIND range(1, 100000) AS i RETURN size(collect(i))"
 
 
@@ -32,10 +39,10 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
 
 
 def send_guess(connection: BoltConnection, user: str) -> None:
-    connection.send((LOGOFF,), (LOGON, logon(user, "a guess")))
+    connection.send((LOGOFF,), (LOGON, login_token(user, "a guess")))
 
 
-def test_a_right_password_overtakes_the_guesses_of_another_address(node: Node) -> None:
+def test_a_correct_password_overtakes_the_guesses_of_another_address(node: Node) -> None:
     def checked() -> int:
         return sum(line["user"].startswith("queued") for line in audit(node))
 
@@ -49,9 +56,9 @@ def test_a_right_password_overtakes_the_guesses_of_another_address(node: Node) -
         assert checked() < 30
 
 
-def test_a_guess_counts_if_the_guesser_does_not_wait_for_the_answer(node: Node) -> None:
+def test_a_guess_counts_if_the_guesser_does_not_wait_for_the_response(node: Node) -> None:
     create_user(node, "target")
-    # The node remembers this password, and would answer it at once.
+    # This password is cached, so the node would respond immediately.
     guessers = [connect(node, "target", source="127.0.0.4") for _ in range(4)]
     for guesser in guessers:
         with guesser, suppress(BoltFailure):
@@ -62,16 +69,16 @@ def test_a_guess_counts_if_the_guesser_does_not_wait_for_the_answer(node: Node) 
         connect(node, "target", source="127.0.0.4")
 
 
-def test_what_a_stranger_sends_is_bounded_in_bytes(node: Node) -> None:
+def test_unauthenticated_input_is_limited_in_size(node: Node) -> None:
     assert http_status(node, "n" * 40_000) == 401
     assert max(len(line["user"]) for line in audit(node)) == 256
     with pytest.raises(BoltFailure, match="not enough memory to decode"):
         BoltConnection(
-            node.bolt, auth={**logon("neo4j"), "padding": [None] * 30_000}, source="127.0.0.5"
+            node.bolt, auth={**login_token("neo4j"), "padding": [None] * 30_000}, source="127.0.0.5"
         )
 
 
-def test_an_administrator_gets_in_when_many_users_hold_everything(node: Node) -> None:
+def test_an_administrator_can_log_in_when_users_exhaust_resources(node: Node) -> None:
     users = ["good", "evil", "third", "fourth", "fifth"]
     for user in users[2:]:
         create_user(node, user)
@@ -87,7 +94,7 @@ def test_an_administrator_gets_in_when_many_users_hold_everything(node: Node) ->
 
 
 @pytest.mark.parametrize("name", ABUSES)
-def test_others_are_served_and_an_administrator_can_end_it(node: Node, name: str) -> None:
+def test_others_are_served_and_an_administrator_can_stop_the_abuse(node: Node, name: str) -> None:
     with abused(node, name, 2 * CONNECTIONS_MAX):
         if name in ("sleeping_reads", "endless_reads"):
             wait_until("busy threads", lambda: node.metrics()["samyama_pool_threads_busy"] >= 16)
@@ -143,7 +150,7 @@ def test_settings_give_single_users_and_databases_their_shares(tmp_path: Path) -
         administer(node, "MATCH (n) DELETE n", create)
 
 
-def test_a_client_that_sends_too_much_ahead_is_told_so(tmp_path: Path) -> None:
+def test_a_client_that_pipelines_too_much_gets_an_error(tmp_path: Path) -> None:
     with (
         secured(1, tmp_path, limits={"message_bytes_max": 4_096}) as cluster,
         connect(cluster.nodes[0]) as connection,

@@ -1,4 +1,4 @@
-"""A node that waits to be added knows no users yet, and is added to a cluster whose clients have to log on."""
+"""A spare node has no users yet, but can join a cluster that requires authentication."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ NAME = "db2.example:7474"
 
 
 def code(node: Node, method: str, path: str, host: str = NAME) -> int:
-    """Ask without a password, at this name of the node."""
+    """Send an unauthenticated request with this host name."""
     connection = http.client.HTTPConnection(node.http, timeout=20)
     try:
         connection.request(method, path, headers={"Host": host, "X-Samyama-Request": "1"})
@@ -27,7 +27,7 @@ def code(node: Node, method: str, path: str, host: str = NAME) -> int:
         connection.close()
 
 
-def test_a_node_is_added_where_clients_have_to_log_on(
+def test_a_node_joins_a_cluster_with_authentication(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)

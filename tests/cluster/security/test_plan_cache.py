@@ -1,4 +1,4 @@
-"""The plan cache is invisible: a node that has seen similar requests answers like one that caches nothing."""
+"""The plan cache is invisible: a node that has seen similar requests responds like one that caches nothing."""
 
 from __future__ import annotations
 
@@ -154,7 +154,7 @@ def test_a_parameter_name_cannot_select_the_plan_of_another_user(nodes: Nodes, u
         ("MATCH (n {k: 9}) SET n[ '%s'] = 1 RETURN n.b", "b", "a"),
     ],
 )
-def test_texts_that_mean_different_things_do_not_share_a_plan(
+def test_queries_that_mean_different_things_do_not_share_a_plan(
     nodes: Nodes, template: str, first: str, second: str
 ) -> None:
     nodes.compare([Request(template % first), Request(template % second)])

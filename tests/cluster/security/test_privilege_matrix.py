@@ -36,10 +36,10 @@ OBJECT = re.compile(r"<(.*?)\|(.*?)>")
 SLOW_MS = 20
 
 
-def holdings(row: Row) -> Iterator[tuple[set[str], bool]]:
+def privilege_sets(row: Row) -> Iterator[tuple[set[str], bool]]:
     """Yield sets of GRANT and DENY, each with whether it allows the row.
 
-    The set that allows it comes last, so that it fails if a refused statement has created or dropped its object.
+    The set that allows it comes last, so that it fails if a rejected statement has created or dropped its object.
     """
     enough = {"GRANT " + OBJECT.sub(r"\1", need) for need in row.needs}
     denied_elsewhere = set()
@@ -47,10 +47,10 @@ def holdings(row: Row) -> Iterator[tuple[set[str], bool]]:
         own = OBJECT.sub(r"\1", need)
         rest = enough - {f"GRANT {own}"}
         yield rest, False
-        for one in OBJECT.finditer(need):
-            other = OBJECT.sub(r"\1", need.replace(one[0], one[2]))
+        for match in OBJECT.finditer(need):
+            other = OBJECT.sub(r"\1", need.replace(match[0], match[2]))
             yield rest | {f"GRANT {other}"}, False
-            if one[1] != "*":
+            if match[1] != "*":
                 denied_elsewhere.add(f"DENY {other}")
         yield enough | {f"DENY {own}"}, False
     yield enough | denied_elsewhere, True
@@ -63,7 +63,7 @@ def basic_privileges(row: Row) -> set[str]:
         found |= {"ACCESS ON DATABASE mine", "ALL ON GRAPH mine"}
     if not row.name.startswith("apoc.cypher."):
         found.add("EXECUTE PROCEDURE apoc.cypher.* ON DBMS")
-    return {f"GRANT {one}" for one in found}
+    return {f"GRANT {match}" for match in found}
 
 
 def is_possible(row: Row, path: str) -> bool:
@@ -110,14 +110,14 @@ class Matrix:
         return self.cluster.node(found[0][0])
 
     def hold(self, privileges: set[str]) -> None:
-        for one in self.held - privileges:
-            self.administer(f"REVOKE {one} FROM tested")
-        for one in privileges - self.held:
-            self.administer(f"{one} TO tested")
+        for privilege in self.held - privileges:
+            self.administer(f"REVOKE {privilege} FROM tested")
+        for privilege in privileges - self.held:
+            self.administer(f"{privilege} TO tested")
         self.held = privileges
 
     def check(self, row: Row, held: set[str], naming: str, path: str, *, is_enough: bool) -> None:
-        named = {re.sub("mine|theirs", naming.format(r"\g<0>"), one) for one in held}
+        named = {re.sub("mine|theirs", naming.format(r"\g<0>"), privilege) for privilege in held}
         self.hold(basic_privileges(row) | named)
         node = self.leader(row)
         if path == "through a follower":
@@ -180,7 +180,7 @@ def http_status(node: Node, row: Row, user: str | None) -> int:
 
 
 def write_procedures(path: Path) -> None:
-    """Define a procedure for each query. Commands cannot be bodies, and get into a procedure only as a text."""
+    """Define a procedure for each query. Commands cannot be bodies, and get into a procedure only as a string."""
     definitions = (
         f'[[procedure]]\nsignature = "body.row{number}() :: (found :: INTEGER)"\n'
         f'mode = "{row.kind.upper()}"\nbody = {json.dumps(row.text)}\n'
@@ -210,7 +210,7 @@ def matrix(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Matrix]:
 def namings_and_paths(row: Row) -> list[tuple[str, str]]:
     if row.kind == "http":
         return [(NAMINGS[0], "directly"), (NAMINGS[0], "through a follower")]
-    # The compiler refuses procedures that commit on a composite database.
+    # The compiler rejects procedures that commit on a composite database.
     return list(product(NAMINGS[:2] if row.kind == "commits" else NAMINGS, PATHS))
 
 
@@ -222,7 +222,9 @@ def test_every_command_procedure_and_route_has_a_row() -> None:
     }
     assert routes == {row.name for row in ROWS if row.kind == "http"}
     # One function declares all of `gds.*`, with no further privileges. `test_projections.py` tests what they show.
-    assert not any(one.privileges for one in built_in().all() if one.name.startswith("gds."))
+    assert not any(
+        procedure.privileges for procedure in built_in().all() if procedure.name.startswith("gds.")
+    )
     procedures = (name for name in built_in().names() if not name.startswith("gds."))
     assert {*COMMANDS, *SHOWN, *procedures} - {row.name for row in ROWS} == set()
 
@@ -230,12 +232,12 @@ def test_every_command_procedure_and_route_has_a_row() -> None:
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
 def test_a_row_needs_exactly_its_privileges(matrix: Matrix, row: Row) -> None:
     possible = [(naming, path) for naming, path in namings_and_paths(row) if is_possible(row, path)]
-    for turn, (held, is_enough) in enumerate(holdings(row), ROWS.index(row)):
+    for turn, (held, is_enough) in enumerate(privilege_sets(row), ROWS.index(row)):
         matrix.check(row, held, *possible[turn % len(possible)], is_enough=is_enough)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("row", ROWS, ids=lambda row: row.name)
 def test_a_row_needs_them_by_every_name_and_on_every_path(matrix: Matrix, row: Row) -> None:
-    for (held, is_enough), (naming, path) in product(holdings(row), namings_and_paths(row)):
+    for (held, is_enough), (naming, path) in product(privilege_sets(row), namings_and_paths(row)):
         matrix.check(row, held, naming, path, is_enough=is_enough)

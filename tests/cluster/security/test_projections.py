@@ -40,9 +40,9 @@ def read(node: Node, query: str, name: str, user: str = "neo4j", **extra: Any) -
 
 
 def test_every_member_reaches_a_projection(cluster: Cluster) -> None:
-    one, other = cluster.followers()
+    first, other = cluster.followers()
     assert read(
-        one, "MATCH (a)-->(b) RETURN gds.graph.project($name, a, b).nodeCount", "shared"
+        first, "MATCH (a)-->(b) RETURN gds.graph.project($name, a, b).nodeCount", "shared"
     ) == [[3]]
     read(other, "CALL gds.wcc.mutate($name, {mutateProperty: 'c'})", "shared")
     path = """
@@ -52,10 +52,10 @@ def test_every_member_reaches_a_projection(cluster: Cluster) -> None:
         assert read(node, DEGREES, "shared") == [[0, 2.0], [1, 1.0], [2, 0.0]]
         assert read(node, path, "shared") == [[[1, 0, 2]]]
     assert administer(
-        one, "CALL gds.graph.nodeProperties.write('shared', 'c') YIELD propertiesWritten"
+        first, "CALL gds.graph.nodeProperties.write('shared', 'c') YIELD propertiesWritten"
     ).rows == [[3]]
     read(other, "CALL gds.graph.drop($name)", "shared")
-    assert read(one, "RETURN gds.graph.exists($name)", "shared") == [[False]]
+    assert read(first, "RETURN gds.graph.exists($name)", "shared") == [[False]]
 
 
 def test_a_path_has_the_nodes_that_its_transaction_sees(cluster: Cluster) -> None:
@@ -142,5 +142,5 @@ def test_a_leader_that_returns_has_no_old_projection(cluster: Cluster) -> None:
     read(first, PROJECT, "old")
     for node in (second, first):
         Admin(cluster.leader().http).transfer_leadership(node.id)
-        wait_until("the handover", lambda node=node: cluster.leader() is node)
+        wait_until("the leadership transfer", lambda node=node: cluster.leader() is node)
         assert read(second, "RETURN gds.graph.exists($name)", "old") == [[False]]

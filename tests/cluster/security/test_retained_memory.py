@@ -1,4 +1,4 @@
-"""What outlives a statement is charged to its tenant, or has a limit that fits a small node."""
+"""Memory that outlives a statement is charged to its tenant, or has a limit that fits a small node."""
 
 import re
 from collections.abc import Iterator
@@ -17,7 +17,7 @@ from samyama.testing.bolt.connection import PULL, RUN
 pytestmark = pytest.mark.cluster
 
 LIMIT_BYTES = 400 << 20
-SHARE_IS_USED = "MemoryPoolOutOfMemoryError.*3 % for the user"
+QUOTA_EXCEEDED = "MemoryPoolOutOfMemoryError.*3 % for the user"
 LARGE = {"text": "x" * 500_000}
 
 
@@ -80,7 +80,7 @@ def test_an_idle_transaction_is_charged_for_what_it_has_read(
                 connection.run(query, {"text": "x" * 900_000})
 
     hold(1)
-    with pytest.raises(BoltFailure, match=SHARE_IS_USED):
+    with pytest.raises(BoltFailure, match=QUOTA_EXCEEDED):
         hold(25)
 
 
@@ -91,7 +91,7 @@ def test_an_open_result_is_charged_for_its_plan(node: Node) -> None:
             connection.send((RUN, f"WITH 1 AS a RETURN size([{'a+a,' * 500}a]) AS n", {}, {}))
             connection.summary()
 
-    with connect(node, "small") as connection, pytest.raises(BoltFailure, match=SHARE_IS_USED):
+    with connect(node, "small") as connection, pytest.raises(BoltFailure, match=QUOTA_EXCEEDED):
         hold(connection)
 
 
@@ -104,15 +104,15 @@ def test_an_open_result_is_charged_for_its_plan(node: Node) -> None:
     ids=["a long write", "an unread result"],
 )
 def test_a_statement_is_charged_for_its_thread(node: Node, query: str) -> None:
-    def refusals() -> float:
+    def rejections() -> float:
         return node.metrics()['samyama_memory_refusals_total{wanted_by="statements"}']
 
-    before = refusals()
+    before = rejections()
     with ExitStack() as stack:
         for _ in range(20):
             connection = stack.enter_context(connect(node, "writer"))
             connection.send((RUN, query, {}, {}), (PULL, {"n": 1}))
-        wait_until("a refusal", lambda: refusals() > before)
+        wait_until("a rejection", lambda: rejections() > before)
 
 
 def test_a_change_is_charged_for_the_pages_that_it_copies(node: Node) -> None:
@@ -131,7 +131,7 @@ def test_a_change_is_charged_for_the_pages_that_it_copies(node: Node) -> None:
         hold(6)
 
 
-def test_pages_that_are_copied_again_and_again_count_once(node: Node) -> None:
+def test_pages_that_are_copied_repeatedly_count_once(node: Node) -> None:
     with connect(node, "writer") as connection:
         connection.begin()
         for number in range(1_500):
@@ -175,7 +175,7 @@ def test_one_old_state_of_a_large_graph_does_not_stop_other_tenants() -> None:
         with connect(node, "rewriter") as writer, connect(node, "other") as other:
             for i in range(320):
                 writer.run("CREATE (:Large {i: $i, text: $text + 1})", LARGE | {"i": i})
-            # The transaction of an administrator is not terminated, so the writes have to be refused in time.
+            # The transaction of an administrator is not terminated, so the writes have to be rejected in time.
             with connect(node) as administrator:
                 rewrite_beside(administrator, 2)
                 administrator.commit()
@@ -203,7 +203,7 @@ def test_overwriting_a_string_that_many_nodes_share_does_not_fill_the_node() -> 
                 [writer.run(create, {"text": "x" * 128}) for _ in range(100)]
             firsts = range(0, writer.run("MATCH (n) RETURN count(n)").value, 200)
             with pytest.raises(BoltFailure, match="graph cannot grow"):
-                [writer.run(overwrite, {"first": one, "text": "y" * 128}) for one in firsts]
+                [writer.run(overwrite, {"first": first, "text": "y" * 128}) for first in firsts]
         administer(node, "UNWIND range(1, 1000) AS i CREATE (:Small)", db="theirs")
 
 
@@ -240,12 +240,12 @@ def test_the_plan_cache_takes_a_small_part_of_the_memory(node: Node) -> None:
     assert node.metrics()["samyama_plan_cache_bytes"] < LIMIT_BYTES / 64
 
 
-def test_a_compilation_gets_only_the_names_that_its_text_can_mean(node: Node) -> None:
+def test_a_compilation_gets_only_the_names_that_its_text_can_reference(node: Node) -> None:
     administer(node, f"UNWIND range(1, 200) AS i CREATE (:$('{'x' * 16_000}' + i))")
     with connect(node, "small") as connection:
         reply = connection.run("MATCH (n:Item) WHERE n.key < 3 RETURN count(n)")
         assert (reply.value, "UnknownLabel" in str(reply.summary)) == (2, False)
-        # With an escape, a long text can mean any name. The catalog omits those that exceed its budget.
+        # With an escape, a long query can reference any name. The catalog omits those that exceed its budget.
         assert connection.run(f"MATCH (n:`\\u0078{'x' * 15_999}200`) RETURN count(n)").value == 1
 
 
@@ -256,7 +256,7 @@ def test_the_catalog_is_charged_to_the_statement(node: Node) -> None:
     query = f"RETURN [{', '.join(f'n.{key}' for key in keys)}] AS values LIMIT 1"
     with connect(node, "small") as connection:
         connection.run(f"MATCH (n:Item) {query}")
-        with pytest.raises(BoltFailure, match=SHARE_IS_USED):
+        with pytest.raises(BoltFailure, match=QUOTA_EXCEEDED):
             connection.run(f"MATCH (n:Wide) {query}")
 
 
@@ -326,13 +326,13 @@ def test_labels_and_types_of_two_transactions_do_not_multiply_unchecked(
         "MATCH (n) WHERE id(n) = $id FOREACH (i IN range(1, 300) | CREATE (n)-[:$('T' + i)]->(n))",
     ][::order]
     administer(node, "CREATE DATABASE trial IF NOT EXISTS WAIT")
-    with connect(node) as one, connect(node) as other:
-        parameters = {"id": one.run("CREATE (n) RETURN id(n)", db="trial").value}
-        one.begin(db="trial")
-        one.run(first, parameters)
+    with connect(node) as item, connect(node) as other:
+        parameters = {"id": item.run("CREATE (n) RETURN id(n)", db="trial").value}
+        item.begin(db="trial")
+        item.run(first, parameters)
         other.run(second, parameters, db="trial")
         with pytest.raises(BoltFailure, match="Outdated"):
-            one.commit()
+            item.commit()
 
 
 def test_metadata_has_no_nodes(node: Node) -> None:
@@ -340,7 +340,7 @@ def test_metadata_has_no_nodes(node: Node) -> None:
         administer(node, "MATCH (n:Item {key: 2}) CALL tx.setMetaData({a: [n]}) RETURN 1")
 
 
-def test_a_follower_pays_for_the_rows_that_it_passes_on(
+def test_a_follower_is_charged_for_the_rows_that_it_relays(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)

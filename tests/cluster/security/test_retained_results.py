@@ -1,4 +1,4 @@
-"""What was read earlier is given again only to a user who may still read it."""
+"""Retained results are returned only to a user who may still read them."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from samyama.errors import SamyamaError
 from samyama.tables import Server, TableReader
 
 GRANT_ALL = "GRANT MATCH {*} ON GRAPH * TO staff"
-#: How a user gets to read `pin`, and how that ends.
+#: Ways to grant and then remove access to `pin`.
 LOSSES = [
     (GRANT_ALL, "DENY TRAVERSE ON GRAPH * NODES Secret TO staff"),
     (GRANT_ALL, "DENY READ {pin} ON GRAPH * TO staff"),
@@ -88,7 +88,9 @@ def test_the_rows_of_an_idempotency_key_that_an_inner_query_produced(ada: Ada) -
 
 
 @pytest.mark.parametrize(("grant", "loss"), LOSSES)
-def test_projections_and_past_graphs_at_every_moment(ada: Ada, grant: str, loss: str) -> None:
+def test_projections_and_past_graphs_at_every_point_in_time(
+    ada: Ada, grant: str, loss: str
+) -> None:
     projected = "CALL gds.graph.nodeProperty.stream('g', 'pin') YIELD propertyValue"
     stored = "MATCH (n) WHERE n.pin > 0 RETURN n.pin"
     ada.db.execute(grant)

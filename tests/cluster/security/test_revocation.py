@@ -1,4 +1,4 @@
-"""A user who is removed, or loses a privilege, is out: on every member, and also with what was open before."""
+"""Removing a user or privilege takes effect on every member, including open connections and transactions."""
 
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, suppress
@@ -24,7 +24,7 @@ from samyama.testing.bolt.connection import COMMIT, PULL, ROUTE, RUN
 
 pytestmark = pytest.mark.cluster
 
-REFUSED = (BoltFailure, ConnectionLost)
+REJECTED = (BoltFailure, ConnectionLost)
 ALL = (PULL, {"n": -1})
 CREATE = f"SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED"
 REMOVALS = {
@@ -64,7 +64,7 @@ def request(connection: BoltConnection, message: tuple[object, ...]) -> dict[str
 
 @pytest.mark.parametrize("how", REMOVALS)
 @pytest.mark.parametrize("statement", ["CREATE (:Late)", "CREATE ROLE late IF NOT EXISTS"])
-def test_nothing_that_was_begun_before_is_committed(
+def test_work_started_before_the_revocation_does_not_commit(
     cluster: Cluster, how: str, statement: str
 ) -> None:
     create_user(cluster.nodes[0], "ada", "admin")
@@ -79,9 +79,9 @@ def test_nothing_that_was_begun_before_is_committed(
             connection.run(statement)
         remove(cluster, how)
         for connection in pending + opened:
-            with pytest.raises(REFUSED):
+            with pytest.raises(REJECTED):
                 request(connection, ALL if connection in pending else (COMMIT,))
-            with pytest.raises(REFUSED):
+            with pytest.raises(REJECTED):
                 connection.run(statement)
     assert administer(cluster.nodes[0], "MATCH (n:Late) RETURN count(n)").value == 0
     assert administer(cluster.nodes[0], "SHOW ROLES WHERE role = 'late'").rows == []
@@ -107,7 +107,7 @@ def test_batches_end(cluster: Cluster, how: str) -> None:
         )
         remove(cluster, how)
         wait_until(
-            "their end",
+            "them to end",
             lambda: (
                 not any(
                     administer(node, "SHOW TRANSACTIONS WHERE username = 'ada'").rows
@@ -157,10 +157,10 @@ def test_connections_are_closed_on_every_member(cluster: Cluster) -> None:
             )
         assert all(map(connections, cluster))
         remove(cluster, "suspend")
-        wait_until("their end", lambda: not any(map(connections, cluster)))
+        wait_until("them to end", lambda: not any(map(connections, cluster)))
 
 
-def test_a_transaction_survives_changes_that_take_nothing_away(cluster: Cluster) -> None:
+def test_a_transaction_survives_changes_that_revoke_nothing(cluster: Cluster) -> None:
     create_user(node := cluster.followers()[0], "ada", "admin")
     with connect(node, "ada") as connection:
         connection.begin()
@@ -175,20 +175,20 @@ def test_a_transaction_survives_changes_that_take_nothing_away(cluster: Cluster)
     assert administer(node, "MATCH (n:InTime) RETURN count(n)").value == 1
 
 
-def test_the_next_user_of_a_name_does_not_get_the_answers_of_the_last(cluster: Cluster) -> None:
-    answers = set()
+def test_a_recreated_user_does_not_get_the_results_of_the_previous_one(cluster: Cluster) -> None:
+    responses = set()
     for _ in range(2):
         create_user(cluster.nodes[0], "ada", "admin")
         with connect(cluster.nodes[0], "ada") as connection:
-            answers.add(
+            responses.add(
                 connection.run(
                     "CREATE () RETURN rand()", tx_metadata={"samyama.idempotency_key": "k"}
                 ).value
             )
-    assert len(answers) == 2
+    assert len(responses) == 2
 
 
-def test_each_refusal_has_one_line_that_names_who_really_acted(cluster: Cluster) -> None:
+def test_each_rejection_logs_one_line_with_the_authenticated_user(cluster: Cluster) -> None:
     node = cluster.followers()[0]
     create_user(node, "kim", "reader")
     create_user(node, "none")
@@ -196,21 +196,21 @@ def test_each_refusal_has_one_line_that_names_who_really_acted(cluster: Cluster)
         node, "CREATE DATABASE closed WAIT", "CREATE USER new SET PASSWORD 'the first password'"
     )
     attempts = [
-        ("kim", None, lambda one: one.run("SHOW USERS")),
-        ("kim", None, lambda one: one.run("CREATE ()")),
-        ("kim", None, lambda one: one.run("CALL apoc.cypher.run('SHOW USERS', {})")),
+        ("kim", None, lambda client: client.run("SHOW USERS")),
+        ("kim", None, lambda client: client.run("CREATE ()")),
+        ("kim", None, lambda client: client.run("CALL apoc.cypher.run('SHOW USERS', {})")),
         (
             "kim",
             None,
-            lambda one: one.run(
+            lambda client: client.run(
                 "ALTER CURRENT USER SET PASSWORD FROM 'a wrong one' TO 'another one'"
             ),
         ),
-        ("none", None, lambda one: one.begin(db="closed")),
-        ("new", None, lambda one: one.run("RETURN 1")),
-        ("kim", "neo4j", lambda one: one.begin(imp_user="neo4j")),
-        ("kim", "neo4j", lambda one: request(one, (ROUTE, {}, [], {"imp_user": "neo4j"}))),
-        ("neo4j", "kim", lambda one: one.run("CREATE ()", imp_user="kim")),
+        ("none", None, lambda client: client.begin(db="closed")),
+        ("new", None, lambda client: client.run("RETURN 1")),
+        ("kim", "neo4j", lambda client: client.begin(imp_user="neo4j")),
+        ("kim", "neo4j", lambda client: request(client, (ROUTE, {}, [], {"imp_user": "neo4j"}))),
+        ("neo4j", "kim", lambda client: client.run("CREATE ()", imp_user="kim")),
     ]
     before = len(audit(node))
     for user, _, attempt in attempts:
@@ -292,10 +292,10 @@ def test_no_log_or_listing_has_the_password_of_a_mistyped_command(cluster: Clust
     assert "CREATE… (rejected" in node.log_text()
 
 
-def test_a_member_that_is_cut_off_is_named_and_refuses_users(
+def test_an_isolated_member_is_reported_and_rejects_users(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    def is_refused(connection: BoltConnection, query: str = "RETURN 1") -> bool:
+    def is_rejected(connection: BoltConnection, query: str = "RETURN 1") -> bool:
         try:
             connection.run(query, db="alone", tx_metadata={"samyama.read": "stale"})
         except BoltFailure as failure:
@@ -318,7 +318,7 @@ def test_a_member_that_is_cut_off_is_named_and_refuses_users(
             opened.begin(db="alone")
             opened.run("CREATE ()")
             cluster.isolate(cut.id)
-            wait_until("the end of the lease", lambda: is_refused(idle))
+            wait_until("the lease to expire", lambda: is_rejected(idle))
             with pytest.raises(BoltFailure, match="staleness_max_ms"):
                 opened.commit()
             warning = administrator.run("DROP USER ada", db="system").summary["statuses"][-1]
@@ -339,7 +339,7 @@ def test_a_member_that_is_cut_off_is_named_and_refuses_users(
         assert administer(cut, "MATCH (n) RETURN count(n)", db="alone").value == 0
 
 
-def test_suspending_a_user_ends_what_others_do_in_that_name(cluster: Cluster) -> None:
+def test_suspending_a_user_ends_sessions_that_impersonate_them(cluster: Cluster) -> None:
     create_user(cluster.nodes[0], "ada", "admin")
     with connect(cluster.leader()) as connection:
         connection.begin(imp_user="ada")

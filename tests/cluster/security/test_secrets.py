@@ -1,9 +1,9 @@
-"""The secret of a cluster is introduced and replaced while clients write."""
+"""The cluster secret is enabled and rotated while clients write."""
 
 from __future__ import annotations
 
 import pytest
-from tests.cluster.security.peer_client import PeerClient, Refused, Target
+from tests.cluster.security.peer_client import PeerClient, Rejected, Target
 
 from samyama.testing import Cluster, wait_until
 from samyama.testing.bolt import BoltConnection
@@ -12,7 +12,7 @@ pytestmark = pytest.mark.cluster
 
 
 def restart_each(cluster: Cluster, **settings: object) -> None:
-    """Restart one node after the other with these settings of the section ``cluster``. Each takes a write after it."""
+    """Do a rolling restart with these ``cluster`` settings, writing to each node afterwards."""
     for node in cluster:
         cluster.settings["cluster"] = settings
         cluster.write_config(node)
@@ -21,23 +21,23 @@ def restart_each(cluster: Cluster, **settings: object) -> None:
             connection.run("CREATE (:Written)")
 
 
-def test_a_secret_is_introduced_node_by_node_and_replaced_without_a_restart() -> None:
+def test_a_secret_is_enabled_node_by_node_and_rotated_without_a_restart() -> None:
     with Cluster(3, settings={"cluster": {"secret_file": ""}}) as cluster:
         file = str(cluster.secret_file)
         restart_each(cluster, secret_file=file, unproven_peers_allowed=True)
         restart_each(cluster, secret_file=file)
         node = cluster.nodes[0]
         target = Target(node.peer, node.id, node.status().cluster_id)
-        with PeerClient(target, 99) as peer, pytest.raises(Refused):
+        with PeerClient(target, 99) as peer, pytest.raises(Rejected):
             peer.hello(None)
 
         old = cluster.secret_file.read_bytes().strip()
         cluster.secret_file.write_text("a new secret" * 5)
         wait_until(
             "the new secret to be known to all",
-            lambda: all("was reloaded" in each.log_text() for each in cluster),
+            lambda: all("was reloaded" in member.log_text() for member in cluster),
         )
-        with PeerClient(target, 99) as peer, pytest.raises(Refused):
+        with PeerClient(target, 99) as peer, pytest.raises(Rejected):
             peer.hello(old)
         cluster.nodes[1].restart()
         with BoltConnection(cluster.nodes[1].bolt, timeout_s=20) as connection:
@@ -47,5 +47,5 @@ def test_a_secret_is_introduced_node_by_node_and_replaced_without_a_restart() ->
         cluster.secret_file.chmod(0o644)
         node.stop()
         node.start()
-        wait_until("it to end", lambda: not node.alive)
+        wait_until("the node to exit", lambda: not node.alive)
         assert "other users can read or change this file" in node.log_text()

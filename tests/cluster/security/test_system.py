@@ -1,4 +1,4 @@
-"""``system`` is a database whose graph nobody sees, and ``neo4j`` is an ordinary one."""
+"""``system`` is a database whose graph is hidden, and ``neo4j`` is an ordinary one."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield cluster
 
 
-def ask(
+def run_query(
     node: Node,
     query: str,
     user: str = "neo4j",
@@ -41,31 +41,31 @@ def ask(
 
 
 def create_user(node: Node, name: str, *privileges: str) -> None:
-    ask(node, f"CREATE USER {name} SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED")
-    ask(node, f"CREATE ROLE {name}")
+    run_query(node, f"CREATE USER {name} SET PASSWORD '{PASSWORD}' CHANGE NOT REQUIRED")
+    run_query(node, f"CREATE ROLE {name}")
     for privilege in (f"GRANT ROLE {name}", *privileges):
-        ask(node, f"{privilege} TO {name}")
+        run_query(node, f"{privilege} TO {name}")
 
 
-def test_users_log_on_and_change_their_first_password_without_neo4j(cluster: Cluster) -> None:
+def test_users_log_in_and_change_their_initial_password_without_neo4j(cluster: Cluster) -> None:
     one, two, three = cluster.nodes
-    ask(one, "CREATE (:Old)", database=None)
-    ask(one, "DENY ACCESS ON DATABASE neo4j TO PUBLIC")
-    ask(two, "DROP DATABASE neo4j WAIT")
-    ask(three, "CREATE DATABASE films WAIT")
-    ask(one, "CREATE USER tina SET PASSWORD 'to be changed' SET HOME DATABASE films")
-    ask(
+    run_query(one, "CREATE (:Old)", database=None)
+    run_query(one, "DENY ACCESS ON DATABASE neo4j TO PUBLIC")
+    run_query(two, "DROP DATABASE neo4j WAIT")
+    run_query(three, "CREATE DATABASE films WAIT")
+    run_query(one, "CREATE USER tina SET PASSWORD 'to be changed' SET HOME DATABASE films")
+    run_query(
         two,
         f"ALTER CURRENT USER SET PASSWORD FROM 'to be changed' TO '{PASSWORD}'",
         "tina",
         "to be changed",
     )
-    assert ask(three, "SHOW CURRENT USER", "tina") == ["tina"]
-    assert set(ask(one, "SHOW DATABASES", "tina")) == {"films", "system"}
+    assert run_query(three, "SHOW CURRENT USER", "tina") == ["tina"]
+    assert set(run_query(one, "SHOW DATABASES", "tina")) == {"films", "system"}
     with pytest.raises(ClientError, match="There is no database `neo4j`"):
-        ask(one, "CREATE ()", database=None)
-    ask(two, "CREATE DATABASE neo4j WAIT")
-    assert ask(three, "MATCH (n) RETURN count(n)", database=None) == [0]
+        run_query(one, "CREATE ()", database=None)
+    run_query(two, "CREATE DATABASE neo4j WAIT")
+    assert run_query(three, "MATCH (n) RETURN count(n)", database=None) == [0]
 
 
 def test_not_even_an_administrator_reaches_the_graph_of_system(cluster: Cluster) -> None:
@@ -80,46 +80,48 @@ def test_not_even_an_administrator_reaches_the_graph_of_system(cluster: Cluster)
         "CALL apoc.periodic.iterate('RETURN 1 AS i', 'CREATE ()', {})",
     ):
         with pytest.raises(ClientError, match="in the database `system`"):
-            ask(node, query)
+            run_query(node, query)
     with pytest.raises(ClientError, match="Only literals and parameters"):
-        ask(node, "CREATE ALIAS leak FOR DATABASE neo4j PROPERTIES {p: [(u)-->() | u.password]}")
+        run_query(
+            node, "CREATE ALIAS leak FOR DATABASE neo4j PROPERTIES {p: [(u)-->() | u.password]}"
+        )
     for call in ("engine.systemNodes('User')", "show.users([], [])", "admin.reconcile(null)"):
         with pytest.raises(ClientError, match="ProcedureNotFound"):
-            ask(node, f"CALL {call}")
-    assert ask(node, "CALL db.labels()") == ask(node, "CALL db.propertyKeys()") == []
+            run_query(node, f"CALL {call}")
+    assert run_query(node, "CALL db.labels()") == run_query(node, "CALL db.propertyKeys()") == []
 
 
 def test_start_and_stop_are_privileges_on_the_named_database(cluster: Cluster) -> None:
     node = cluster.nodes[1]
-    ask(node, "CREATE DATABASE own")
+    run_query(node, "CREATE DATABASE own")
     create_user(
         node,
         "owner",
         "GRANT STOP ON DATABASE own, system",
         "GRANT COMPOSITE DATABASE MANAGEMENT ON DBMS",
     )
-    ask(node, "STOP DATABASE own", "owner")
+    run_query(node, "STOP DATABASE own", "owner")
     for command in ("STOP DATABASE neo4j", "START DATABASE own"):
         with pytest.raises(Forbidden):
-            ask(node, command, "owner")
+            run_query(node, command, "owner")
     with pytest.raises(ClientError, match="It is not a composite database"):
-        ask(node, "CREATE OR REPLACE COMPOSITE DATABASE neo4j", "owner")
-    ask(node, "DROP DATABASE own")
+        run_query(node, "CREATE OR REPLACE COMPOSITE DATABASE neo4j", "owner")
+    run_query(node, "DROP DATABASE own")
 
 
-def test_nobody_locks_themselves_out(cluster: Cluster) -> None:
-    for command, why in {
+def test_administrators_cannot_lock_themselves_out(cluster: Cluster) -> None:
+    for command, reason in {
         "DROP USER neo4j": "Deleting yourself",
         f"CREATE OR REPLACE USER neo4j SET PASSWORD '{PASSWORD}'": "Deleting yourself",
         "ALTER USER neo4j SET STATUS SUSPENDED": "your own activation status",
         "DENY USER MANAGEMENT ON DBMS TO PUBLIC": "no active user",
         "ALTER CURRENT USER SET PASSWORD FROM 'a wrong one' TO 'a new password'": "Invalid principal",
     }.items():
-        with pytest.raises(ClientError, match=why):
-            ask(cluster.nodes[2], command)
+        with pytest.raises(ClientError, match=reason):
+            run_query(cluster.nodes[2], command)
 
 
-def test_commands_at_the_same_time_create_one_object(cluster: Cluster) -> None:
+def test_concurrent_commands_create_one_object(cluster: Cluster) -> None:
     def create(node: Node) -> int:
         with neo4j.GraphDatabase.driver(node.bolt_uri, auth=("neo4j", PASSWORD)) as driver:
             return driver.execute_query(
@@ -145,7 +147,7 @@ def test_a_transaction_shows_its_own_commands(cluster: Cluster) -> None:
 def test_system_opens_no_files_to_a_user_without_access(cluster: Cluster) -> None:
     create_user(cluster.nodes[0], "outsider", "DENY ACCESS ON DATABASE *")
     with pytest.raises(ClientError, match="in the database `system`"):
-        ask(cluster.nodes[0], "CALL apoc.load.json('file:///secret.json')", "outsider")
+        run_query(cluster.nodes[0], "CALL apoc.load.json('file:///secret.json')", "outsider")
 
 
 def test_open_transactions_of_any_user_do_not_block_commands(cluster: Cluster) -> None:
@@ -170,4 +172,4 @@ def test_open_transactions_of_any_user_do_not_block_commands(cluster: Cluster) -
             threads.submit(create_user, node, "meanwhile").result(60)
         finally:
             is_over.set()
-        assert not any(one.exception() for one in blocking)
+        assert not any(future.exception() for future in blocking)

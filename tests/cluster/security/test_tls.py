@@ -1,4 +1,4 @@
-"""Clients with and without TLS, with Neo4j's driver and our own commands; certificates that are renewed."""
+"""Client TLS with Neo4j's driver and our own commands, and certificate renewal."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import neo4j
 import pytest
 import trustme
 from neo4j.exceptions import ServiceUnavailable
-from tests.cluster.security.certificates import Files
+from tests.cluster.security.certificates import CertificateFiles
 from tests.support.command import samyama_command
 
 from samyama._client.admin import Admin
@@ -27,76 +27,78 @@ DAY_S = 24 * 60 * 60
 
 
 @pytest.fixture
-def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Files:
-    """This process trusts the authority as if the system did."""
-    made = Files(tmp_path)
+def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CertificateFiles:
+    """Make this process trust the CA as a system root."""
+    made = CertificateFiles(tmp_path)
     monkeypatch.setenv("SSL_CERT_FILE", str(made.authority))
     return made
 
 
-def ask(uri: str) -> int:
-    """Ask once. By default, the driver would try for half a minute to reach a server that refuses it."""
+def run_query(uri: str) -> int:
+    """Query without retries. By default, the driver would try for half a minute to reach a server that rejects it."""
     with neo4j.GraphDatabase.driver(uri, max_transaction_retry_time=0) as driver:
         records, _, _ = driver.execute_query("RETURN 7 AS n")
         return int(records[0]["n"])
 
 
-def test_every_scheme_works_and_strangers_are_told(
-    files: Files, monkeypatch: pytest.MonkeyPatch
+def test_every_scheme_works_and_rejected_clients_get_a_reason(
+    files: CertificateFiles, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     with Cluster(1, settings=files.settings()) as cluster:
         node = cluster.nodes[0]
         for scheme in ("bolt+s", "neo4j+s", "bolt+ssc", "neo4j+ssc"):
-            assert ask(f"{scheme}://{node.bolt}") == 7
+            assert run_query(f"{scheme}://{node.bolt}") == 7
 
         with pytest.raises(ServiceUnavailable):
-            ask(f"bolt://{node.bolt}")
+            run_query(f"bolt://{node.bolt}")
         wait_until("the reason in the log", lambda: "connected without TLS" in node.log_text())
         with pytest.raises(Unreachable, match=f"use https://{node.http}"):
             Admin(node.http).get("/health/live")
 
         monkeypatch.delenv("SSL_CERT_FILE")
         with pytest.raises(ServiceUnavailable):
-            ask(f"bolt+s://{node.bolt}")
-        assert ask(f"bolt+ssc://{node.bolt}") == 7
+            run_query(f"bolt+s://{node.bolt}")
+        assert run_query(f"bolt+ssc://{node.bolt}") == 7
 
 
-def test_our_own_commands_speak_tls(files: Files, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_our_own_commands_support_tls(
+    files: CertificateFiles, monkeypatch: pytest.MonkeyPatch
+) -> None:
     with Cluster(1, settings=files.settings()) as cluster:
         node = cluster.nodes[0]
         monkeypatch.delenv("SSL_CERT_FILE")
         trusting = ("--ca", str(files.authority))
-        question = ("-c", "RETURN 7 AS n", "--format", "csv")
+        query = ("-c", "RETURN 7 AS n", "--format", "csv")
         for uri, options in ((f"neo4j+s://{node.bolt}", trusting), (f"bolt+ssc://{node.bolt}", ())):
-            done = samyama_command("shell", uri, *options, *question)
+            done = samyama_command("shell", uri, *options, *query)
             assert (done.returncode, done.stdout) == (0, "n\n7\n"), done.stderr
-        for uri, said in (
+        for uri, message in (
             (f"bolt+s://{node.bolt}", "specify the CA (--ca FILE)"),
             (f"bolt://{node.bolt}", "use bolt+s://"),
         ):
-            done = samyama_command("shell", uri, *question)
+            done = samyama_command("shell", uri, *query)
             assert done.returncode == 3
-            assert said in done.stderr
+            assert message in done.stderr
         status = samyama_command("cluster", "status", *trusting, f"https://{node.http}")
         assert status.returncode == 0, status.stdout + status.stderr
-        stranger = samyama_command("cluster", "status", f"https://{node.http}")
-        assert stranger.returncode == 3
-        assert "certificate" in stranger.stderr
+        outsider = samyama_command("cluster", "status", f"https://{node.http}")
+        assert outsider.returncode == 3
+        assert "certificate" in outsider.stderr
 
 
-def test_one_port_serves_both_kinds_if_it_may(files: Files) -> None:
+def test_one_port_serves_tls_and_plaintext_when_tls_is_optional(files: CertificateFiles) -> None:
     with Cluster(1, settings=files.settings("optional")) as cluster:
         node = cluster.nodes[0]
-        assert ask(f"bolt://{node.bolt}") == ask(f"bolt+s://{node.bolt}") == 7
+        assert run_query(f"bolt://{node.bolt}") == run_query(f"bolt+s://{node.bolt}") == 7
         assert Admin(node.http).status().id == Admin(f"https://{node.http}").status().id == 1
 
 
-def test_tls_towards_a_node_without_it_fails_with_a_reason(files: Files) -> None:
+def test_tls_to_a_node_without_it_fails_with_a_reason(files: CertificateFiles) -> None:
     with Cluster(1, settings=files.settings("off")) as cluster:
         node = cluster.nodes[0]
-        assert ask(f"bolt://{node.bolt}") == 7
+        assert run_query(f"bolt://{node.bolt}") == 7
         with pytest.raises(ServiceUnavailable):
-            ask(f"bolt+s://{node.bolt}")
+            run_query(f"bolt+s://{node.bolt}")
         with pytest.raises(Unreachable, match=r"(?i)handshake.failure"):
             Admin(f"https://{node.http}").status()
         done = samyama_command("shell", f"bolt+s://{node.bolt}", "-c", "RETURN 1")
@@ -113,7 +115,7 @@ def expires_in_days(node: Node) -> float:
     return node.metrics()["samyama_certificate_expires_seconds"] / DAY_S
 
 
-def test_a_certificate_is_renewed_under_open_connections(files: Files) -> None:
+def test_a_certificate_is_renewed_under_open_connections(files: CertificateFiles) -> None:
     with Cluster(1, settings=files.settings()) as cluster:
         node = cluster.nodes[0]
         with neo4j.GraphDatabase.driver(node.bolt_uri) as driver, driver.session() as session:
@@ -139,7 +141,7 @@ def test_a_certificate_is_renewed_under_open_connections(files: Files) -> None:
             assert session.run("MATCH (n:N) RETURN count(n)").single(strict=True).value() == 1
 
 
-def test_a_key_that_others_can_read_is_refused(files: Files, tmp_path: Path) -> None:
+def test_a_key_that_others_can_read_is_rejected(files: CertificateFiles, tmp_path: Path) -> None:
     files.key.chmod(0o644)
     variables = {
         "SAMYAMA_TLS__CERTIFICATE_FILE": str(files.certificate),
@@ -153,7 +155,7 @@ def test_a_key_that_others_can_read_is_refused(files: Files, tmp_path: Path) -> 
 
 @pytest.fixture
 def hosts() -> list[str]:
-    """Three addresses of this machine that nobody else uses, so that all nodes can have the usual ports."""
+    """Three unused local addresses, so that all nodes can use the default ports."""
     first, second = random.SystemRandom().sample(range(1, 255), 2)
     return [f"127.{first}.{second}.{last}" for last in (1, 2, 3)]
 
@@ -165,7 +167,7 @@ def guard() -> Iterator[Guard]:
     made.close()
 
 
-def test_a_created_cluster_starts_as_it_is(
+def test_a_created_cluster_starts_unmodified(
     tmp_path: Path, hosts: list[str], guard: Guard, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     directory = tmp_path / "people"
@@ -178,8 +180,8 @@ def test_a_created_cluster_starts_as_it_is(
     assert (two.returncode, "1, 3, 5 or 7" in two.stderr) == (4, True)
     assert not (tmp_path / "two").exists()
 
-    authority = str(directory / "authority.pem")
-    monkeypatch.setenv("SSL_CERT_FILE", authority)
+    ca = str(directory / "authority.pem")
+    monkeypatch.setenv("SSL_CERT_FILE", ca)
     nodes = [
         Node(
             id,
@@ -198,7 +200,7 @@ def test_a_created_cluster_starts_as_it_is(
         with neo4j.GraphDatabase.driver(nodes[1].neo4j_uri) as driver:
             driver.execute_query("CREATE (:N)")
         status = samyama_command(
-            "cluster", "status", "--json", "--ca", authority, nodes[0].http_url, NO_COLOR="1"
+            "cluster", "status", "--json", "--ca", ca, nodes[0].http_url, NO_COLOR="1"
         )
         assert status.returncode == 0, status.stdout + status.stderr
         assert len(json.loads(status.stdout)["nodes"]) == 3

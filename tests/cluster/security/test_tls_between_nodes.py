@@ -1,4 +1,4 @@
-"""The nodes of a cluster speak TLS with each other: nobody else can read along or take part."""
+"""Peer TLS: outsiders can neither eavesdrop nor participate."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 from tests.cluster.operations.upgrade import Client
-from tests.cluster.security.certificates import Files
-from tests.cluster.security.floods import Writing, flood, target_of
-from tests.cluster.security.peer_client import PeerClient, Refused
+from tests.cluster.security.certificates import CertificateFiles
+from tests.cluster.security.floods import BackgroundWriter, flood, target_of
+from tests.cluster.security.peer_client import PeerClient, Rejected
 from tests.cluster.steady import STEADY
 
 from samyama.testing import Cluster, Node, wait_until
@@ -19,42 +19,42 @@ from samyama.testing.bolt.connection import DISCARD, RUN
 
 pytestmark = pytest.mark.cluster
 
-#: Is in a statement that a follower forwards, in the log, and in snapshots.
-WORD = "unmistakable"
+#: Appears in a statement that a follower forwards, in the log, and in snapshots.
+MARKER = "unmistakable"
 #: The nodes build snapshots early, and a node that joins then gets one.
 SNAPSHOTS = {"snapshot_log_entries": 20, "snapshot_log_percent": 0}
 
 
 @pytest.fixture
-def files(tmp_path: Path) -> Files:
-    return Files(tmp_path)
+def files(tmp_path: Path) -> CertificateFiles:
+    return CertificateFiles(tmp_path)
 
 
 def write(node: Node, count: int = 1) -> None:
     with BoltConnection(node.bolt, timeout_s=20) as connection:
         for _ in range(count):
-            connection.run(f"CREATE (:Written {{text: '{WORD}'}})")
+            connection.run(f"CREATE (:Written {{text: '{MARKER}'}})")
 
 
 @pytest.mark.parametrize(("peers", "is_readable"), [("off", True), ("required", False)])
-def test_nothing_between_the_nodes_can_be_read(files: Files, peers: str, is_readable: bool) -> None:
+def test_peer_traffic_is_encrypted(files: CertificateFiles, peers: str, is_readable: bool) -> None:
     settings = {**files.settings("off", peers), "raft": SNAPSHOTS}
     with Cluster(3, spares=1, links=True, settings=settings) as cluster:
-        heard: list[bytes] = []
-        cluster.links.listener = heard.append
+        captured: list[bytes] = []
+        cluster.links.listener = captured.append
         write(cluster.followers()[0], 50)
         cluster.join()
         leader = cluster.leader()
         leader.kill()
         write(cluster.wait_for_leader(other_than=leader.id))
         assert {status.nodes for status in cluster.wait_converged().values()} == {51}
-        assert sum(map(len, heard)) > 50 * len(WORD)
-        assert any(WORD.encode() in chunk for chunk in heard) == is_readable
+        assert sum(map(len, captured)) > 50 * len(MARKER)
+        assert any(MARKER.encode() in chunk for chunk in captured) == is_readable
         assert not cluster.panics()
 
 
-def stranger(certificate: Files | None) -> ssl.SSLContext:
-    """Return the side of a stranger, who does not check with whom it speaks."""
+def attacker_context(certificate: CertificateFiles | None) -> ssl.SSLContext:
+    """Return an attacker's TLS context, which does not verify the server."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     if certificate is not None:
@@ -62,36 +62,38 @@ def stranger(certificate: Files | None) -> ssl.SSLContext:
     return context
 
 
-def test_strangers_get_nothing_even_with_the_secret(files: Files, tmp_path: Path) -> None:
+def test_a_peer_without_a_valid_certificate_is_rejected_even_with_the_secret(
+    files: CertificateFiles, tmp_path: Path
+) -> None:
     (tmp_path / "other").mkdir()
-    others = Files(tmp_path / "other")
+    others = CertificateFiles(tmp_path / "other")
     with Cluster(3, settings=files.settings("off", "required")) as cluster:
         secret = cluster.secret_file.read_bytes().strip()
         for node in cluster:
             target = target_of(node)
             for hello in (PeerClient.hello, lambda peer, _: peer.hello_without_proof()):
                 with PeerClient(target, 99) as peer:
-                    with pytest.raises(Refused):
+                    with pytest.raises(Rejected):
                         hello(peer, secret)
-                    assert peer.incarnation_told == 0
+                    assert peer.reported_incarnation == 0
             for certificate in (others, None):
                 with PeerClient(target, 99) as peer:
-                    peer.socket = stranger(certificate).wrap_socket(peer.socket)
-                    with pytest.raises((Refused, OSError)):
+                    peer.socket = attacker_context(certificate).wrap_socket(peer.socket)
+                    with pytest.raises((Rejected, OSError)):
                         peer.hello(secret)
-                    assert peer.incarnation_told == 0
-        # With a certificate of the cluster, the stranger would have come further.
+                    assert peer.reported_incarnation == 0
+        # With a cluster certificate, the same attempt gets further.
         with PeerClient(target_of(cluster.nodes[0]), 99) as peer:
-            peer.socket = stranger(files).wrap_socket(peer.socket)
-            with pytest.raises(Refused, match="no valid proof"):
+            peer.socket = attacker_context(files).wrap_socket(peer.socket)
+            with pytest.raises(Rejected, match="no valid proof"):
                 peer.hello(b"guessed")
         write(cluster.nodes[0])
 
 
-def test_writes_go_on_while_strangers_begin_handshakes(files: Files) -> None:
+def test_writes_continue_during_a_handshake_flood(files: CertificateFiles) -> None:
     with Cluster(3, settings={**files.settings("off", "required"), **STEADY}) as cluster:
         leader = cluster.leader()
-        writing, term = Writing(leader), leader.status().term
+        writing, term = BackgroundWriter(leader), leader.status().term
         assert flood(cluster, "handshakes", 3.0) > 0
         before = writing.count
         wait_until("another write", lambda: writing.count > before)
@@ -99,7 +101,7 @@ def test_writes_go_on_while_strangers_begin_handshakes(files: Files) -> None:
         assert (cluster.leader(), leader.status().term) == (leader, term)
 
 
-def test_a_burst_of_writes_is_forwarded(files: Files) -> None:
+def test_a_burst_of_writes_is_forwarded(files: CertificateFiles) -> None:
     with (
         Cluster(3, settings={**files.settings("off", "required"), **STEADY}) as cluster,
         ExitStack() as stack,
@@ -122,7 +124,7 @@ def restart_each(cluster: Cluster, settings: dict[str, dict[str, str]]) -> None:
         node.restart()
 
 
-def test_tls_is_switched_on_node_by_node_while_clients_write(files: Files) -> None:
+def test_tls_is_switched_on_node_by_node_while_clients_write(files: CertificateFiles) -> None:
     with Cluster(3) as cluster, cluster.driver(max_transaction_retry_time=30) as driver:
         clients = [Client(number, driver) for number in range(4)]
         for client in clients:
@@ -138,7 +140,7 @@ def test_tls_is_switched_on_node_by_node_while_clients_write(files: Files) -> No
         count = sum(client.acknowledged for client in clients)
         assert count > 0
         assert {status.nodes for status in cluster.wait_converged().values()} == {count}
-        with PeerClient(target_of(cluster.nodes[0]), 99) as peer, pytest.raises(Refused):
+        with PeerClient(target_of(cluster.nodes[0]), 99) as peer, pytest.raises(Rejected):
             peer.hello(cluster.secret_file.read_bytes().strip())
 
 
@@ -147,13 +149,13 @@ def certificate_of(node: Node) -> str:
     return ssl.get_server_certificate((host, int(port)))
 
 
-def test_certificate_and_authority_are_replaced_without_a_restart(
-    files: Files, tmp_path: Path
+def test_certificate_and_ca_are_rotated_without_a_restart(
+    files: CertificateFiles, tmp_path: Path
 ) -> None:
     with Cluster(3, links=True, settings=files.settings("off", "required")) as cluster:
         (tmp_path / "new").mkdir()
-        new = Files(tmp_path / "new")
-        old_authority, before = files.authority.read_bytes(), certificate_of(cluster.nodes[0])
+        new = CertificateFiles(tmp_path / "new")
+        old_ca, before = files.authority.read_bytes(), certificate_of(cluster.nodes[0])
 
         def replace(path: Path, text: bytes) -> None:
             """Replace a file, wait until all nodes use it, and let them connect again."""
@@ -166,12 +168,12 @@ def test_certificate_and_authority_are_replaced_without_a_restart(
                     for node, count in zip(cluster, loaded, strict=True)
                 ),
             )
-            for one, other in ((1, 2), (1, 3), (2, 3)):
-                cluster.links.reset(one, other)
+            for first, other in ((1, 2), (1, 3), (2, 3)):
+                cluster.links.reset(first, other)
             for node in cluster:
                 write(node)
 
-        replace(files.authority, old_authority + new.authority.read_bytes())
+        replace(files.authority, old_ca + new.authority.read_bytes())
         files.write(files.key, new.key.read_bytes())
         replace(files.certificate, new.certificate.read_bytes())
         replace(files.authority, new.authority.read_bytes())

@@ -1,4 +1,4 @@
-"""Clients that log on with tokens of OpenID Connect: real nodes, the official driver, and keys made here."""
+"""Authentication with OpenID Connect tokens, using real nodes, the official driver and generated keys."""
 
 from __future__ import annotations
 
@@ -19,7 +19,13 @@ from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from neo4j.auth_management import AuthManagers, ExpiringAuth
 from neo4j.exceptions import ClientError, Forbidden, TokenExpired
 from tests.cluster.security.provider import ALGORITHMS, AUDIENCE, ISSUER, Provider
-from tests.cluster.security.test_authentication import PASSWORD, WHO, ask, audit, refusal
+from tests.cluster.security.test_authentication import (
+    CURRENT_USER,
+    PASSWORD,
+    audit,
+    rejection_code,
+    run_query,
+)
 from tests.embedded.features.test_load_csv_web import tls_of
 from tests.embedded.features.web import web
 
@@ -73,59 +79,59 @@ def bearer(token: str) -> Any:
 
 def accepts(node: Node, auth: Any) -> bool:
     try:
-        return bool(ask(node, "RETURN true", auth))
+        return bool(run_query(node, "RETURN true", auth))
     except ClientError:
         return False
 
 
 @pytest.mark.parametrize("algorithm", ALGORITHMS)
-def test_a_token_says_who_the_user_is(node: Node, provider: Provider, algorithm: str) -> None:
+def test_a_token_identifies_the_user(node: Node, provider: Provider, algorithm: str) -> None:
     token = provider.token("zoe", key=algorithm, groups=["analysts", "others"])
-    assert ask(node, WHO, bearer(token)) == ["zoe"]
-    assert ask(node, ROLES, bearer(token)) == [["reader", "PUBLIC"]]
+    assert run_query(node, CURRENT_USER, bearer(token)) == ["zoe"]
+    assert run_query(node, ROLES, bearer(token)) == [["reader", "PUBLIC"]]
 
 
 def test_roles_come_from_the_database_and_from_the_groups(node: Node, provider: Provider) -> None:
-    ask(node, "CREATE USER ada SET PASSWORD 'to be changed'")
-    ask(node, "GRANT ROLE editor TO ada")
-    assert refusal(node, ("ada", "to be changed")) == "CredentialsExpired"
+    run_query(node, "CREATE USER ada SET PASSWORD 'to be changed'")
+    run_query(node, "GRANT ROLE editor TO ada")
+    assert rejection_code(node, ("ada", "to be changed")) == "CredentialsExpired"
     alone, grouped = provider.token("ada"), provider.token("ada", groups="analysts")
-    assert ask(node, ROLES, bearer(alone)) == [["editor", "PUBLIC"]]
-    assert ask(node, ROLES, bearer(grouped)) == [["editor", "reader", "PUBLIC"]]
+    assert run_query(node, ROLES, bearer(alone)) == [["editor", "PUBLIC"]]
+    assert run_query(node, ROLES, bearer(grouped)) == [["editor", "reader", "PUBLIC"]]
     author = bearer(provider.token("eve", groups=["authors"]))
-    ask(node, "CREATE (:Written)", author)
+    run_query(node, "CREATE (:Written)", author)
     commands = "SHOW USER PRIVILEGES AS COMMANDS YIELD command RETURN command"
-    assert "GRANT WRITE ON GRAPH * TO $role" in ask(node, commands, author)
-    assert refusal(node, author, "CREATE USER bob SET PASSWORD 'password'") == "Forbidden"
+    assert "GRANT WRITE ON GRAPH * TO $role" in run_query(node, commands, author)
+    assert rejection_code(node, author, "CREATE USER bob SET PASSWORD 'password'") == "Forbidden"
     reader = bearer(provider.token("eve", groups=["analysts"]))
-    assert ask(node, "MATCH (n:Written) RETURN count(n)", reader) == [1]
-    assert refusal(node, reader, "CREATE (:Written)") == "Forbidden"
+    assert run_query(node, "MATCH (n:Written) RETURN count(n)", reader) == [1]
+    assert rejection_code(node, reader, "CREATE (:Written)") == "Forbidden"
     # Nothing gives this user a role.
-    assert refusal(node, bearer(provider.token("eve", groups=["others"]))) == "Unauthorized"
+    assert rejection_code(node, bearer(provider.token("eve", groups=["others"]))) == "Unauthorized"
     assert (audit(node)[-1]["event"], audit(node)[-1]["user"]) == ("logon_failed", "eve")
 
 
 def test_the_user_of_a_token_finds_its_privileges_by_name(node: Node, provider: Provider) -> None:
     token = bearer(provider.token("ida", groups=["db admins"]))
-    own = ask(node, "SHOW USER PRIVILEGES AS COMMANDS", token)
-    assert ask(node, "SHOW USER ida PRIVILEGES AS COMMANDS", token) == own != []
+    own = run_query(node, "SHOW USER PRIVILEGES AS COMMANDS", token)
+    assert run_query(node, "SHOW USER ida PRIVILEGES AS COMMANDS", token) == own != []
 
 
-def test_a_suspended_user_is_refused_also_on_an_open_connection(
+def test_a_suspended_user_is_rejected_also_on_an_open_connection(
     node: Node, provider: Provider
 ) -> None:
-    ask(node, "CREATE USER carl SET PASSWORD 'password'")
+    run_query(node, "CREATE USER carl SET PASSWORD 'password'")
     auth = bearer(provider.token("carl", groups=["db admins"]))
     with neo4j.GraphDatabase.driver(node.bolt_uri, auth=auth) as own, own.session() as session:
-        assert session.run(WHO).value() == ["carl"]
-        ask(node, "ALTER USER carl SET STATUS SUSPENDED")
+        assert session.run(CURRENT_USER).value() == ["carl"]
+        run_query(node, "ALTER USER carl SET STATUS SUSPENDED")
         with pytest.raises(neo4j.exceptions.AuthError):
-            session.run(WHO).consume()
-    assert refusal(node, auth) == "Unauthorized"
+            session.run(CURRENT_USER).consume()
+    assert rejection_code(node, auth) == "Unauthorized"
 
 
 def signed_as_secret(provider: Provider, claims: dict[str, Any]) -> str:
-    """Return a token whose secret is the public key, which everybody knows."""
+    """Return a token that uses the public key as its HMAC secret."""
 
     def encode(part: bytes) -> str:
         return base64.urlsafe_b64encode(part).rstrip(b"=").decode()
@@ -139,22 +145,22 @@ def signed_as_secret(provider: Provider, claims: dict[str, Any]) -> str:
 
 def test_a_user_with_any_name_can_be_locked_out(node: Node, provider: Provider) -> None:
     auth = bearer(provider.token("f:12:Jörg L", groups=["authors"]))
-    assert ask(node, WHO, auth) == ["f:12:Jörg L"]
-    ask(node, "CREATE USER `f:12:Jörg L` SET PASSWORD 'never used' SET STATUS SUSPENDED")
-    assert refusal(node, auth) == "Unauthorized"
+    assert run_query(node, CURRENT_USER, auth) == ["f:12:Jörg L"]
+    run_query(node, "CREATE USER `f:12:Jörg L` SET PASSWORD 'never used' SET STATUS SUSPENDED")
+    assert rejection_code(node, auth) == "Unauthorized"
 
 
-def test_other_tokens_are_refused(node: Node, provider: Provider) -> None:
+def test_invalid_tokens_are_rejected(node: Node, provider: Provider) -> None:
     admins = {"groups": ["db admins"]}
     good = provider.token("mallory", **admins)
-    assert ask(node, WHO, bearer(good)) == ["mallory"]
+    assert run_query(node, CURRENT_USER, bearer(good)) == ["mallory"]
     head, body, signature = good.split(".")
     nothing = base64.urlsafe_b64encode(b'{"alg": "none"}').rstrip(b"=").decode()
-    stranger = Provider("RS256")
-    stranger.make_key("unknown")
+    outsider = Provider("RS256")
+    outsider.make_key("unknown")
     for name, token in {
-        "of a stranger": stranger.token("mallory", **admins),
-        "with an unknown key": stranger.token("mallory", key="unknown", **admins),
+        "of another provider": outsider.token("mallory", **admins),
+        "with an unknown key": outsider.token("mallory", key="unknown", **admins),
         "signed with the public key": signed_as_secret(
             provider, provider.claims("neo4j", **admins)
         ),
@@ -165,8 +171,8 @@ def test_other_tokens_are_refused(node: Node, provider: Provider) -> None:
         "empty": "",
         "long": "x" * 34_000,
     }.items():
-        assert refusal(node, bearer(token)) == "Unauthorized", name
-    told = {
+        assert rejection_code(node, bearer(token)) == "Unauthorized", name
+    cases = {
         "issuer does not match": provider.token("mallory", iss="https://evil.example/", **admins),
         "`iss` is not a string": provider.token("mallory", iss=["another", ISSUER], **admins),
         "audience does not match": provider.token("mallory", aud="another service", **admins),
@@ -175,10 +181,10 @@ def test_other_tokens_are_refused(node: Node, provider: Provider) -> None:
         "not valid yet": provider.token("mallory", nbf=int(time.time()) + 600, **admins),
         "not a valid user name": provider.token("", **admins),
     }
-    for why, token in told.items():
-        assert refusal(node, bearer(token)) == "Unauthorized", why
-        assert why in audit(node)[-1]["what"], "the provider has signed it, so it is written down"
-    assert refusal(node, bearer(provider.token("mallory", -1, **admins))) == "TokenExpired"
+    for reason, token in cases.items():
+        assert rejection_code(node, bearer(token)) == "Unauthorized", reason
+        assert reason in audit(node)[-1]["what"], "the provider has signed it, so it is logged"
+    assert rejection_code(node, bearer(provider.token("mallory", -1, **admins))) == "TokenExpired"
     assert good.split(".")[2] not in (node.directory / "audit.jsonl").read_text("utf-8")
 
 
@@ -203,27 +209,27 @@ def test_no_open_transaction_keeps_an_expired_token_alive(node: Node, provider: 
         transaction.run("CREATE (:InTime)").consume()
         with own.session() as other:
             empty = other.begin_transaction()
-            wait_until("the end of the token", lambda: not own.verify_authentication(auth))
+            wait_until("the token to expire", lambda: not own.verify_authentication(auth))
             with pytest.raises(TokenExpired):
-                empty.run(WHO).consume()
+                empty.run(CURRENT_USER).consume()
         with pytest.raises(TokenExpired):
             transaction.commit()
         for _ in range(2):
             with pytest.raises(TokenExpired):
-                session.run(WHO).consume()
+                session.run(CURRENT_USER).consume()
         with pytest.raises(TokenExpired):
-            session.begin_transaction().run(WHO).consume()
-    assert ask(node, "MATCH (n:InTime) RETURN count(n)") == [0]
+            session.begin_transaction().run(CURRENT_USER).consume()
+    assert run_query(node, "MATCH (n:InTime) RETURN count(n)") == [0]
 
 
 def test_drivers_renew_tokens_by_themselves(node: Node, provider: Provider) -> None:
     drawn = []
 
-    def draw() -> ExpiringAuth:
+    def issue() -> ExpiringAuth:
         drawn.append(provider.token("ivy", 2, groups=["authors"]))
         return ExpiringAuth(bearer(drawn[-1]))
 
-    manager = AuthManagers.bearer(draw)
+    manager = AuthManagers.bearer(issue)
     with neo4j.GraphDatabase.driver(node.bolt_uri, auth=manager) as own, own.session() as session:
 
         def write() -> bool:
@@ -233,16 +239,16 @@ def test_drivers_renew_tokens_by_themselves(node: Node, provider: Provider) -> N
         wait_until("the third token", write)
 
 
-def test_new_keys_in_the_file_are_noticed(tmp_path: Path) -> None:
+def test_new_keys_in_the_file_are_loaded(tmp_path: Path) -> None:
     provider, keys_file = Provider(), tmp_path / "keys.json"
     keys_file.write_text(provider.key_set(), "utf-8")
     old = bearer(provider.token("zoe", groups=["analysts"]))
     with with_tokens(1, tmp_path, keys_file=str(keys_file)) as cluster:
         node = cluster.nodes[0]
-        assert ask(node, WHO, old) == ["zoe"]
+        assert run_query(node, CURRENT_USER, old) == ["zoe"]
         keys_file.write_text("half a fi", "utf-8")
         wait_until("the warning", lambda: "could not refresh token signing keys" in node.log_text())
-        assert ask(node, WHO, old) == ["zoe"], "the old keys stay in use"
+        assert run_query(node, CURRENT_USER, old) == ["zoe"], "the old keys stay in use"
         provider.keys.clear()
         provider.make_key("second")
         keys_file.write_text(provider.key_set(), "utf-8")
@@ -254,15 +260,15 @@ def test_new_keys_in_the_file_are_noticed(tmp_path: Path) -> None:
 def test_keys_come_from_the_address_in_the_configuration(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    provider, authority = Provider(), trustme.CA()
-    authority.cert_pem.write_to_path(str(tmp_path / "authority.pem"))
+    provider, ca = Provider(), trustme.CA()
+    ca.cert_pem.write_to_path(str(tmp_path / "authority.pem"))
     # Where the node's TLS looks for the machine's certificates.
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "authority.pem"))
-    with web(tls_of(authority, "127.0.0.1")) as server:
+    with web(tls_of(ca, "127.0.0.1")) as server:
         with with_tokens(1, tmp_path, keys_url=server.url("/keys")) as cluster:
             node = cluster.nodes[0]
             auth = bearer(provider.token("zoe", groups=["analysts"]))
-            assert refusal(node, auth) == "AuthProviderFailed"
+            assert rejection_code(node, auth) == "AuthProviderFailed"
             server.pages["/keys"] = provider.key_set().encode()
             wait_until("the keys", lambda: accepts(node, auth), 30)
             provider.make_key("second")
@@ -274,8 +280,10 @@ def test_keys_come_from_the_address_in_the_configuration(
             wrong = bearer(provider.token("zoe", key="never published", groups=["analysts"]))
             assert not any(accepts(node, wrong) for _ in range(20))
             most = 1 + (time.monotonic() - began) / 5
-            assert len(server.paths) - asked <= most, "strangers cannot make the node ask often"
-            assert ask(node, WHO, auth) == ["zoe"]
+            assert len(server.paths) - asked <= most, (
+                "unauthenticated clients cannot trigger frequent key fetches"
+            )
+            assert run_query(node, CURRENT_USER, auth) == ["zoe"]
         assert set(server.paths) == {"/keys"}
 
 
@@ -288,7 +296,7 @@ def test_roles_of_a_token_hold_on_every_node(
     with with_tokens(3, tmp_path, keys_file=str(keys_file)) as cluster:
         leader, follower = cluster.leader(), cluster.followers()[0]
         author = bearer(provider.token("zoe", groups=["authors"]))
-        ask(follower, "CREATE (:Written {by: 'zoe'})", author)
+        run_query(follower, "CREATE (:Written {by: 'zoe'})", author)
         with (
             neo4j.GraphDatabase.driver(follower.bolt_uri, auth=author) as own,
             own.session() as session,
@@ -297,13 +305,13 @@ def test_roles_of_a_token_hold_on_every_node(
             transaction.run("MATCH (n:Written) SET n.at = 1").consume()
             assert transaction.run(ROLES).value() == [["publisher", "reader", "PUBLIC"]]
             usernames = "SHOW TRANSACTIONS YIELD username RETURN username"
-            assert "zoe" in ask(leader, usernames), "the leader knows for whom it writes"
+            assert "zoe" in run_query(leader, usernames), "the leader knows the user"
         reader = bearer(provider.token("zoe", groups=["analysts"]))
-        assert refusal(follower, reader, "CREATE (:Written)") == "Forbidden"
-        assert ask(follower, "MATCH (n:Written) RETURN n.by", reader) == ["zoe"]
+        assert rejection_code(follower, reader, "CREATE (:Written)") == "Forbidden"
+        assert run_query(follower, "MATCH (n:Written) RETURN n.by", reader) == ["zoe"]
         # An administrator by token alone, whom the database does not know.
         admin = bearer(provider.token("olga", groups=["db admins"]))
-        ask(follower, "CREATE USER ada SET PASSWORD 'on one node' CHANGE NOT REQUIRED", admin)
+        run_query(follower, "CREATE USER ada SET PASSWORD 'on one node' CHANGE NOT REQUIRED", admin)
         events = audit(cluster.leader(database="system"))
         (created,) = [event for event in events if "CREATE USER ada" in event["what"]]
         assert (created["event"], created["user"]) == ("accounts_changed", "olga")
@@ -311,10 +319,10 @@ def test_roles_of_a_token_hold_on_every_node(
             neo4j.GraphDatabase.driver(follower.bolt_uri, auth=admin) as own,
             own.session(impersonated_user="ada") as session,
         ):
-            assert session.run(WHO).value() == ["ada"]
+            assert session.run(CURRENT_USER).value() == ["ada"]
             with pytest.raises(Forbidden):
                 session.run("CREATE (:Written)").consume()
-        # Only members vouch for others.
+        # Only members may assert another user's identity.
         claimed = {
             "scheme": "samyama-forwarded-external",
             "principal": "neo4j",
@@ -324,8 +332,8 @@ def test_roles_of_a_token_hold_on_every_node(
             BoltConnection(follower.bolt, auth=claimed)
 
 
-def test_tokens_are_refused_without_an_identity_provider(tmp_path: Path) -> None:
+def test_tokens_are_rejected_without_an_identity_provider(tmp_path: Path) -> None:
     settings = {"security": {"authentication": "on"}}
     token = bearer(Provider().token("neo4j"))
     with Cluster(1, settings=settings, directory=tmp_path) as cluster:
-        assert refusal(cluster.nodes[0], token) == "Unauthorized"
+        assert rejection_code(cluster.nodes[0], token) == "Unauthorized"

@@ -1,7 +1,7 @@
-"""Bytes that no driver sends, by name, with what the server must do about them.
+"""Named malformed Bolt inputs, with the expected server behaviour.
 
-What it may do is one of two things: say what is wrong (a FAILURE whose code tells whose fault it is) or close the
-connection. It never ends, never panics, and never changes the graph.
+The server must either send a FAILURE with the right error class or close the connection. It never exits, panics or
+changes the graph.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ __all__ = [
 
 MAGIC = b"\x60\x60\xb0\x17"
 INVALID = "Neo.ClientError.Request.Invalid"
-REFUSED = "Neo.ClientError.Security.Unauthorized"
+REJECTED = "Neo.ClientError.Security.Unauthorized"
 
 
 def message(tag: int, *fields: Any) -> bytes:
@@ -50,7 +50,7 @@ def run(query: Any, parameters: Any = None, extra: Any = None) -> bytes:
 
 @dataclass(frozen=True)
 class Attack:
-    """``payload`` is sent; then ``code`` is the beginning of the failure's code, or empty: no FAILURE need come.
+    """``code`` is the expected error code prefix for ``payload``, or empty if no FAILURE is required.
 
     ``closes``: the connection must be closed; None: it may or may not be.
     """
@@ -65,9 +65,9 @@ def versions(*entries: tuple[int, int, int]) -> bytes:
     return MAGIC + b"".join(bytes((0, span, minor, major)) for span, minor, major in padded)
 
 
-#: Sent as the first bytes of a connection. The server answers something or nothing, and closes.
+#: Sent as the first bytes of a connection. The server may respond, and must close.
 BEFORE_HANDSHAKE: dict[str, bytes] = {
-    "a lost HTTP client": b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
+    "an HTTP client": b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n",
     "another HTTP method": b"POST /db/data HTTP/1.1\r\nHost: x\r\nContent-Length: 3\r\n\r\nabc",
     "a WebSocket upgrade": (
         b"GET / HTTP/1.1\r\nHost: x\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n"
@@ -88,7 +88,7 @@ BEFORE_HANDSHAKE: dict[str, bytes] = {
     ),
 }
 
-#: Sent after an agreement on Bolt 5.8, before anybody has logged on.
+#: Sent after negotiating Bolt 5.8, before login.
 AFTER_HANDSHAKE: dict[str, Attack] = {
     "no structure": Attack(raw(b"\x01"), INVALID, True),
     "an unknown message": Attack(message(0x42), INVALID, True),
@@ -103,17 +103,17 @@ AFTER_HANDSHAKE: dict[str, Attack] = {
         HELLO + message(0x6A, {"scheme": "retina"}), "Neo.ClientError.Security.", None
     ),
     "LOGON with a number": Attack(HELLO + message(0x6A, 1), INVALID, True),
-    "LOGON whose scheme is a list": Attack(HELLO + message(0x6A, {"scheme": [1]}), REFUSED, True),
+    "LOGON whose scheme is a list": Attack(HELLO + message(0x6A, {"scheme": [1]}), REJECTED, True),
     "LOGON whose credentials are a map": Attack(
         HELLO + message(0x6A, {"scheme": "basic", "principal": "neo4j", "credentials": {"a": 1}}),
-        REFUSED,
+        REJECTED,
         True,
     ),
-    "a large message before anybody has logged on": Attack(
+    "a large message before login": Attack(
         message(0x01, {"user_agent": "x" * 200_000}), INVALID, True
     ),
-    "a cut message": Attack(b"\x00\x50" + b"\xb1\x01", "", None),
-    "a cut chunk header": Attack(b"\x00", "", None),
+    "a truncated message": Attack(b"\x00\x50" + b"\xb1\x01", "", None),
+    "a truncated chunk header": Attack(b"\x00", "", None),
 }
 
 DEEP = 100_000
@@ -131,17 +131,17 @@ def nested(depth: int, opening: bytes, innermost: bytes = b"\xc0") -> bytes:
     )
 
 
-#: Sent by somebody who has logged on.
+#: Sent after login.
 AFTER_LOGON: dict[str, Attack] = {
     # --- PackStream
     "an unknown marker": Attack(raw(b"\xb3\x10\xc4"), INVALID, True),
-    "a list of four thousand million": Attack(raw(b"\xb3\x10" + pack("R") + b"\xd6\xff\xff\xff\xff"), INVALID, True),
-    "a string of four thousand million": Attack(raw(b"\xb3\x10\xd2\xff\xff\xff\xff"), INVALID, True),
-    "a map of four thousand million": Attack(raw(b"\xb3\x10" + pack("R") + b"\xda\xff\xff\xff\xff"), INVALID, True),
-    "bytes of four thousand million": Attack(raw(nested(0, b"", b"\xce\xff\xff\xff\xff")), INVALID, True),
-    "bytes behind the end": Attack(raw(pack(Structure(0x3F, [{"n": -1}])) + b"\x01"), INVALID, True),
+    "a list of four billion": Attack(raw(b"\xb3\x10" + pack("R") + b"\xd6\xff\xff\xff\xff"), INVALID, True),
+    "a string of four billion": Attack(raw(b"\xb3\x10\xd2\xff\xff\xff\xff"), INVALID, True),
+    "a map of four billion": Attack(raw(b"\xb3\x10" + pack("R") + b"\xda\xff\xff\xff\xff"), INVALID, True),
+    "bytes of four billion": Attack(raw(nested(0, b"", b"\xce\xff\xff\xff\xff")), INVALID, True),
+    "trailing bytes": Attack(raw(pack(Structure(0x3F, [{"n": -1}])) + b"\x01"), INVALID, True),
     "a key that is a number": Attack(raw(b"\xb3\x10" + pack("RETURN 1") + b"\xa1\x01\x01" + pack({})), INVALID, True),
-    "a key that stands twice": Attack(
+    "a duplicate key": Attack(
         raw(b"\xb3\x10" + pack("RETURN $x") + b"\xa2" + pack("x") + b"\x01" + pack("x") + b"\x02" + pack({})),
         INVALID, True,
     ),
@@ -157,14 +157,14 @@ AFTER_LOGON: dict[str, Attack] = {
         run("RETURN $x", {"x": Structure(0x4E, [1, ["L"], {}, "4:x:1"])}), "Neo.ClientError.", None
     ),
     "a node with too few fields": Attack(run("RETURN $x", {"x": Structure(0x4E, [1])}), "Neo.ClientError.", None),
-    "a date of text": Attack(run("RETURN $x", {"x": Structure(0x44, ["today"])}), "Neo.ClientError.", None),
+    "a date with a string": Attack(run("RETURN $x", {"x": Structure(0x44, ["today"])}), "Neo.ClientError.", None),
     "a date at the end of time": Attack(
         run("RETURN $x", {"x": Structure(0x44, [2**62])}) + PULL, "Neo.ClientError.", None
     ),
-    "a datetime with a thousand million and one nanoseconds": Attack(
+    "a datetime with a billion and one nanoseconds": Attack(
         run("RETURN $x", {"x": Structure(0x64, [0, 10**9 + 1])}) + PULL, "Neo.ClientError.", None
     ),
-    "a time zone of nowhere": Attack(
+    "an unknown time zone": Attack(
         run("RETURN $x", {"x": Structure(0x69, [0, 0, "Moon/Tycho"])}) + PULL, "Neo.ClientError.", None
     ),
     "an offset of a year": Attack(
@@ -179,45 +179,45 @@ AFTER_LOGON: dict[str, Attack] = {
     "a point at infinity": Attack(
         run("RETURN $x", {"x": Structure(0x59, [9157, 0.0, 0.0, float("inf")])}) + PULL, "Neo.ClientError.", None
     ),
-    "a point of text": Attack(run("RETURN $x", {"x": Structure(0x58, [7203, "a", "b"])}), "Neo.ClientError.", None),
+    "a string point": Attack(run("RETURN $x", {"x": Structure(0x58, [7203, "a", "b"])}), "Neo.ClientError.", None),
     # --- Messages
     "an unknown message": Attack(message(0x42, 1, 2), INVALID, True),
     "a second HELLO": Attack(HELLO, INVALID, True),
     "a second LOGON": Attack(LOGON, INVALID, True),
-    "PULL of nothing": Attack(PULL, INVALID, True),
-    "COMMIT of nothing": Attack(message(0x12), INVALID, True),
-    "ROLLBACK of nothing": Attack(message(0x13), INVALID, True),
+    "PULL without a result": Attack(PULL, INVALID, True),
+    "COMMIT without a transaction": Attack(message(0x12), INVALID, True),
+    "ROLLBACK without a transaction": Attack(message(0x13), INVALID, True),
     "BEGIN in a transaction": Attack(message(0x11, {}) + message(0x11, {}), INVALID, True),
     "RUN without parameters": Attack(message(0x10, "RETURN 1"), INVALID, True),
     "RUN of a number": Attack(run(42), INVALID, True),
     "RUN with a list of parameters": Attack(run("RETURN 1", [1]), INVALID, True),
     "RUN with text as options": Attack(run("RETURN 1", {}, "fast"), INVALID, True),
     "bookmarks that are text": Attack(run("RETURN 1", {}, {"bookmarks": "samyama:neo4j:1"}), "Neo.ClientError.", None),
-    "a bookmark of somebody else": Attack(
+    "a foreign bookmark": Attack(
         run("RETURN 1", {}, {"bookmarks": ["FB:kcwQ"]}), "Neo.ClientError.Transaction.InvalidBookmark", None
     ),
-    "a timeout before now": Attack(run("RETURN 1", {}, {"tx_timeout": -1}), "Neo.ClientError.", None),
-    "a timeout of text": Attack(run("RETURN 1", {}, {"tx_timeout": "soon"}), "Neo.ClientError.", None),
+    "a negative timeout": Attack(run("RETURN 1", {}, {"tx_timeout": -1}), "Neo.ClientError.", None),
+    "a timeout with a string": Attack(run("RETURN 1", {}, {"tx_timeout": "soon"}), "Neo.ClientError.", None),
     "metadata that is a list": Attack(run("RETURN 1", {}, {"tx_metadata": [1]}), "Neo.ClientError.", None),
     "a mode that does not exist": Attack(run("CREATE (:Bad)", {}, {"mode": "x"}), "Neo.ClientError.", None),
-    "somebody else's name": Attack(run("CREATE (:Bad)", {}, {"imp_user": "root"}), "Neo.ClientError.", None),
-    "a database that is not there": Attack(
+    "impersonation": Attack(run("CREATE (:Bad)", {}, {"imp_user": "root"}), "Neo.ClientError.", None),
+    "an unknown database": Attack(
         run("CREATE (:Bad)", {}, {"db": "nowhere"}), "Neo.ClientError.Database.DatabaseNotFound", None
     ),
     "PULL without a number": Attack(run("RETURN 1") + message(0x3F, {}), INVALID, None),
     "PULL of minus two": Attack(run("RETURN 1") + message(0x3F, {"n": -2}), INVALID, None),
     "PULL of none": Attack(run("RETURN 1") + message(0x3F, {"n": 0}), INVALID, None),
-    "PULL of text": Attack(run("RETURN 1") + message(0x3F, {"n": "all"}), INVALID, None),
+    "PULL with a string": Attack(run("RETURN 1") + message(0x3F, {"n": "all"}), INVALID, None),
     "PULL of a result that is not open": Attack(
         message(0x11, {}) + run("RETURN 1") + message(0x3F, {"n": 1, "qid": 99}), INVALID, None
     ),
     "ROUTE with a list": Attack(message(0x66, [], [], {}), INVALID, None),
-    "TELEMETRY of text": Attack(message(0x54, "all"), INVALID, None),
+    "TELEMETRY with a string": Attack(message(0x54, "all"), INVALID, None),
     "a write in read mode": Attack(
         run("CREATE (:Bad)", {}, {"mode": "r"}) + PULL, "Neo.ClientError.Statement.AccessMode", False
     ),
     # --- Framing
-    "a chunk that is cut": Attack(b"\x01\x00" + b"\xb3\x10", "", None),
+    "a truncated chunk": Attack(b"\x01\x00" + b"\xb3\x10", "", None),
     "a message that is never ended": Attack(b"\x00\x02\xb3\x10", "", None),
     "a million empty chunks": Attack(b"\0\0" * 1_000_000, "", False),
     "chunks of one byte": Attack(
@@ -237,9 +237,9 @@ AFTER_LOGON: dict[str, Attack] = {
     "NOT NOT NOT": Attack(run("RETURN " + "NOT " * 50_000 + "true"), "Neo.ClientError.Statement.", False),
     "a chain of a hundred thousand pluses": Attack(run("RETURN " + "+".join(["1"] * 100_000)), "", False),
     "an integer of a thousand digits": Attack(run("RETURN " + "9" * 1_000), "Neo.ClientError.Statement.", False),
-    "a float beyond all floats": Attack(run("RETURN 1e999999"), "Neo.ClientError.Statement.", False),
-    "a string without an end": Attack(run("RETURN 'abc"), "Neo.ClientError.Statement.SyntaxError", False),
-    "a parameter that is not there": Attack(
+    "a float overflow": Attack(run("RETURN 1e999999"), "Neo.ClientError.Statement.", False),
+    "an unterminated string": Attack(run("RETURN 'abc"), "Neo.ClientError.Statement.SyntaxError", False),
+    "a missing parameter": Attack(
         run("CREATE (:Bad {x: $x})"), "Neo.ClientError.Statement.ParameterMissing", False
     ),
     "a division by zero after a write": Attack(
@@ -252,7 +252,7 @@ AFTER_LOGON: dict[str, Attack] = {
 
 
 def conversation() -> list[bytes]:
-    """Messages of an ordinary, read-only conversation after logging on."""
+    """Messages of an ordinary, read-only conversation after logging in."""
     return [
         run("RETURN $x AS x, 'text' AS y", {"x": [1, 2.5, None, {"a": True}]}),
         PULL,
@@ -266,7 +266,7 @@ def conversation() -> list[bytes]:
 
 
 def mutated(seed: int, count: int) -> Iterator[bytes]:
-    """Conversations with some bytes flipped, cut, repeated or put elsewhere."""
+    """Conversations with some bytes flipped, removed, repeated or moved."""
     chance = random.Random(seed)
     for _ in range(count):
         pieces = [bytearray(piece) for piece in conversation()]

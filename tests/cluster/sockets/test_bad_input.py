@@ -1,5 +1,4 @@
-"""Bad input at the Bolt port: a clear error or a closed connection; the process lives, nothing panics, nothing
-changes."""
+"""Bad input on the Bolt port gives a clear error or closes the connection, without a panic or a data change."""
 
 from __future__ import annotations
 
@@ -38,11 +37,11 @@ def cluster() -> Iterator[Cluster]:
 
 @pytest.fixture
 def node(cluster: Cluster) -> Iterator[Node]:
-    """After each test it is the same process, without a panic, with the same graph, and serves."""
+    """After each test, the same process must still serve the same graph, without a panic."""
     node = cluster.nodes[0]
     pid, before = node.pid, node.status()
     yield node
-    assert node.pid == pid, f"the node ended: {node.log_tail()}"
+    assert node.pid == pid, f"the node exited: {node.log_tail()}"
     assert node.panics() == []
     assert node.status().fingerprint == before.fingerprint, "bad input changed the graph"
     with BoltConnection(node.bolt) as connection:
@@ -55,26 +54,28 @@ def connect(node: Node) -> socket.socket:
 
 
 def read_to_the_end(connection: socket.socket) -> bytes:
-    """Everything until the server closes. Raises: TimeoutError: it does not."""
-    answer = b""
+    """Read until the server closes. Raises: TimeoutError: it does not."""
+    response = b""
     with contextlib.suppress(ConnectionResetError):
         while piece := connection.recv(65536):
-            answer += piece
-    return answer
+            response += piece
+    return response
 
 
 @pytest.mark.parametrize("name", BEFORE_HANDSHAKE)
-def test_what_is_no_handshake_is_turned_away(node: Node, name: str) -> None:
+def test_an_invalid_handshake_is_rejected(node: Node, name: str) -> None:
     with connect(node) as connection:
         connection.sendall(BEFORE_HANDSHAKE[name])
-        answer = read_to_the_end(connection)
-    if name == "a lost HTTP client":
-        assert answer.startswith(b"HTTP/1.1 "), "who speaks HTTP is told so in HTTP"
-        assert node.http.rsplit(":", 1)[1].encode() in answer, "and where HTTP is"
+        response = read_to_the_end(connection)
+    if name == "an HTTP client":
+        assert response.startswith(b"HTTP/1.1 "), "an HTTP client gets an HTTP response"
+        assert node.http.rsplit(":", 1)[1].encode() in response, (
+            "the response points to the HTTP port"
+        )
 
 
-def test_all_that_ends_early_is_let_go(node: Node) -> None:
-    """Cut at every byte of the handshake and of the first messages, then closed."""
+def test_truncated_connections_are_released(node: Node) -> None:
+    """Truncate at every byte of the handshake and the first messages, then close."""
     whole = HANDSHAKE + b"".join(attack.payload for attack in list(AFTER_HANDSHAKE.values())[2:4])
     for size in range(len(whole)):
         with connect(node) as connection:
@@ -82,7 +83,7 @@ def test_all_that_ends_early_is_let_go(node: Node) -> None:
 
 
 def messages_in(payload: bytes) -> int:
-    """How many whole messages there are: each is owed one answer besides records."""
+    """Count the complete messages. Each must get one summary response."""
     count, at, is_empty = 0, 0, True
     while at + 2 <= len(payload):
         size = int.from_bytes(payload[at : at + 2])
@@ -93,40 +94,40 @@ def messages_in(payload: bytes) -> int:
     return count
 
 
-def talk(connection: BoltConnection, payload: bytes) -> tuple[list[Structure], bool]:
-    """Send, and read all answers that are due; then RESET.
+def exchange(connection: BoltConnection, payload: bytes) -> tuple[list[Structure], bool]:
+    """Send the payload, read all expected responses, then send RESET.
 
-    Returns: the answers, and whether the connection was closed.
+    Returns: the responses, and whether the connection was closed.
     """
-    answers: list[Structure] = []
+    responses: list[Structure] = []
     failure = ""
     try:
         connection.send_raw(payload)
         due = messages_in(payload)
         while due:
-            answers.append(connection.receive())
-            due -= answers[-1].tag != RECORD
+            responses.append(connection.receive())
+            due -= responses[-1].tag != RECORD
         connection.send_raw(RESET)
-        while answers[-1:] != [Structure(SUCCESS, [{}])]:
-            answers.append(connection.receive())
+        while responses[-1:] != [Structure(SUCCESS, [{}])]:
+            responses.append(connection.receive())
     except ConnectionLost as error:
         failure = str(error)
-    assert "timed out" not in failure, f"no answer and not closed, after {answers}"
-    return answers, bool(failure)
+    assert "timed out" not in failure, f"no response and not closed, after {responses}"
+    return responses, bool(failure)
 
 
-def judge(attack: Attack, answers: list[Structure], closed: bool) -> None:
-    failures = [answer.fields[0] for answer in answers if answer.tag == FAILURE]
+def check_responses(attack: Attack, responses: list[Structure], closed: bool) -> None:
+    failures = [response.fields[0] for response in responses if response.tag == FAILURE]
     codes = [failure.get("neo4j_code", failure.get("code", "")) for failure in failures]
     assert not attack.code or any(code.startswith(attack.code) for code in codes), (
-        f"{attack.code} was due, there came {answers}"
+        f"expected {attack.code}, got {responses}"
     )
     assert all(failure["message"] and failure["gql_status"] for failure in failures)
-    assert attack.closes in (None, closed), f"closed: {closed}, answers: {answers}"
+    assert attack.closes in (None, closed), f"closed: {closed}, answers: {responses}"
 
 
 @pytest.mark.parametrize("name", AFTER_HANDSHAKE)
-def test_strangers_are_told_what_is_wrong(node: Node, name: str) -> None:
+def test_bad_input_before_login_gets_an_error(node: Node, name: str) -> None:
     attack = AFTER_HANDSHAKE[name]
     with BoltConnection(node.bolt, login=False, timeout_s=20.0) as connection:
         connection.send_raw(HANDSHAKE)
@@ -134,22 +135,22 @@ def test_strangers_are_told_what_is_wrong(node: Node, name: str) -> None:
         if not attack.code:
             connection.send_raw(attack.payload)
             return
-        # RESET is no answer to what strangers do: they are turned away before it is read.
-        judge(attack, *talk(connection, attack.payload))
+        # An unauthenticated client is disconnected before its RESET is read.
+        check_responses(attack, *exchange(connection, attack.payload))
 
 
 @pytest.mark.parametrize("name", AFTER_LOGON)
-def test_clients_are_told_what_is_wrong(node: Node, name: str) -> None:
+def test_bad_input_after_login_gets_an_error(node: Node, name: str) -> None:
     attack = AFTER_LOGON[name]
     with BoltConnection(node.bolt, timeout_s=60.0) as connection:
         if not attack.code and attack.closes is None:
-            connection.send_raw(attack.payload)  # cut in the middle: nothing is due
+            connection.send_raw(attack.payload)  # truncated, so no response is expected
             return
-        judge(attack, *talk(connection, attack.payload))
+        check_responses(attack, *exchange(connection, attack.payload))
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_mutated_conversations_end_in_order(node: Node, seed: int) -> None:
+def test_mutated_conversations_end_cleanly(node: Node, seed: int) -> None:
     for payload in mutated(seed, 150):
         with (
             BoltConnection(node.bolt, timeout_s=20.0) as connection,
@@ -161,27 +162,28 @@ def test_mutated_conversations_end_in_order(node: Node, seed: int) -> None:
                 connection.receive()
 
 
-def test_who_says_nothing_is_let_go_and_holds_nobody_up(node: Node) -> None:
-    """A hundred half-open connections and a hundred that drip, half of them like web pages. Others work meanwhile, and
-    all of the two hundred are closed."""
+def test_idle_connections_are_closed_and_block_no_other_client(node: Node) -> None:
+    """A hundred half-open and a hundred trickling connections, half of them WebSocket. Other clients keep working,
+    and all two hundred are closed.
+    """
     with contextlib.ExitStack() as stack:
         silent = [stack.enter_context(connect(node)) for _ in range(100)]
-        dripping = [stack.enter_context(connect(node)) for _ in range(100)]
+        trickling = [stack.enter_context(connect(node)) for _ in range(100)]
         opening = request(node.bolt)
         for connection in silent[::2]:
             connection.sendall(opening)
         began = time.monotonic()
         slowest, place = 0.0, 0
         while time.monotonic() - began < 4.0:
-            for number, connection in enumerate(dripping):
+            for number, connection in enumerate(trickling):
                 slowly = opening if number % 2 else HANDSHAKE
                 connection.sendall(slowly[place : place + 1])
             place = min(place + 1, len(HANDSHAKE) - 2)
             asked = time.monotonic()
-            with BoltConnection(node.bolt) as honest:
-                assert honest.run("RETURN 1").value == 1
+            with BoltConnection(node.bolt) as legitimate:
+                assert legitimate.run("RETURN 1").value == 1
             slowest = max(slowest, time.monotonic() - asked)
             time.sleep(0.25)
-        assert slowest < 2.0, f"an honest client waited {slowest:.1f} s"
-        for connection in [*silent, *dripping]:
+        assert slowest < 2.0, f"a legitimate client waited {slowest:.1f} s"
+        for connection in [*silent, *trickling]:
             read_to_the_end(connection)  # raises if it is still open after 20 s

@@ -42,7 +42,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
     node.stop(False)
 
 
-def ask(node: Node, path: str, **headers: str) -> tuple[http.client.HTTPResponse, bytes]:
+def fetch(node: Node, path: str, **headers: str) -> tuple[http.client.HTTPResponse, bytes]:
     assert node.http_address is not None
     connection = http.client.HTTPConnection(node.http_address, timeout=20)
     connection.request("GET", path, headers=headers)
@@ -50,17 +50,17 @@ def ask(node: Node, path: str, **headers: str) -> tuple[http.client.HTTPResponse
     return response, response.read()
 
 
-def test_browsers_are_led_to_the_console_and_programs_are_told_the_pages(node: Node) -> None:
-    response, _ = ask(node, "/", Accept="text/html,application/xhtml+xml")
+def test_browsers_are_redirected_to_the_console_and_programs_get_the_endpoints(node: Node) -> None:
+    response, _ = fetch(node, "/", Accept="text/html,application/xhtml+xml")
     assert (response.status, response.headers["Location"]) == (302, "console/")
-    response, text = ask(node, "/")
+    response, text = fetch(node, "/")
     assert response.status == 200
     assert b"/console/" in text
-    assert ask(node, "/console")[0].headers["Location"] == "console/"
+    assert fetch(node, "/console")[0].headers["Location"] == "console/"
 
 
-def test_the_page_may_load_and_reach_nothing_but_this_cluster(node: Node) -> None:
-    response, text = ask(node, "/console/")
+def test_the_content_security_policy_allows_only_this_cluster(node: Node) -> None:
+    response, text = fetch(node, "/console/")
     assert b"The console" in text
     assert response.headers["Content-Type"] == "text/html; charset=utf-8"
     assert response.headers["Cache-Control"] == "no-cache"
@@ -74,10 +74,10 @@ def test_the_page_may_load_and_reach_nothing_but_this_cluster(node: Node) -> Non
     assert response.headers["X-Content-Type-Options"] == "nosniff"
 
 
-def test_files_are_sent_small_and_kept(node: Node) -> None:
+def test_files_are_compressed_and_cacheable(node: Node) -> None:
     name = "/console/assets/main-1a2b.js"
     for accepted, encoding in (("br, gzip", "gzip"), ("identity", None)):
-        response, text = ask(node, name, **{"Accept-Encoding": accepted})
+        response, text = fetch(node, name, **{"Accept-Encoding": accepted})
         assert response.headers["Content-Encoding"] == encoding
         assert response.headers["Content-Type"] == "text/javascript; charset=utf-8"
         assert "immutable" in response.headers["Cache-Control"]
@@ -96,23 +96,23 @@ def test_files_are_sent_small_and_kept(node: Node) -> None:
     ],
 )
 def test_nothing_else_is_served(node: Node, path: str) -> None:
-    response, text = ask(node, f"/console/{path}")
+    response, text = fetch(node, f"/console/{path}")
     assert response.status == 404
     assert b"secret" not in text
 
 
-def test_the_page_is_told_where_bolt_is(node: Node) -> None:
-    _, text = ask(node, "/console/settings.json", Host="localhost:17474")
+def test_the_page_receives_the_bolt_address(node: Node) -> None:
+    _, text = fetch(node, "/console/settings.json", Host="localhost:17474")
     settings = json.loads(text)
     assert settings["bolt"].startswith("localhost:")
     assert (settings["logon"], settings["tls"], settings["node"]) == (False, "off", 1)
-    response, _ = ask(node, "/console/settings.json", Host="evil.example")
-    assert response.status == 403, "somebody's name that points to this node"
+    response, _ = fetch(node, "/console/settings.json", Host="evil.example")
+    assert response.status == 403, "a foreign host name that resolves to this node"
 
 
-def test_without_the_files_a_browser_is_told_how_to_get_them(tmp_path: Path) -> None:
+def test_missing_files_give_build_instructions(tmp_path: Path) -> None:
     node = start(tmp_path / "missing")
-    response, text = ask(node, "/console/")
+    response, text = fetch(node, "/console/")
     assert response.status == 200
     assert b"make console" in text
     node.stop(False)

@@ -1,4 +1,4 @@
-"""A WebSocket client that can also send what no browser sends."""
+"""A WebSocket client that can also send invalid frames."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def request(host: str, origin: str | None = ORIGIN, **headers: str) -> bytes:
 def frame(
     code: int, content: bytes = b"", *, is_last: bool = True, length: int | None = None
 ) -> bytes:
-    """One frame of a client. ``length`` may promise more than there is."""
+    """Encode a client frame. ``length`` may exceed the actual payload."""
     length = len(content) if length is None else length
     head = bytes((code | (0x80 if is_last else 0),))
     if length < 126:
@@ -60,9 +60,9 @@ def frame(
 
 
 class WebConnection(BoltConnection):
-    """Bolt as a web page speaks it.
+    """A Bolt connection over WebSocket.
 
-    Raises: ConnectionLost: the page may not connect; the text is the server's answer.
+    Raises: ConnectionLost: the page may not connect; the message is the server's response.
     """
 
     def __init__(
@@ -79,7 +79,7 @@ class WebConnection(BoltConnection):
         super().__init__(address, timeout_s=timeout_s, login=False)
         if tls:
             self._socket = tls.wrap_socket(self._socket, server_hostname=address.partition(":")[0])
-        #: What has arrived and was not looked at, and how the server has closed.
+        #: Unread input, and the server's close status.
         self._frames = bytearray()
         self.close_code, self.close_reason = 0, ""
         self._socket.sendall(request(host or address, origin))
@@ -110,14 +110,14 @@ class WebConnection(BoltConnection):
         del self._incoming[:size]
         return data
 
-    def wait_for_end(self) -> None:
+    def wait_for_close(self) -> None:
         """Read until the server closes. Then ``close_code`` and ``close_reason`` are known."""
         with suppress(ConnectionLost):
             while True:
                 self.receive_frame()
 
     def receive_frame(self) -> tuple[int, bytes]:
-        """Return the next frame. Raises: ConnectionLost: the server has closed, and said so."""
+        """Return the next frame. Raises: ConnectionLost: the server sent a close frame."""
         while (whole := self._next_frame()) is None:
             self._read_more()
         code, content = whole

@@ -47,18 +47,18 @@ def test_common_types_are_native_and_the_names_are_a_header(tmp_path: Path) -> N
         assert content(copy.session()) == content(db.session())
 
 
-def test_a_value_that_would_change_is_refused_and_nothing_is_left(
+def test_a_value_that_would_change_is_rejected_and_nothing_is_left(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    # Every type of property has a column, so one is taken away.
+    # Every property type has a column type, so the test removes one.
     monkeypatch.delitem(columns._TYPES, "FLOAT")
-    code, said = export(tmp_path, "CREATE (:A), (:B {numbers: [1, 2.5]})")
+    code, output = export(tmp_path, "CREATE (:A), (:B {numbers: [1, 2.5]})")
     assert code == Exit.REJECTED
-    assert "nodes :`B`: property `numbers`" in said
+    assert "nodes :`B`: property `numbers`" in output
     assert [path.name for path in tmp_path.iterdir()] == ["data"]
 
 
-def test_a_damaged_or_hostile_export_is_refused(tmp_path: Path) -> None:
+def test_a_damaged_or_hostile_export_is_rejected(tmp_path: Path) -> None:
     export(tmp_path, "CREATE (:A {x: 1})")
     tables, to = tmp_path / "tables", ["--to", tmp_path / "copy"]
     assert command("export", "--path", tmp_path / "data", "--to", tables)[0] == Exit.USAGE
@@ -75,14 +75,14 @@ def test_a_damaged_or_hostile_export_is_refused(tmp_path: Path) -> None:
         ("nodes/A.parquet", b"PAR1", "missing or corrupt"),
     ]:
         (tables / name).write_bytes(damaged)
-        code, said = command("import", "--from", tables, *to)
+        code, output = command("import", "--from", tables, *to)
         assert code == Exit.FAILED
-        assert words in said
+        assert words in output
         assert not (tmp_path / "copy").exists()
         (tables / "manifest.json").write_bytes(whole)
 
 
-def test_a_database_with_only_an_index_comes_back(tmp_path: Path) -> None:
+def test_a_database_with_only_an_index_round_trips(tmp_path: Path) -> None:
     export(tmp_path, "CREATE INDEX one FOR (a:A) ON a.x")
     assert command("import", "--from", tmp_path / "tables", "--to", tmp_path / "copy")[0] == 0
     with samyama.open(tmp_path / "copy") as copy:

@@ -13,7 +13,7 @@ from typing import Any
 import pyarrow as pa
 import pytest
 from click.testing import CliRunner
-from tests.cluster.security.certificates import Files
+from tests.cluster.security.certificates import CertificateFiles
 
 from samyama import connect
 from samyama._base.exit_codes import Exit
@@ -81,7 +81,7 @@ def test_a_type_and_a_query_are_read_in_partitions(server: Server) -> None:
         TableReader(server, query="MATCH (p:Person) RETURN p")
 
 
-def test_what_could_not_be_repeated_is_refused(server: Server) -> None:
+def test_a_non_repeatable_read_is_rejected(server: Server) -> None:
     with pytest.raises(ValueError, match="remove its RETURN"):
         TableWriter(server, "UNWIND $rows AS row CREATE (n) RETURN n")
     create = "UNWIND $rows AS row CREATE ()"
@@ -98,7 +98,7 @@ def test_what_could_not_be_repeated_is_refused(server: Server) -> None:
         next(batches)
 
 
-def test_filters_mean_what_they_mean_in_spark(server: Server) -> None:
+def test_filters_have_spark_semantics(server: Server) -> None:
     reader = TableReader(server, label="Person").where(Filter("i", "<", 4))
     for filter, expected in [
         (Filter("f", ">", 0.0), [0, 3]),
@@ -114,9 +114,7 @@ def test_filters_mean_what_they_mean_in_spark(server: Server) -> None:
             reader.where(wrong)
 
 
-def test_a_partition_that_comes_again_is_written_once_or_refused(
-    cluster: Cluster, server: Server
-) -> None:
+def test_a_retried_partition_is_written_once_or_rejected(cluster: Cluster, server: Server) -> None:
     writer = TableWriter(server, "UNWIND $rows AS row CREATE (:Once {i: row.i})", batch_rows=3)
 
     for count in (0, 0, 1, 1, 3, 3, 4):
@@ -146,7 +144,7 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     writer = TableWriter(copy, "UNWIND $rows AS row CREATE ()", batch_rows=1)
     run(cluster, "ALTER DATABASE copy SET TOPOLOGY 1 PRIMARY WAIT", "system")
     wait_until(
-        "two members to drop their copies",
+        "two members to drop their replicas",
         lambda: sum(node.status("copy").role == "none" for node in cluster) == 2,
         120,
     )
@@ -179,14 +177,14 @@ def test_a_copy_has_the_schema_and_jobs_notice_that_it_is_another_database(
     assert [path.name for path in tmp_path.iterdir()] == ["tables"]
 
 
-def test_a_reader_trusts_the_authority_that_it_is_given(tmp_path: Path) -> None:
-    files = Files(tmp_path)
+def test_a_reader_trusts_the_given_ca(tmp_path: Path) -> None:
+    files = CertificateFiles(tmp_path)
     with pytest.MonkeyPatch.context() as patch:
         patch.delenv("SAMYAMA_PASSWORD", raising=False)
         patch.setenv("SSL_CERT_FILE", str(files.authority))
-        with Cluster(1, settings=files.settings()) as one:
+        with Cluster(1, settings=files.settings()) as single:
             patch.delenv("SSL_CERT_FILE")
-            server = Server(f"neo4j+s://{one.node(1).bolt}", retry_s=0)
+            server = Server(f"neo4j+s://{single.node(1).bolt}", retry_s=0)
             trusting = replace(server, ca=str(files.authority))
             assert column(TableReader(trusting, query="RETURN 7 AS n"), "n") == [7]
             with pytest.raises(ConnectionError, match="certificate"):

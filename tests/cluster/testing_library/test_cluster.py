@@ -1,4 +1,4 @@
-"""The test library itself: what it starts ends with it, and its faults do what they say."""
+"""Tests of ``samyama.testing``: process cleanup and fault injection."""
 
 from __future__ import annotations
 
@@ -37,23 +37,23 @@ with Cluster(1) as cluster:
 """
 
 
-def test_nodes_end_when_the_process_that_started_them_is_killed() -> None:
+def test_nodes_exit_when_their_parent_is_killed() -> None:
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join(sys.path)}
     done = subprocess.run(
         [sys.executable, "-c", CRASH], capture_output=True, text=True, env=environment, check=False
     )
     pid, directory = done.stdout.split()
     try:
-        wait_until("the node to end", lambda: not Path(f"/proc/{pid}").exists(), 10.0)
+        wait_until("the node to exit", lambda: not Path(f"/proc/{pid}").exists(), 10.0)
     finally:
         subprocess.run(["rm", "-rf", directory], check=True)
 
 
-def test_a_fault_that_bites_nothing_is_void() -> None:
+def test_an_ineffective_fault_raises() -> None:
     class Idle(Isolate):
-        """Cuts a wire on which nothing travels: the spare node at its end does not run."""
+        """Cuts an idle wire, which leads to a spare node that is not running."""
 
-        name = "a cut that nobody notices"
+        name = "an ineffective cut"
 
         def _choose(self, cluster: Cluster, _: random.Random) -> list[tuple[int, int]]:
             return [(cluster.spares[0].id, cluster.leader().id)]
@@ -64,35 +64,35 @@ def test_a_fault_that_bites_nothing_is_void() -> None:
             Nemesis(cluster, 0).inject(Idle(), 0.0)
 
 
-def test_every_fault_can_be_done_undone_and_proved() -> None:
+def test_every_fault_can_be_injected_healed_and_verified() -> None:
     with Cluster(5, links=True) as cluster:
         nemesis = Nemesis(cluster, 0)
-        makers = [maker for drawer in FAULT_FACTORIES.values() for maker in drawer]
-        for maker in makers:
-            fault = maker()
-            cluster.wait_converged()  # connections that the last fault broke are there again
-            # Losing one piece in fifty takes a while when hardly anything is said.
+        factories = [factory for category in FAULT_FACTORIES.values() for factory in category]
+        for factory in factories:
+            fault = factory()
+            cluster.wait_converged()  # let connections recover from the previous fault
+            # With little traffic, a 2 % loss takes a while to drop anything.
             nemesis.inject(fault, 2.0 if isinstance(fault, Lossy) else 0.5)
         nemesis.settle()
-        assert len(nemesis.history) == len(makers)
+        assert len(nemesis.history) == len(factories)
         assert all(done.evidence for done in nemesis.history)
 
 
-def test_neighbouring_seeds_go_through_every_kind_of_fault() -> None:
+def test_consecutive_seeds_cover_every_kind_of_fault() -> None:
     with Cluster(3, links=True) as cluster:
         names = {
             fault.name
             for seed in range(20)
             for fault in Nemesis(cluster, seed).draw(list(FAULT_FACTORIES), 2)
         }
-        every = {maker().name for drawer in FAULT_FACTORIES.values() for maker in drawer}
+        every = {factory().name for category in FAULT_FACTORIES.values() for factory in category}
         assert names == every - {Ring.name}
         same = [[f.name for f in Nemesis(cluster, 7).draw(["kills"], 3)] for _ in range(2)]
         assert same[0] == same[1]
 
 
 @pytest.mark.parametrize("fault", [Halves(), Bridge(), Ring()], ids=lambda fault: fault.name)
-def test_partitions_of_five_leave_somebody_a_majority(fault: Halves | Bridge | Ring) -> None:
+def test_partitions_of_five_nodes_preserve_a_quorum(fault: Halves | Bridge | Ring) -> None:
     with Cluster(5, spares=1, links=True) as cluster:
         cut = set(fault._choose(cluster, random.Random(3)))
         ids = {node.id for node in cluster}
@@ -105,14 +105,16 @@ def test_partitions_of_five_leave_somebody_a_majority(fault: Halves | Bridge | R
 def test_two_clusters_share_no_port() -> None:
     clusters = [Cluster(7) for _ in range(4)]
     try:
-        ports = [address for each in clusters for n in each for address in (n.bolt, n.peer, n.http)]
+        ports = [
+            address for cluster in clusters for n in cluster for address in (n.bolt, n.peer, n.http)
+        ]
         assert len(set(ports)) == len(ports) == 4 * 7 * 3
     finally:
         for cluster in clusters:
             cluster.close()
 
 
-def test_choices_of_nodes() -> None:
+def test_node_selectors() -> None:
     with Cluster(3) as cluster:
         leader = cluster.leader()
         assert pick_leader(cluster, random.Random(0)) == [leader]
@@ -126,19 +128,19 @@ def test_choices_of_nodes() -> None:
         assert "SIGKILL" in kill.evidence()
 
 
-def test_the_bare_client_tells_what_a_lost_connection_leaves_open() -> None:
+def test_the_raw_client_reports_whether_a_request_was_in_flight() -> None:
     from samyama.testing.bolt import ConnectionLost
 
     with Cluster(1) as cluster:
         node = cluster.nodes[0]
-        idle, asking = BoltConnection(node.bolt), BoltConnection(node.bolt)
+        idle, connection = BoltConnection(node.bolt), BoltConnection(node.bolt)
         node.kill()
         with pytest.raises(ConnectionLost) as lost:
             idle.receive()
         assert not lost.value.in_flight
         with pytest.raises(ConnectionLost) as lost:
-            asking.run("CREATE (:A)")
+            connection.run("CREATE (:A)")
         assert lost.value.in_flight, "it was sent, as far as the client can tell"
-        with pytest.raises(ConnectionLost) as refused:
+        with pytest.raises(ConnectionLost) as caught:
             BoltConnection(node.bolt)
-        assert not refused.value.in_flight
+        assert not caught.value.in_flight

@@ -1,4 +1,4 @@
-"""The judge of transactions: no false accusation, and every class of anomaly, planted, is found under its name."""
+"""The list-append checker has no false positives, and detects and classifies every injected anomaly."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from tests.cluster.testing_library.serial_world import SerialWorld
+from tests.cluster.testing_library.history_generator import HistoryGenerator
 
 from samyama.testing.checkers import Anomaly, Transaction, check_list_append
 
@@ -14,8 +14,8 @@ SEEDS = range(40)
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-def test_what_happened_one_by_one_is_accepted(seed: int) -> None:
-    history, final = SerialWorld(seed).transactions(400, keys=8)
+def test_a_serial_history_is_accepted(seed: int) -> None:
+    history, final = HistoryGenerator(seed).transactions(400, keys=8)
     assert check_list_append(history, final) == []
     assert check_list_append(history) == []
 
@@ -40,8 +40,8 @@ def kinds(anomalies: list[Anomaly]) -> set[str]:
     return {anomaly.kind for anomaly in anomalies}
 
 
-PLANTED: dict[str, tuple[set[str], list[Transaction], dict[str, list[int]] | None]] = {
-    "a value nobody appended": ({"phantom"}, [txn(1, read("x", 9))], None),
+INJECTED: dict[str, tuple[set[str], list[Transaction], dict[str, list[int]] | None]] = {
+    "a phantom value": ({"phantom"}, [txn(1, read("x", 9))], None),
     "an aborted value is read": (
         {"G1a"},
         [txn(1, append("x", 1), outcome="aborted"), txn(2, read("x", 1))],
@@ -52,7 +52,7 @@ PLANTED: dict[str, tuple[set[str], list[Transaction], dict[str, list[int]] | Non
         [txn(1, append("x", 1), append("x", 2)), txn(2, read("x", 1))],
         {"x": [1, 2]},
     ),
-    "a write is doubled": ({"duplicate"}, [txn(1, append("x", 1))], {"x": [1, 1]}),
+    "a write is duplicated": ({"duplicate"}, [txn(1, append("x", 1))], {"x": [1, 1]}),
     "two orders of the same writes": (
         {"incompatible-order", "G-single", "G2", "G1c"},
         [
@@ -150,61 +150,66 @@ PLANTED: dict[str, tuple[set[str], list[Transaction], dict[str, list[int]] | Non
 }
 
 
-@pytest.mark.parametrize("name", PLANTED)
-def test_a_planted_anomaly_is_found(name: str) -> None:
-    allowed, history, final = PLANTED[name]
+@pytest.mark.parametrize("name", INJECTED)
+def test_an_injected_anomaly_is_found(name: str) -> None:
+    allowed, history, final = INJECTED[name]
     found = kinds(check_list_append(history, final))
     assert found, f"nothing was found in {name}"
-    assert found <= allowed, f"{name}: {found}, and only {allowed} may be said of it"
+    assert found <= allowed, f"{name}: found {found}, expected only {allowed}"
 
 
-@pytest.mark.parametrize("name", PLANTED)
+@pytest.mark.parametrize("name", INJECTED)
 @pytest.mark.parametrize("seed", range(5))
-def test_it_is_found_among_hundreds_of_innocent_ones(name: str, seed: int) -> None:
-    innocent, lists = SerialWorld(seed).transactions(300, keys=6)
-    allowed, planted, final = PLANTED[name]
-    base, late = len(innocent), max(each.ended for each in innocent) + 1.0
+def test_an_anomaly_is_found_among_hundreds_of_valid_transactions(name: str, seed: int) -> None:
+    valid, lists = HistoryGenerator(seed).transactions(300, keys=6)
+    allowed, injected, final = INJECTED[name]
+    base, late = len(valid), max(transaction.ended for transaction in valid) + 1.0
     shifted = [
-        replace(each, number=each.number + base, began=each.began + late, ended=each.ended + late)
-        for each in planted
+        replace(
+            transaction,
+            number=transaction.number + base,
+            began=transaction.began + late,
+            ended=transaction.ended + late,
+        )
+        for transaction in injected
     ]
-    found = check_list_append(
-        [*innocent, *shifted], {**lists, **final} if final is not None else None
-    )
-    assert kinds(found) & allowed, f"nothing of {name} was found"
+    found = check_list_append([*valid, *shifted], {**lists, **final} if final is not None else None)
+    assert kinds(found) & allowed, f"{name} was not detected"
     assert all(
         min(anomaly.transactions) > base or anomaly.transactions[0] == 0 for anomaly in found
-    ), f"innocent transactions are accused: {found}"
+    ), f"valid transactions were flagged: {found}"
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_lost_append_in_the_middle_is_found(seed: int) -> None:
-    history, final = SerialWorld(seed, unknown=0.0).transactions(400, keys=8)
-    # The database loses one value from some moment on: later readers and the end do not have it.
+    history, final = HistoryGenerator(seed, unknown=0.0).transactions(400, keys=8)
+    # One value is lost midway, so later reads and the final state lack it.
     key = max(final, key=lambda key: len(final[key]))
     lost = final[key][len(final[key]) // 2]
-    writer = next(each for each in history if ("append", key, lost) in each.operations)
+    writer = next(
+        transaction for transaction in history if ("append", key, lost) in transaction.operations
+    )
 
-    def forget(each: Transaction) -> Transaction:
-        if each.number <= writer.number + 20:
-            return each
+    def lose_value(transaction: Transaction) -> Transaction:
+        if transaction.number <= writer.number + 20:
+            return transaction
         operations = tuple(
             (kind, k, [v for v in value if v != lost] if kind == "read" and k == key else value)
-            for kind, k, value in each.operations
+            for kind, k, value in transaction.operations
         )
-        return replace(each, operations=operations)
+        return replace(transaction, operations=operations)
 
     final[key].remove(lost)
-    found = kinds(check_list_append([forget(each) for each in history], final))
+    found = kinds(check_list_append([lose_value(transaction) for transaction in history], final))
     assert "lost-append" in found
 
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_snapshot_that_is_too_old_is_found(seed: int) -> None:
-    history, final = SerialWorld(seed, unknown=0.0).transactions(400, keys=3)
-    # A read-only transaction at the end sees all keys as they were some while ago.
+    history, final = HistoryGenerator(seed, unknown=0.0).transactions(400, keys=3)
+    # A read-only transaction at the end sees all keys in an old state.
     stale = {key: values[: len(values) // 2] for key, values in final.items()}
-    late = max(each.ended for each in history) + 1.0
+    late = max(transaction.ended for transaction in history) + 1.0
     operations = tuple(("read", key, values) for key, values in stale.items())
     found = check_list_append(
         [*history, Transaction(9_999, operations, late, late + 1, "committed")], final

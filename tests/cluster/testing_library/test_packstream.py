@@ -1,5 +1,4 @@
-"""The bare client's PackStream against the official driver's: what one writes the other reads, and the bytes are the
-same."""
+"""The raw client's PackStream codec matches the official driver's, byte for byte."""
 
 from __future__ import annotations
 
@@ -39,7 +38,7 @@ def packed_by_driver(value: Any) -> bytes:
 
 @settings(max_examples=300, deadline=None, derandomize=True)
 @given(values)
-def test_both_write_the_same_bytes_and_read_what_was_meant(value: Any) -> None:
+def test_encodings_match_and_round_trip(value: Any) -> None:
     data = pack(value)
     assert data == packed_by_driver(value)
     assert unpack(data) == value
@@ -47,19 +46,19 @@ def test_both_write_the_same_bytes_and_read_what_was_meant(value: Any) -> None:
 
 
 @pytest.mark.parametrize("size", [15, 16, 255, 256, 65_535, 65_536])
-def test_lengths_on_both_sides_of_each_form(size: int) -> None:
+def test_lengths_at_each_marker_boundary(size: int) -> None:
     for value in ("x" * size, b"x" * size, [1] * size, {f"k{i}": i for i in range(size)}):
         assert pack(value) == packed_by_driver(value)
         assert unpack(pack(value)) == value
 
 
-def test_structures_stay_what_they_are() -> None:
+def test_structures_round_trip() -> None:
     node = Structure(0x4E, [1, ["Person"], {"name": "Alice"}, "4:x:1"])
     assert unpack(pack([node, node])) == [node, node]
     assert math.isnan(unpack(pack(math.nan)))
 
 
-def test_what_is_cut_or_has_more_behind_it_is_malformed() -> None:
+def test_truncated_or_trailing_data_is_malformed() -> None:
     whole = pack({"a": [1, "text", 2.5, b"bytes", Structure(0x44, [1])]})
     for size in range(len(whole)):
         with pytest.raises(Malformed):
@@ -79,7 +78,7 @@ def test_out_of_range_is_an_error_not_a_wrap() -> None:
         pack(io.StringIO())
 
 
-def test_chunks_hold_at_most_what_their_length_can_say() -> None:
+def test_chunks_respect_the_maximum_length() -> None:
     assert chunked(b"ab") == b"\x00\x02ab\x00\x00"
     data = chunked(bytes(70_000))
     assert data[:2] == b"\xff\xff"

@@ -1,4 +1,4 @@
-"""The plugins that every test runs under really fail tests. Each test here runs pytest on a small file of its own."""
+"""The shared pytest plugins fail tests when they should. Each test runs pytest on a small generated file."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 from tests.support.paths import ROOT
 
-UNREST = """
+NOT_IDLE = """
 import pytest
 from tests.support import idle_check
 from samyama.testing import Cluster, wait_until
@@ -59,14 +59,18 @@ def run_pytest(directory: Path, text: str, ci: str = "") -> str:
 
 
 @pytest.mark.cluster
-def test_a_node_that_is_not_at_rest_fails_the_test_and_shows_its_log(tmp_path: Path) -> None:
-    said = run_pytest(tmp_path, UNREST)
-    assert "3 passed, 3 errors" in said, said
+def test_a_node_that_is_not_idle_fails_the_test_and_shows_its_log(tmp_path: Path) -> None:
+    output = run_pytest(tmp_path, NOT_IDLE)
+    assert "3 passed, 3 errors" in output, output
     for sign in ("node 1: a thread is busy", "node 1: a thread panicked", "Log of node 1"):
-        assert sign in said, said
+        assert sign in output, output
 
 
 def test_a_skip_for_a_missing_program_is_listed_and_fails_in_ci(tmp_path: Path) -> None:
-    said = run_pytest(tmp_path, SKIPS)
-    assert ("NOT RUN" in said, "helm is not" in said, "2 skipped" in said) == (True, True, True)
+    output = run_pytest(tmp_path, SKIPS)
+    assert ("NOT RUN" in output, "helm is not" in output, "2 skipped" in output) == (
+        True,
+        True,
+        True,
+    )
     assert "1 failed, 1 skipped" in run_pytest(tmp_path, SKIPS, ci="true")

@@ -1,11 +1,11 @@
-"""Explicit transactions that read lists and append to them, several keys at a time. A worker's process.
+"""A worker process whose explicit transactions read and append to several lists.
 
-Two shapes of a list. *Property*: ``(:L {id, v: [..]})``, an append is one SET. *Chain*: ``(:L {id, n})`` with
-relationships ``(l)-[:E {i}]->(:V {v})``, so that adjacency and properties are judged as one. Keys that were appended
-to often enough are left for others: what was read stays short.
+Lists have two representations. *Property*: ``(:L {id, v: [..]})``, an append is one SET. *Chain*: ``(:L {id, n})``
+with relationships ``(l)-[:E {i}]->(:V {v})``, so that adjacency and properties are checked together. Keys are
+retired after enough appends, so that reads stay short.
 
-What fails before COMMIT was sent is *aborted*, whatever the error, and some transactions roll back without a reason.
-What fails at COMMIT is aborted or *unknown*, as the error says.
+Any failure before COMMIT is sent means *aborted*, and some transactions roll back at random. A failure at COMMIT
+means aborted or *unknown*, depending on the error.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ import msgspec
 from samyama.testing import classify_error, serve
 from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 
-__all__ = ["FINAL_READ", "SETUP", "Appended", "AppenderSpecification"]
+__all__ = ["FINAL_READ", "SETUP", "AppendRecord", "AppenderSpecification"]
 
 SETUP = (
     "CREATE CONSTRAINT l_id IF NOT EXISTS FOR (l:L) REQUIRE l.id IS UNIQUE",
@@ -52,18 +52,18 @@ FINAL_READ = {
     ),
 }
 
-KEYS_AT_ONCE = 5
+ACTIVE_KEYS = 5
 APPENDS_PER_KEY = 40
 OPERATIONS_MAX = 4
 TX_TIMEOUT_MS = 3_000
-ANSWER_TIMEOUT_S = 10.0
+RESPONSE_TIMEOUT_S = 10.0
 
 
 Outcome = Literal["committed", "aborted", "unknown"]
 
 
 class AppenderSpecification(msgspec.Struct, frozen=True):
-    """Who asks whom about which lists, by node id: host:port of Bolt."""
+    """The clients and key range of a workload, and the Bolt host:port of each node by id."""
 
     shape: str
     seed: int
@@ -73,7 +73,7 @@ class AppenderSpecification(msgspec.Struct, frozen=True):
     tied: int = 3
 
 
-class Appended(msgspec.Struct, frozen=True, array_like=True):
+class AppendRecord(msgspec.Struct, frozen=True, array_like=True):
     """One transaction, as :class:`samyama.testing.checkers.Transaction` with its number left out."""
 
     operations: list[tuple[str, int, Any]]
@@ -88,27 +88,27 @@ class _AppenderClient(threading.Thread):
         super().__init__(daemon=True, name=name)
         self.work, self.address = work, address
         self.random = random.Random(f"{work.specification.seed}/{name}")
-        self.done: list[Appended] = []
+        self.done: list[AppendRecord] = []
         self._connection: BoltConnection | None = None
 
     def run(self) -> None:
         while not self.work.stopping.is_set() and not self.work.exhausted():
             if self._connection is None:
                 try:
-                    self._connection = BoltConnection(self.address, timeout_s=ANSWER_TIMEOUT_S)
+                    self._connection = BoltConnection(self.address, timeout_s=RESPONSE_TIMEOUT_S)
                 except ConnectionLost:
                     self.work.stopping.wait(0.01)
                     continue
             self._transaction(self._connection)
 
     def _transaction(self, connection: BoltConnection) -> None:
-        """Draw what to do, do it, note what was seen."""
-        wanted = [
+        """Run a random transaction and record its observations."""
+        expected = [
             (self.random.choice(("append", "read")), self.work.key(self.random))
             for _ in range(self.random.randint(1, OPERATIONS_MAX))
         ]
-        gives_up = self.random.random() < 0.05
-        reads_only = all(kind == "read" for kind, _ in wanted)
+        rolls_back = self.random.random() < 0.05
+        reads_only = all(kind == "read" for kind, _ in expected)
         done: list[tuple[str, int, Any]] = []
         began_ns = time.monotonic_ns()
         outcome: Outcome = "aborted"
@@ -117,9 +117,9 @@ class _AppenderClient(threading.Thread):
             if self.random.random() < 0.02:
                 connection.run(self.random.choice(SCHEMA_CHANGES), tx_timeout=TX_TIMEOUT_MS)
             connection.begin(tx_timeout=TX_TIMEOUT_MS, **({"mode": "r"} if reads_only else {}))
-            for kind, key in wanted:
+            for kind, key in expected:
                 done.append(self._operation(connection, kind, key))
-            if gives_up:
+            if rolls_back:
                 connection.rollback()
             else:
                 outcome, code = self._commit(connection)
@@ -128,7 +128,7 @@ class _AppenderClient(threading.Thread):
         except ConnectionLost:
             code = "ConnectionLost"
             self._drop()
-        self.done.append(Appended(done, began_ns, time.monotonic_ns(), outcome, code))
+        self.done.append(AppendRecord(done, began_ns, time.monotonic_ns(), outcome, code))
         self.work.used(done)
 
     def _operation(self, connection: BoltConnection, kind: str, key: int) -> tuple[str, int, Any]:
@@ -143,10 +143,10 @@ class _AppenderClient(threading.Thread):
         try:
             connection.commit()
         except (BoltFailure, ConnectionLost) as error:
-            told, code = classify_error(error)
+            outcome, code = classify_error(error)
             if isinstance(error, ConnectionLost):
                 self._drop()
-            return ("aborted" if told == "rejected" else "unknown"), code
+            return ("aborted" if outcome == "rejected" else "unknown"), code
         return "committed", ""
 
     def _drop(self) -> None:
@@ -156,7 +156,7 @@ class _AppenderClient(threading.Thread):
 
 
 class Appenders:
-    """The work of this module."""
+    """The workload that the worker runs."""
 
     def __init__(self, document: dict[str, Any]) -> None:
         self.specification = spec = msgspec.convert(document, AppenderSpecification)
@@ -173,32 +173,32 @@ class Appenders:
         return next(self._values)
 
     def key(self, random: random.Random) -> int:
-        first = KEYS_AT_ONCE * (self._appends // (KEYS_AT_ONCE * APPENDS_PER_KEY))
-        return self.specification.first + first + random.randrange(KEYS_AT_ONCE)
+        first = ACTIVE_KEYS * (self._appends // (ACTIVE_KEYS * APPENDS_PER_KEY))
+        return self.specification.first + first + random.randrange(ACTIVE_KEYS)
 
     def used(self, done: list[tuple[str, int, Any]]) -> None:
         self._appends += sum(1 for kind, _, _ in done if kind == "append")
 
     def exhausted(self) -> bool:
         keys = self.specification.last - self.specification.first + 1
-        return self._appends >= (keys - KEYS_AT_ONCE) * APPENDS_PER_KEY
+        return self._appends >= (keys - ACTIVE_KEYS) * APPENDS_PER_KEY
 
     def start(self) -> None:
         for client in self.clients:
             client.start()
 
     def progress(self) -> dict[str, Any]:
-        done = [each for client in self.clients for each in list(client.done)]
+        done = [record for client in self.clients for record in list(client.done)]
         return {
             "answered": len(done),
-            "committed": sum(1 for each in done if each.outcome == "committed"),
+            "committed": sum(1 for record in done if record.outcome == "committed"),
         }
 
     def stop(self) -> Any:
         self.stopping.set()
         for client in self.clients:
             client.join()
-        return [each for client in self.clients for each in client.done]
+        return [record for client in self.clients for record in client.done]
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
-"""What an open transaction has read against what others write meanwhile: every pair of a list of each.
+"""The conflict matrix: each read of an open transaction against each concurrent write.
 
-A transaction reads; another statement writes and is committed; the transaction reads the same again. It must get
-the same answer, and its first write must abort it if that answer no longer holds. An abort costs a second of
-driver backoff, so the table shows the needless ones too.
+A transaction reads; another statement writes and is committed; the transaction repeats the read. It must get the
+same result, and its first write must abort it if that result no longer holds. An abort costs a second of driver
+backoff, so the table shows the needless ones too.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ SETUP = (
     """,
 )
 
-#: What is read, with the plan that the words tell of.
+#: The reads, each with the plan that it must use.
 READS = {
     "all nodes": "MATCH (n) RETURN count(n)",
     "label": "MATCH (n:B) RETURN n.id ORDER BY n.id",
@@ -128,16 +128,19 @@ def _rows(result: samyama.Result) -> list[dict[str, Any]]:
 
 
 def outcomes(write: str, reads: Sequence[str], limits: Limits) -> list[str]:
-    """One of each read: ``x``: the answer is another one now, and the transaction was refused. ``.``: neither. ``~``:
-    refused for nothing.
+    """Return a mark per read. ``x``: the result changed and the transaction aborted. ``.``: neither. ``~``: a
+    needless abort.
 
-    Raises: AssertionError: it saw two answers, or goes on although what it saw no longer holds.
+    Raises: AssertionError: a read was not repeatable, or a stale transaction was not aborted.
     """
     with samyama.open(settings=Settings(limits=limits)) as database:
         for statement in SETUP:
             database.execute(statement).consume()
         transactions = [database.begin() for _ in reads]
-        before = [_rows(one.run(read)) for one, read in zip(transactions, reads, strict=True)]
+        before = [
+            _rows(transaction.run(read))
+            for transaction, read in zip(transactions, reads, strict=True)
+        ]
         database.execute(write).consume()
         after = [_rows(database.execute(read)) for read in reads]
         found = []
@@ -152,13 +155,15 @@ def outcomes(write: str, reads: Sequence[str], limits: Limits) -> list[str]:
                     raise
                 found.append("x" if was != now else "~")
                 continue
-            assert now == was, f"{read!r} saw {was}, which {write!r} made {now}, and it goes on"
+            assert now == was, (
+                f"{read!r} saw {was}, which {write!r} changed to {now}, but was not aborted"
+            )
             found.append(".")
         return found
 
 
 def table(limits: Limits, prefix: str = "") -> str:
-    """Lines of reads, columns of writes."""
+    """Return the matrix, with reads as rows and writes as columns."""
     width = max(map(len, READS))
     lines = [
         f"{place:3}  {name:20}  {text}" for place, (name, text) in enumerate(WRITES.items(), 1)
@@ -171,7 +176,7 @@ def table(limits: Limits, prefix: str = "") -> str:
     ]
     cells = dict.fromkeys(READS, "")
     for write in WRITES.values():
-        # One that may create what it does not find is no read of others' graphs.
+        # A statement that may create missing data is not a pure read.
         together = [name for name, read in READS.items() if "merge" not in read]
         for names in (together, *([name] for name in READS if name not in together)):
             for name, cell in zip(

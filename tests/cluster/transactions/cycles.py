@@ -2,9 +2,9 @@
 
     python -m tests.cluster.transactions.cycles --count 10 --nodes 3 --seed 0
 
-Clients append to lists and read them (:mod:`tests.cluster.transactions.appenders`) while a nemesis disturbs the
-cluster. Then everything is healed, every list is read, all graphs must be equal, and the history is judged by
-:func:`samyama.testing.checkers.check_list_append`: nothing below strict serializability may be found.
+Clients append to lists and read them (:mod:`tests.cluster.transactions.appenders`) while a nemesis injects faults.
+Then everything is healed, every list is read, all graphs must be equal, and the history is checked by
+:func:`samyama.testing.checkers.check_list_append` for strict serializability.
 """
 
 from __future__ import annotations
@@ -18,9 +18,14 @@ from dataclasses import asdict, dataclass, field
 import click
 import msgspec
 from rich.console import Console
-from tests.cluster.chaos.histories import KEPT
+from tests.cluster.chaos.histories import FAILURES_DIRECTORY
 from tests.cluster.retries import run_with_retries
-from tests.cluster.transactions.appenders import FINAL_READ, SETUP, Appended, AppenderSpecification
+from tests.cluster.transactions.appenders import (
+    FINAL_READ,
+    SETUP,
+    AppenderSpecification,
+    AppendRecord,
+)
 
 from samyama._engine.config.schema import Limits
 from samyama.testing import Cluster, Worker
@@ -40,13 +45,13 @@ class CycleVerdict:
     outcomes: dict[str, int]
     codes: dict[str, int]
     faults: list[FaultRecord]
-    judged_s: float
+    check_s: float
     anomalies: list[Anomaly] = field(default_factory=list)
 
     def __str__(self) -> str:
         faults = ", ".join(f"{done.name} {done.ended - done.began:.1f} s" for done in self.faults)
         return (
-            f"{self.name}: {self.transactions} transactions {self.outcomes}, judged in {self.judged_s:.1f} s; "
+            f"{self.name}: {self.transactions} transactions {self.outcomes}, checked in {self.check_s:.1f} s; "
             f"{faults or 'no faults'}; {self.codes}"
         )
 
@@ -54,7 +59,7 @@ class CycleVerdict:
 def run_history(
     cluster: Cluster, number: int, shape: str, classes: Sequence[str], seed: int, faults: int = 2
 ) -> CycleVerdict:
-    """Record and judge. A single node is killed and paused: it has no followers and no links.
+    """Record and check a history. A single node is killed and paused: it has no followers and no links.
 
     Raises: IneffectiveFault, Timeout, AssertionError: as :func:`tests.cluster.chaos.histories.run_history`.
     """
@@ -76,32 +81,32 @@ def run_history(
         elif faults:
             nemesis.run(classes, faults)
         clients.wait_for("committed", more=150)
-        appended = msgspec.convert(clients.stop(), list[Appended])
+        appended = msgspec.convert(clients.stop(), list[AppendRecord])
     nemesis.settle()
     history = [
         Transaction(
             place,
-            tuple(each.operations),
-            each.began_ns / 1e9,
-            each.ended_ns / 1e9,
-            each.outcome,
+            tuple(record.operations),
+            record.began_ns / 1e9,
+            record.ended_ns / 1e9,
+            record.outcome,
         )
-        for place, each in enumerate(appended, 1)
+        for place, record in enumerate(appended, 1)
     ]
     began = time.monotonic()
     anomalies = check_list_append(history, _final(cluster, specification))
     verdict = CycleVerdict(
         f"{shape} on {len(cluster.nodes)} nodes, seed {seed}",
         len(history),
-        dict(Counter(each.outcome for each in appended)),
-        dict(Counter(each.code for each in appended if each.code)),
+        dict(Counter(record.outcome for record in appended)),
+        dict(Counter(record.code for record in appended if record.code)),
         nemesis.history,
         time.monotonic() - began,
         anomalies,
     )
     if anomalies:
-        KEPT.mkdir(parents=True, exist_ok=True)
-        path = KEPT / f"appends-{shape}-{len(cluster.nodes)}-{seed}.json"
+        FAILURES_DIRECTORY.mkdir(parents=True, exist_ok=True)
+        path = FAILURES_DIRECTORY / f"appends-{shape}-{len(cluster.nodes)}-{seed}.json"
         path.write_bytes(msgspec.json.encode({"verdict": asdict(verdict), "history": appended}))
     return verdict
 
@@ -114,7 +119,7 @@ def _final(cluster: Cluster, spec: AppenderSpecification) -> dict[int, list[int]
             limits = {"first": spec.first, "last": spec.last}
             rows = run_with_retries(connection, FINAL_READ[spec.shape], limits, mode="r").rows
             found.append({int(key): list(values) for key, values in rows})
-    assert all(each == found[0] for each in found), "the nodes hold different lists"
+    assert all(lists == found[0] for lists in found), "the nodes hold different lists"
     return found[0]
 
 
@@ -127,7 +132,7 @@ def _final(cluster: Cluster, spec: AppenderSpecification) -> dict[int, list[int]
 @click.option("--read-set-entries-max", default=Limits().read_set_entries_max, show_default=True)
 @click.option("--validation-log-bytes-max", default=Limits().validation_log_bytes_max)
 def main(count: int, nodes: int, classes: str, faults: int, seed: int, **limits: int) -> None:
-    """Record list-append histories under faults and search them for cycles. Ends with 1 if there is an anomaly."""
+    """Record list-append histories under faults and search them for cycles. Exits with 1 if there is an anomaly."""
     console = Console()
     anomalies = 0
     with Cluster(nodes, links=nodes > 1, seed=seed, settings={"limits": limits}) as cluster:

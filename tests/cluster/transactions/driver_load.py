@@ -1,6 +1,6 @@
-"""Many threads that call ``execute_query`` of the official driver on the same few nodes. A worker's process.
+"""A worker process whose threads call the official driver's ``execute_query`` on a few hot nodes.
 
-The driver is left alone: what it retries is counted from what it logs.
+The driver is unmodified. Retries are counted from its log.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ QUERIES = {
 
 
 class DriverLoad(msgspec.Struct, frozen=True):
-    """``clients`` threads, each with ``calls`` calls of one kind; half of them routed, half tied to a node each."""
+    """``clients`` threads, each with ``calls`` calls of one kind; half of them routed, half pinned to a node each."""
 
     kind: str
     addresses: list[str]
@@ -34,13 +34,13 @@ class DriverLoad(msgspec.Struct, frozen=True):
 
 
 class Call(msgspec.Struct, frozen=True, array_like=True):
-    """One call: what it was about, what it returned, whether it created a node, and what its client was told."""
+    """One call: its key, its result, whether it created a node, and its outcome."""
 
     client: int
     key: int
     value: Any
     created: int
-    told: str
+    outcome: str
     code: str
 
 
@@ -124,7 +124,7 @@ class _Load:
         return {"answered": len(self.calls)}
 
     def stop(self) -> Any:
-        """All calls are made first: this load ends by itself."""
+        """Wait for all calls to finish, because this load is finite."""
         for thread in self.threads:
             thread.join()
         for driver in self.drivers:

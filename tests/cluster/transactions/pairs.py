@@ -1,7 +1,6 @@
-"""Reads of open transactions, writes of others between them: was anybody given two answers, or let through wrongly?
+"""Interleaves open transactions with concurrent writes, to detect non-repeatable reads and missed conflicts.
 
-What must hold is said once, in ``BrokenIsolation``. Everything is run on one embedded database, which is loaded again
-and again.
+Failures raise ``IsolationViolation``. All cases share one embedded database, which is reloaded for each graph.
 """
 
 from __future__ import annotations
@@ -23,16 +22,16 @@ import samyama
 from samyama._engine.config.schema import Limits, Log, Settings
 from samyama.errors import SamyamaError
 
-__all__ = ["BrokenIsolation", "IsolationBench", "Race", "Skew", "StaleReadCase"]
+__all__ = ["IsolationViolation", "IsolationHarness", "Race", "Skew", "StaleReadCase"]
 
 OUTDATED = "Neo.TransientError.Transaction.Outdated"
 ROWS_MAX, TIMEOUT_MS = 3_000, 2_000
-#: A statement that is still running after so long waits behind the other transaction.
+#: A statement that is still running after this long is blocked by the other transaction.
 TIMEOUT_S = 0.002
 
 
 class _Ids(dict[int, int]):
-    """An entity is known by its own id."""
+    """Identifies each entity by its id."""
 
     def get(self, key: int, _: Any = None) -> Any:
         return key
@@ -41,21 +40,21 @@ class _Ids(dict[int, int]):
 _NUMBERS: Mapping[str, Mapping[int, int]] = {"node": _Ids(), "relationship": _Ids()}
 
 
-class NoVerdict(Exception):
+class Inconclusive(Exception):
     """A limit was reached."""
 
 
 @dataclass
-class BrokenIsolation:
-    """``what`` should not have happened, ``told``: in the words of a script."""
+class IsolationViolation:
+    """``what`` names the violation, and ``details`` describes it for the reproduction script."""
 
     what: str
-    told: list[str]
+    details: list[str]
 
 
 @dataclass(frozen=True)
 class StaleReadCase:
-    """``writes``: one statement that commits by itself, or several of one transaction.
+    """``writes`` is one auto-commit statement, or several statements of one transaction.
 
     ``ending``: how the reader ends: "again" reads and writes, "again and commit" also commits, and "commit" does
     not read again.
@@ -76,7 +75,7 @@ class Skew:
 
 @dataclass(frozen=True)
 class Race:
-    """Two transactions that write, statement by statement in turn."""
+    """Two write transactions with alternating statements."""
 
     writes: tuple[tuple[str, ...], tuple[str, ...]]
 
@@ -89,8 +88,8 @@ class _ReadingTransaction:
 
 
 @dataclass
-class IsolationBench:
-    """``counts``: of verdicts, by what became of the reader."""
+class IsolationHarness:
+    """``counts`` tallies the outcomes of the readers."""
 
     schema: Sequence[str]
     counts: Counter[str] = field(default_factory=Counter)
@@ -114,7 +113,7 @@ class IsolationBench:
         self.database.close()
 
     def load(self, graph: GraphSpec) -> bool:
-        """False: the constraints do not allow it."""
+        """Return False if the graph violates the constraints."""
         self._set_up("MATCH (n) DETACH DELETE n")
         try:
             self._set_up(graph.create())
@@ -126,10 +125,10 @@ class IsolationBench:
 
     def stale_reads(
         self, cases: Sequence[StaleReadCase], changed: set[int] | None = None
-    ) -> list[tuple[StaleReadCase, BrokenIsolation]]:
+    ) -> list[tuple[StaleReadCase, IsolationViolation]]:
         """All cases have the same writes, and are open together.
 
-        ``changed`` is given the places of those whose answer is another one behind the writes.
+        ``changed`` receives the indexes of the cases whose result the writes changed.
         """
         readers = [(at, case, self._begin(case.read)) for at, case in enumerate(cases)]
         self._write(cases[0].writes)
@@ -138,9 +137,9 @@ class IsolationBench:
             if reader is None:
                 continue
             try:
-                after = self._answer(self.database, case.read)
-                broken, is_changed = self._go_on(case, reader, after)
-            except NoVerdict:
+                after = self._result(self.database, case.read)
+                broken, is_changed = self._resume(case, reader, after)
+            except Inconclusive:
                 continue
             finally:
                 reader.transaction.rollback()
@@ -151,11 +150,11 @@ class IsolationBench:
         return found
 
     def _begin(self, query: Query) -> _ReadingTransaction | None:
-        """None: the read fails, or is too much."""
+        """Return None if the read fails or exceeds a limit."""
         transaction = self._transaction()
         try:
-            before = self._answer(transaction, query)
-        except NoVerdict:
+            before = self._result(transaction, query)
+        except Inconclusive:
             before = Answer(error=("", "", ""))
         if before.error is not None:
             transaction.rollback()
@@ -163,7 +162,7 @@ class IsolationBench:
         return _ReadingTransaction(query, transaction, before)
 
     def _write(self, writes: Sequence[str]) -> None:
-        """What a constraint refuses has not been written: all answers are to be the same."""
+        """A write that violates a constraint has no effect, so no result may change."""
         try:
             if len(writes) == 1:
                 self.database.execute(_timed(writes[0])).consume()
@@ -174,32 +173,32 @@ class IsolationBench:
         except SamyamaError as error:
             self.counts[f"(write: {error.code.rpartition('.')[2]})"] += 1
 
-    def _go_on(
+    def _resume(
         self, case: StaleReadCase, reader: _ReadingTransaction, after: Answer
-    ) -> tuple[BrokenIsolation | None, bool]:
+    ) -> tuple[IsolationViolation | None, bool]:
         before, query = reader.before, case.read
         changed = _differ(query, before, after)
-        refused, again = self._end(case, reader)
-        told = [f"# it read: {_shown(before)}", f"# and would now: {_shown(after)}"]
+        rejected, again = self._end(case, reader)
+        details = [f"# it read: {_format(before)}", f"# and would now: {_format(after)}"]
         if again is not None and _differ(query, before, again):
-            told.append(f"# and read again: {_shown(again)}")
-            return BrokenIsolation("two answers in one transaction", told), changed
-        if refused is None and changed:
-            return BrokenIsolation("the answer changed unseen", told), changed
-        if refused is not None and refused != OUTDATED:
-            told.append(f"# and failed with {refused}")
-            return BrokenIsolation("refused with another code", told), changed
-        self.counts[("refused" if changed else "refused for nothing") if refused else "kept"] += 1
+            details.append(f"# and read again: {_format(again)}")
+            return IsolationViolation("non-repeatable read", details), changed
+        if rejected is None and changed:
+            return IsolationViolation("missed conflict", details), changed
+        if rejected is not None and rejected != OUTDATED:
+            details.append(f"# and failed with {rejected}")
+            return IsolationViolation("rejected with another code", details), changed
+        self.counts[("rejected" if changed else "rejected needlessly") if rejected else "kept"] += 1
         return None, changed
 
     def _end(
         self, case: StaleReadCase, reader: _ReadingTransaction
     ) -> tuple[str | None, Answer | None]:
-        """(code of the refusal, what was read again)."""
+        """Return the rejection code and the result of the repeated read."""
         again = None
         transaction = reader.transaction
         if case.ending != "commit":
-            again = self._answer(transaction, case.read)
+            again = self._result(transaction, case.read)
             if again.error is not None:
                 return again.message, None
         try:
@@ -208,11 +207,11 @@ class IsolationBench:
                 transaction.commit()
         except SamyamaError as error:
             if error.code in ENDED:
-                raise NoVerdict from None
+                raise Inconclusive from None
             return error.code, again
         return None, again
 
-    def _answer(self, source: Any, query: Query) -> Answer:
+    def _result(self, source: Any, query: Query) -> Answer:
         """An error has its code as its message."""
         try:
             result = (
@@ -224,17 +223,17 @@ class IsolationBench:
             for record in result:
                 rows.append(tuple(from_engine(value, _NUMBERS) for value in record))
                 if len(rows) > ROWS_MAX:
-                    raise NoVerdict
+                    raise Inconclusive
         except SamyamaError as error:
             if error.code in ENDED:
-                raise NoVerdict from None
+                raise Inconclusive from None
             return Answer(error=(error.code, "", ""), message=error.code)
         return Answer(columns, rows)
 
     # ------------------------------------------------------------------------------------------------- write skew
 
-    def skew(self, case: Skew) -> BrokenIsolation | None:
-        """To be asked where each write changes the other's answer: one of the two must be refused."""
+    def skew(self, case: Skew) -> IsolationViolation | None:
+        """Given that each write changes the other's read, check that one transaction aborts."""
         readers = [self._begin(query) for query in case.reads]
         first, second = readers
         if first is None or second is None:
@@ -254,11 +253,11 @@ class IsolationBench:
         for reader in (first, second):
             reader.transaction.rollback()
         if not ends:
-            told = [f"# each had read: {_shown(first.before)} and {_shown(second.before)}"]
-            return BrokenIsolation("write skew", told)
-        # Another error, of a constraint say, ends a transaction as well, and says nothing.
-        is_refused = any(code.startswith("Neo.TransientError.") for code in ends)
-        self.counts["skew refused" if is_refused else "(skew: another error)"] += 1
+            details = [f"# each had read: {_format(first.before)} and {_format(second.before)}"]
+            return IsolationViolation("write skew", details)
+        # Another error, such as a constraint violation, also aborts the transaction and is inconclusive.
+        is_rejected = any(code.startswith("Neo.TransientError.") for code in ends)
+        self.counts["skew rejected" if is_rejected else "(skew: another error)"] += 1
         return None
 
     def _step(self, reader: _ReadingTransaction, writes: Sequence[str], ends: list[str]) -> bool:
@@ -280,30 +279,32 @@ class IsolationBench:
 
     # ------------------------------------------------------------------------------------------------------ races
 
-    def race(self, graph: GraphSpec, case: Race) -> BrokenIsolation | None:
-        """What was committed must have come to be in one order or the other."""
+    def race(self, graph: GraphSpec, case: Race) -> IsolationViolation | None:
+        """Check that the committed state matches one of the two serial orders."""
         if not self.load(graph):
             return None
-        committed = self._run_in_turn(case)
+        committed = self._run_interleaved(case)
         found = self._form()
         orders = [committed, committed[::-1]]
-        forms = [self._one_by_one(graph, [case.writes[at] for at in order]) for order in orders]
+        forms = [self._run_serially(graph, [case.writes[at] for at in order]) for order in orders]
         if None in forms or found not in forms:
-            told = [f"# committed, of 0 and 1: {committed}; the graph is as in no order of these"]
-            return BrokenIsolation("no order gives this graph", told)
+            details = [f"# committed, of 0 and 1: {committed}; the graph matches no serial order"]
+            return IsolationViolation("no order gives this graph", details)
         self.counts["race" if len(committed) == 2 else "race, refused"] += 1
         return None
 
-    def _run_in_turn(self, case: Race) -> list[int]:
-        """The places of those that were committed. A step that has to wait does so in a thread of its own."""
+    def _run_interleaved(self, case: Race) -> list[int]:
+        """Return the indexes of the committed transactions. A blocked step waits in its own thread."""
         writers = [_Writer(self._transaction(), list(writes)) for writes in case.writes]
-        while any(writer.goes_on for writer in writers):
+        while any(writer.is_active for writer in writers):
             for writer in writers:
                 writer.step()
         return [at for at, writer in enumerate(writers) if writer.is_committed]
 
-    def _one_by_one(self, graph: GraphSpec, all_writes: list[tuple[str, ...]]) -> GraphForm | None:
-        """None: they fail."""
+    def _run_serially(
+        self, graph: GraphSpec, all_writes: list[tuple[str, ...]]
+    ) -> GraphForm | None:
+        """Return None if the transactions fail."""
         self.load(graph)
         try:
             for writes in all_writes:
@@ -326,16 +327,16 @@ _RELATIONSHIPS = "MATCH ()-[r]->() RETURN r, id(startNode(r)), id(endNode(r))"
 
 
 class _Writer:
-    """A transaction and the statements that it has not run yet; then it commits."""
+    """A transaction that runs its remaining statements and then commits."""
 
     def __init__(self, transaction: samyama.Transaction, writes: list[str]) -> None:
         self._transaction, self._writes = transaction, writes
         self._running: threading.Thread | None = None
-        self.goes_on, self.is_committed = True, False
+        self.is_active, self.is_committed = True, False
 
     def step(self) -> None:
-        """The next one, or a moment more for the one that waits."""
-        if not self.goes_on:
+        """Run the next statement, or wait a little longer for a blocked one."""
+        if not self.is_active:
             return
         if self._running is None:
             self._running = threading.Thread(target=self._next)
@@ -353,17 +354,17 @@ class _Writer:
             self.is_committed = True
         except SamyamaError:
             self._transaction.rollback()
-        self.goes_on = False
+        self.is_active = False
 
 
-def _differ(query: Query, one: Answer, other: Answer) -> bool:
-    if one.error is not None or other.error is not None:
-        return one.error != other.error
-    return compare(query, one, other) is not None
+def _differ(query: Query, first: Answer, other: Answer) -> bool:
+    if first.error is not None or other.error is not None:
+        return first.error != other.error
+    return compare(query, first, other) is not None
 
 
-def _shown(answer: Answer) -> str:
-    text = str(answer.error or sorted(answer.rows, key=repr))
+def _format(result: Answer) -> str:
+    text = str(result.error or sorted(result.rows, key=repr))
     return text if len(text) < 400 else text[:400] + " ..."
 
 

@@ -1,4 +1,4 @@
-"""Which writes of others refuse an open transaction: a picture, beside which nothing may be missed."""
+"""Checks the conflict matrix against a golden file. No true conflict may be missed."""
 
 from __future__ import annotations
 
@@ -8,27 +8,27 @@ from tests.cluster.transactions.conflicts import table
 
 from samyama._engine.config.schema import Limits
 
-PICTURE = Path(__file__).with_name("conflicts.txt")
+GOLDEN_FILE = Path(__file__).with_name("conflicts.txt")
 
 
-def test_no_read_is_changed_unseen_and_few_transactions_are_refused_for_nothing(
+def test_no_conflict_is_missed_and_few_aborts_are_needless(
     update: bool,
 ) -> None:
     found = table(Limits())
     if update:
-        PICTURE.write_text(found, encoding="utf-8")
-    assert found == PICTURE.read_text(encoding="utf-8")
+        GOLDEN_FILE.write_text(found, encoding="utf-8")
+    assert found == GOLDEN_FILE.read_text(encoding="utf-8")
 
 
 def test_comparing_snapshots_finds_the_conflicts_of_the_validation_log() -> None:
     compared = table(Limits(validation_log_bytes_max=0))
-    precise = PICTURE.read_text(encoding="utf-8")
+    precise = GOLDEN_FILE.read_text(encoding="utf-8")
     assert compared.replace("~", ".") == precise.replace("~", ".")
     assert compared.count("~") <= precise.count("~")
 
 
 def test_promoted_read_sets_miss_no_conflict_and_do_not_cover_everything() -> None:
     coarse = table(Limits(read_set_entries_max=2), "CYPHER runtime=pipelined ")
-    precise = PICTURE.read_text(encoding="utf-8")
+    precise = GOLDEN_FILE.read_text(encoding="utf-8")
     assert coarse.replace("~", ".") == precise.replace("~", ".")
     assert precise.count("~") < coarse.count("~") < precise.count(".") / 2

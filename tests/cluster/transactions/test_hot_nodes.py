@@ -1,5 +1,6 @@
-"""Sixty-four clients of the official driver on one counter, and on the same keys: nothing lost, nothing
-double, and the driver hardly ever has to retry, which would cost its user a second."""
+"""Sixty-four driver clients contend for one counter or the same keys. No update is lost or duplicated, and retries,
+which cost a second each, are rare.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +23,7 @@ def run(cluster: Cluster, load: DriverLoad) -> Outcome:
     print(
         f"{len(outcome.calls)} calls, {outcome.retries} retried by the driver: {outcome.failures}"
     )
-    assert all(call.told == "acknowledged" for call in outcome.calls), Counter(
+    assert all(call.outcome == "acknowledged" for call in outcome.calls), Counter(
         call.code for call in outcome.calls
     )
     assert outcome.retries < 0.01 * len(outcome.calls), outcome.failures
@@ -38,7 +39,7 @@ def test_sixty_four_clients_increment_one_counter(nodes: int) -> None:
         load = DriverLoad("increment", [node.bolt for node in cluster])
         outcome = run(cluster, load)
         assert len(outcome.calls) == load.clients * load.calls
-        # Each saw a number of its own, and the last is how many there were.
+        # Each call saw a distinct number, and the last equals the number of calls.
         assert sorted(call.value for call in outcome.calls) == list(
             range(1, len(outcome.calls) + 1)
         )
@@ -74,7 +75,7 @@ def test_sixty_four_clients_merge_the_same_keys(nodes: int, constrained: bool, k
         )
 
 
-def test_the_count_of_retries_counts() -> None:
+def test_the_retry_counter_works() -> None:
     """A transaction function that fails once for a reason that drivers retry is counted once."""
     with (
         Cluster(1) as cluster,

@@ -1,4 +1,4 @@
-"""Multi-key explicit transactions, with kills and partitions: no anomaly below strict serializability."""
+"""Multi-key explicit transactions are strictly serializable under kills and partitions."""
 
 from __future__ import annotations
 

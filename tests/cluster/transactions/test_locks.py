@@ -1,4 +1,4 @@
-"""Who waits for whom, and that every transaction makes progress."""
+"""Lock waits and progress guarantees."""
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -246,7 +246,7 @@ def test_the_idle_timeout_ends_only_a_holder_that_blocks() -> None:
     play(schedule, idle_in_transaction_timeout_ms=1)
 
 
-def test_a_read_set_without_room_for_a_predicate_covers_its_label() -> None:
+def test_a_read_set_without_capacity_for_a_predicate_covers_its_label() -> None:
     schedule = """
         a: MATCH (n:Other) RETURN n
         a: MATCH (n:T {id: 4}) RETURN n
@@ -281,7 +281,7 @@ def test_a_transaction_older_than_the_validation_log_aborts_only_for_a_true_conf
     play(schedule, isolation, validation_log_bytes_max=10_000)
 
 
-def test_large_disjoint_transactions_commit_beside_each_other() -> None:
+def test_large_disjoint_transactions_commit_concurrently() -> None:
     load = "UNWIND range(1, 6000) AS i CREATE (:Row {owner: $owner, id: 6000 * $owner + i})"
     rewrite = "MATCH (r:Row {owner: $owner}) SET r.id = -r.id"
     with samyama.open() as db, ThreadPoolExecutor(4) as threads:

@@ -1,4 +1,4 @@
-"""Indexes and constraints are built beside writes, and survive failover and restart."""
+"""Indexes and constraints are built concurrently with writes, and survive failover and restart."""
 
 from __future__ import annotations
 
@@ -126,7 +126,7 @@ def test_a_violation_after_the_scan_fails_the_constraint(rule: str, value: str) 
     """)
 
 
-def ask(node: Node, query: str) -> list[Any]:
+def run_query(node: Node, query: str) -> list[Any]:
     with BoltConnection(node.bolt, timeout_s=120) as connection:
         return [row[0] for row in run_with_retries(connection, query, {}).rows]
 
@@ -134,7 +134,7 @@ def ask(node: Node, query: str) -> list[Any]:
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[Cluster]:
     with Cluster(3) as started:
-        ask(
+        run_query(
             started.leader(),
             """UNWIND range(1, 60000) AS i CALL (i) {
                 CREATE (:Doc {id: i, text: 'doc' + i + ' ' + randomUUID() + ' ' + randomUUID()})
@@ -150,11 +150,11 @@ def populating(node: Node, create: str) -> Iterator[Future[list[Any]]]:
     with ThreadPoolExecutor(1) as thread:
         for attempt in itertools.count():
             assert attempt < 20, "no write was acknowledged during a build"
-            ask(node, "DROP INDEX i IF EXISTS")
-            creating = thread.submit(ask, node, create)
-            wait_until("the index", lambda: ask(node, state))
-            ask(node, "MATCH (d:Doc) WITH d LIMIT 1 SET d.text = 'changed'")
-            if ask(node, state) == ["POPULATING"]:
+            run_query(node, "DROP INDEX i IF EXISTS")
+            creating = thread.submit(run_query, node, create)
+            wait_until("the index", lambda: run_query(node, state))
+            run_query(node, "MATCH (d:Doc) WITH d LIMIT 1 SET d.text = 'changed'")
+            if run_query(node, state) == ["POPULATING"]:
                 break
             creating.result()
         yield creating
@@ -168,30 +168,30 @@ def test_a_build_survives_failover_and_restart(cluster: Cluster) -> None:
     leader.restart(120)
     for node in cluster:
         search = "CALL db.index.fulltext.queryNodes('i', 'changed doc7') YIELD node RETURN node.id"
-        assert sorted(ask(node, search)) == [1, 7]
-        ask(node, "CALL db.awaitIndexes()")
-        assert set(ask(node, "SHOW INDEXES YIELD state")) == {"ONLINE"}
+        assert sorted(run_query(node, search)) == [1, 7]
+        run_query(node, "CALL db.awaitIndexes()")
+        assert set(run_query(node, "SHOW INDEXES YIELD state")) == {"ONLINE"}
 
 
 @pytest.mark.cluster
 def test_lookups_work_during_a_build_and_drop_cancels_it(cluster: Cluster) -> None:
     leader = cluster.leader()
     with populating(leader, "CREATE TEXT INDEX i IF NOT EXISTS FOR (d:Doc) ON d.text") as creating:
-        assert ask(leader, "MATCH (d:Doc) WHERE d.text CONTAINS 'hanged' RETURN d.id") == [1]
-        ask(leader, "DROP INDEX i")
+        assert run_query(leader, "MATCH (d:Doc) WHERE d.text CONTAINS 'hanged' RETURN d.id") == [1]
+        run_query(leader, "DROP INDEX i")
         creating.result()
-    assert ask(leader, "SHOW TEXT INDEXES") == []
+    assert run_query(leader, "SHOW TEXT INDEXES") == []
 
 
 @pytest.mark.cluster
 def test_the_next_leader_enforces_a_new_constraint(cluster: Cluster) -> None:
     leader, (survivor, _) = cluster.leader(), cluster.followers()
-    ask(leader, "CREATE CONSTRAINT IF NOT EXISTS FOR (d:Doc) REQUIRE d.id IS UNIQUE")
+    run_query(leader, "CREATE CONSTRAINT IF NOT EXISTS FOR (d:Doc) REQUIRE d.id IS UNIQUE")
     leader.kill()
     # The survivor is usually still building the index, and a scan for each row would take hours.
     lookups = "UNWIND range(1, 60000) AS id MERGE (d:Doc {id: id}) RETURN count(d)"
-    assert ask(survivor, lookups) == [60000]
+    assert run_query(survivor, lookups) == [60000]
     with pytest.raises(BoltFailure, match="already exists"):
-        ask(survivor, "CREATE (:Doc {id: 60000})")
+        run_query(survivor, "CREATE (:Doc {id: 60000})")
     leader.restart(120)
     cluster.wait_converged()

@@ -26,17 +26,17 @@ def _parse() -> argparse.Namespace:
     add("--minutes", type=float, default=10, help="no run begins after this time")
     add("--jobs", type=int, default=1, help="clusters at the same time")
     add("--steps", type=int, default=STEPS, help="steps of each run")
-    kinds = sorted({one.kind for one in operations().values()})
+    kinds = sorted({operation.kind for operation in operations().values()})
     add("--always", nargs="*", default=[], choices=kinds, help="kinds that every run has")
     add("--replay", metavar="SEED|FILE", help="one seed or saved plan, with every statement shown")
     add("--shrink-minutes", type=float, default=10, help="for the first finding of each kind")
-    add("--timeout-s", type=float, default=TIMEOUT_S, help="how long anything may take")
+    add("--timeout-s", type=float, default=TIMEOUT_S, help="timeout for each wait")
     add("--directory", type=Path, default=ROOT / "target/campaign", help="for runs and the report")
     return parser.parse_args()
 
 
 def _results(options: argparse.Namespace) -> Iterator[Result]:
-    """Play one seed after the other until the time is over, and yield the results as they come."""
+    """Run successive seeds until the time limit, and yield the results as they complete."""
     deadline = time.monotonic() + 60 * options.minutes
     seeds = itertools.count(options.seed)
     running: set[Future[Result]] = set()
@@ -44,8 +44,8 @@ def _results(options: argparse.Namespace) -> Iterator[Result]:
         while True:
             while len(running) < options.jobs and time.monotonic() < deadline:
                 plan = draw_plan(next(seeds), options.steps, options.always)
-                place = options.directory / f"seed-{plan.seed}"
-                running.add(pool.submit(play, plan, place, options.timeout_s))
+                directory = options.directory / f"seed-{plan.seed}"
+                running.add(pool.submit(play, plan, directory, options.timeout_s))
             if not running:
                 return
             done, running = wait(running, return_when=FIRST_COMPLETED)
@@ -58,22 +58,22 @@ def _replay(options: argparse.Namespace) -> Result:
     else:
         plan = Plan(**json.loads(Path(options.replay).read_text("utf-8")))
     print(f"{plan.nodes} nodes, {plan.settings}")
-    place = options.directory / f"seed-{plan.seed}"
-    return play(plan, place, options.timeout_s, is_verbose=True)
+    directory = options.directory / f"seed-{plan.seed}"
+    return play(plan, directory, options.timeout_s, is_verbose=True)
 
 
 def _explain(found: Result, options: argparse.Namespace, budget_s: float) -> None:
-    """Shrink the plan of a finding, save it, and say how to see it again."""
-    place = options.directory / f"seed-{found.plan.seed}"
-    scratch = place.with_name(f"{place.name}-shrinking")
+    """Shrink and save a failing plan, and print how to reproduce it."""
+    directory = options.directory / f"seed-{found.plan.seed}"
+    scratch = directory.with_name(f"{directory.name}-shrinking")
     small = shrink(found, lambda plan: play(plan, scratch, options.timeout_s), budget_s)
-    file = place.with_suffix(".json")
+    file = directory.with_suffix(".json")
     write_report(file, small.plan)
     print(f"\nSeed {found.plan.seed}: {small.finding}")
     print(f"  {small.plan.nodes} nodes, {small.plan.settings}")
     print(f"  {', '.join(name for name, _ in small.plan.steps)}")
-    print(f"  The trace and the files of the nodes are in {place}.")
-    print(f"  Again: python -m tests.long.campaign --replay {file}")
+    print(f"  The trace and the files of the nodes are in {directory}.")
+    print(f"  Reproduce: python -m tests.long.campaign --replay {file}")
 
 
 def main() -> int:

@@ -1,4 +1,4 @@
-"""Compares the cluster with the model: every copy of every database, and the lists that ``system`` keeps."""
+"""Compares every database replica, and the catalog in ``system``, with the model."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from samyama.testing import Node
 
 __all__ = ["check_everything", "check_rows"]
 
-#: Reads the copy of the node that is asked.
+#: Reads from the local replica of the node.
 LOCAL = {"mode": "r", "tx_metadata": {"samyama.read": "stale"}}
 SCHEMA = (
     "SHOW INDEXES YIELD name, type WHERE type <> 'LOOKUP' RETURN name",
@@ -24,14 +24,14 @@ def check_everything(run: Run) -> None:
     run.recover()
     _check_lists(run)
     _check_system(run)
-    run.wait("copies are left over", lambda: _left_over(run))
+    run.wait("leftover replicas", lambda: _leftovers(run))
     for database in run.model.started():
         _wait_until_settled(run, database)
-        # This needs a leader, and after it the leader has applied all that was acknowledged.
-        rows = _ask(run, CONTENT, db=database.name, **LINEARIZABLE)
+        # This read needs a leader, and ensures that it has applied all acknowledged writes.
+        rows = _read_rows(run, CONTENT, db=database.name, **LINEARIZABLE)
         check_rows(database, rows, "through its leader")
         for node in _wait_until_settled(run, database):
-            _check_copy(run, database, node)
+            _check_replica(run, database, node)
 
 
 def check_rows(database: Database, rows: list[list[Any]], where: str) -> None:
@@ -41,8 +41,8 @@ def check_rows(database: Database, rows: list[list[Any]], where: str) -> None:
         raise Finding("wrong content", f"{database.name} {where}: {listed}")
 
 
-def _copies(run: Run, database: Database) -> dict[int, Any]:
-    """Return the status of each open copy, by the id of its node. Raises: Unreachable."""
+def _replica_statuses(run: Run, database: Database) -> dict[int, Any]:
+    """Return the status of each open replica, by node id. Raises: Unreachable."""
     return {
         status.id: copy
         for status in run.statuses()
@@ -52,32 +52,32 @@ def _copies(run: Run, database: Database) -> dict[int, Any]:
 
 
 def _check_system(run: Run) -> None:
-    """Every member has a copy of ``system`` and votes in it, and all copies are equal."""
+    """Every member is a voter of ``system``, and all its replicas are equal."""
 
-    def look() -> str | None:
+    def find_problem() -> str | None:
         found = {status.id: status.system for status in run.statuses()}
         return _unsettled(Database("system"), found, len(found))
 
-    run.wait("a database does not settle", look)
+    run.wait("database does not converge", find_problem)
 
 
-def _left_over(run: Run) -> str | None:
+def _leftovers(run: Run) -> str | None:
     started = {database.name for database in run.model.started()} | {*run.model.composites}
-    found = [(s.id, one.name) for s in run.statuses() for one in s.databases]
+    found = [(s.id, replica.name) for s in run.statuses() for replica in s.databases]
     left = [(id, name) for id, name in found if name not in started]
     return f"stopped or dropped, and still open: {left}" if left else None
 
 
 def _wait_until_settled(run: Run, database: Database) -> list[Node]:
-    """Return the nodes that have a copy, once these are as many as wanted, equal, and led by one of them."""
+    """Wait for the expected number of replicas to converge and elect a leader. Return their nodes."""
     found: dict[int, Any] = {}
 
-    def look() -> str | None:
+    def find_problem() -> str | None:
         nonlocal found
-        found = _copies(run, database)
+        found = _replica_statuses(run, database)
         return _unsettled(database, found, len(run.cluster.nodes))
 
-    run.wait("a database does not settle", look)
+    run.wait("database does not converge", find_problem)
     return [run.cluster.node(id) for id in found]
 
 
@@ -101,18 +101,18 @@ def _unsettled(database: Database, found: dict[int, Any], members: int) -> str |
     return None
 
 
-def _check_copy(run: Run, database: Database, node: Node) -> None:
-    def ask(query: str) -> Any:
-        return _ask(run, query, [node], db=database.name, **LOCAL)
+def _check_replica(run: Run, database: Database, node: Node) -> None:
+    def rows_of(query: str) -> Any:
+        return _read_rows(run, query, [node], db=database.name, **LOCAL)
 
-    check_rows(database, ask(CONTENT), f"on node {node.id}")
-    names = {name for query in SCHEMA for [name] in ask(query)}
+    check_rows(database, rows_of(CONTENT), f"on node {node.id}")
+    names = {name for query in SCHEMA for [name] in rows_of(query)}
     _compare(f"the schema of {database.name} on node {node.id}", names, {*database.schema})
 
 
 def _check_lists(run: Run) -> None:
     model = run.model
-    databases = {(one.name, one.is_stopped, one.is_read_only) for one in model.databases.values()}
+    databases = {(db.name, db.is_stopped, db.is_read_only) for db in model.databases.values()}
     lists = {
         "SHOW DATABASES YIELD name, type, requestedStatus, access WHERE type = 'standard'"
         " RETURN name, requestedStatus = 'offline', access = 'read-only'": databases,
@@ -132,14 +132,14 @@ def _check_lists(run: Run) -> None:
         },
         "SHOW PRIVILEGES YIELD role, action, graph, access WHERE role STARTS WITH 'role'"
         " RETURN role, action, graph, access = 'DENIED'": {
-            (role, one.action, getattr(one.target, "name", "*"), one.is_denied)
+            (role, privilege.action, getattr(privilege.target, "name", "*"), privilege.is_denied)
             for role in model.roles
-            for one in model.privileges([role])
+            for privilege in model.privileges([role])
         },
     }
     for node in run.cluster:
         for query, expected in lists.items():
-            rows = _ask(run, query, [node], db="system")
+            rows = _read_rows(run, query, [node], db="system")
             _compare(f"`{query}` on node {node.id}", {*map(tuple, rows)}, expected)
 
 
@@ -149,14 +149,14 @@ def _compare(what: str, found: set[Any], expected: set[Any]) -> None:
         raise Finding("wrong list", details)
 
 
-def _ask(run: Run, query: str, nodes: list[Node] | None = None, **extra: Any) -> Any:
-    """Return the rows of a read. It is repeated if a drawn limit refuses it, because a check must not be left out."""
+def _read_rows(run: Run, query: str, nodes: list[Node] | None = None, **extra: Any) -> Any:
+    """Return the rows of a read. Retry if a randomized limit rejects it, so that no check is skipped."""
     rows = []
 
-    def refusal() -> str:
+    def rejection() -> str:
         outcome = run.send(lambda connection: connection.run(query, **extra).rows, nodes=nodes)
         rows.append(outcome.value)
         return outcome.error and f"`{query}` with {extra}: {outcome.error}"
 
-    run.wait("unavailable", refusal)
+    run.wait("unavailable", rejection)
     return rows[-1]

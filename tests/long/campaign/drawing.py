@@ -1,4 +1,4 @@
-"""Draws writes. What a write does, and how it names its database, are drawn independently of how it is sent."""
+"""Generates writes. A write's effect and database addressing are chosen independently of how it is sent."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.long.campaign.run import Run
 
 __all__ = ["CREATE", "Address", "draw_address", "draw_batch", "draw_use", "draw_write", "new_batch"]
 
-#: What stands before a statement, and the fields of RUN or BEGIN.
+#: The statement prefix, and the fields of RUN or BEGIN.
 Address = tuple[str, dict[str, Any]]
 
 CREATE = (
@@ -18,7 +18,7 @@ CREATE = (
     " title: 'batch' + $batch, at: point({x: $batch, y: i}), key: uuid($batch, i),"
     " embedding: CASE i % 2 WHEN 0 THEN [1.0, toFloat(i)] ELSE vector([1, i], 2, FLOAT32) END})-[:OF]->(n)"
 )
-#: Each of these raises the version of a batch by one.
+#: Each of these increments the version of a batch.
 UPDATES = (
     "MATCH (n:Item {batch: $batch}) SET n.version = n.version + 1",
     "MATCH (n:Item {batch: $batch}) WITH collect(n) AS items"
@@ -41,7 +41,7 @@ def draw_use(run: Run, name: str) -> Address:
 
 
 def draw_address(run: Run, database: Database) -> Address:
-    """Return one of the ways to name a database: by name, by alias or as a part; with USE or beside the statement."""
+    """Return one of the ways to name a database: by name, by alias or as a constituent; with USE or in the request."""
     names = [database.name, *(a for a, name in run.model.aliases.items() if name == database.name)]
     name = run.pick(names)
     ways: list[Address] = [draw_use(run, name)]
@@ -77,7 +77,7 @@ def draw_write(
     *,
     is_large: bool = False,
 ) -> Write:
-    """Return a write that creates, updates or deletes a batch. The caller tells it what became of it."""
+    """Return a write that creates, updates or deletes a batch. The caller records its outcome."""
     database = database or run.pick(run.model.writable())
     address = address or draw_address(run, database)
     existing = database.certain()

@@ -9,11 +9,11 @@ COMMANDS = {
     "server": "Every node of the campaign is this command.",
     "bench *": "The load generator only sends ordinary statements.",
     "demo": "It starts a cluster of its own.",
-    "metrics *": "These print fixed texts, and ask no node.",
+    "metrics *": "These print static text and contact no node.",
     "cluster create": "It only writes files for nodes that do not exist yet.",
     "cluster renew": "It only writes certificates into a directory of `cluster create`.",
     "log move": "It needs an engine with RocksDB. `make long NAME=rocksdb` tests it.",
-    "log salvage": "It refuses a directory that is not damaged. `test_salvage.py` tests it.",
+    "log salvage": "It rejects a directory that is not damaged. `test_salvage.py` tests it.",
 }
 
 #: By the names of their classes in ``samyama._cypher.ast``.
@@ -31,11 +31,11 @@ SETTINGS = {
     "cluster.dial": _ADDRESSES,
     "cluster.secret_file": "`samyama.testing.Cluster` gives all nodes one secret.",
     "cluster.unproven_peers_allowed": "It only concerns nodes without the secret.",
-    "tls.clients": "The plain client has no TLS. Behind the handshake nothing differs.",
-    "storage.log": "RocksDB needs an engine of its own. `make long NAME=rocksdb` tests it.",
-    "load.csv_web_*": "They need a web server. The rows then take the same way as those of a file.",
+    "tls.clients": "The plain client has no TLS. After the handshake nothing differs.",
+    "storage.log": "RocksDB needs a separate engine build. `make long NAME=rocksdb` tests it.",
+    "load.csv_web_*": "They need a web server. The rows then take the same path as those of a file.",
     "security.web_origins": "It only decides whether a WebSocket is opened.",
-    "shares.percent_by_*": "They give single names other values of the percentages that are drawn.",
-    "shares.bytes_by_database": "It names databases, and refuses growth at the same place as limits.memory_bytes_max.",
+    "shares.percent_by_*": "They only override the randomized percentages for individual names.",
+    "shares.bytes_by_database": "It names databases, and rejects growth at the same place as limits.memory_bytes_max.",
     "oidc.*": "They need an identity provider, and only decide who a client is.",
 }

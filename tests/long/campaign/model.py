@@ -1,8 +1,9 @@
-"""What the cluster must contain, according to the answers that its clients have received.
+"""The expected state of the cluster, based on the responses that clients received.
 
 All data are *batches*. A batch is a number of nodes with the same values, each with a relationship to itself. Every
 write creates, changes or deletes one whole batch, and no two writes create batches with the same number. So a write
-that is lost, doubled, done in part or done in the wrong database leaves a state that the model does not allow.
+that is lost, duplicated, partially applied or applied to the wrong database leaves a state that the model does not
+allow.
 """
 
 from __future__ import annotations
@@ -29,7 +30,7 @@ __all__ = [
 
 #: The name that is used for a client which names no database. A new cluster has a database with this name.
 DEFAULT = "neo4j"
-#: Returns the rows that :meth:`Database.differences` judges.
+#: Returns the rows that :meth:`Database.differences` checks.
 CONTENT = (
     "MATCH (n) RETURN n.batch AS batch, count(*) AS nodes, size(n.text) AS characters,"
     " n.version AS version, sum(COUNT { (n)-[:OF]->(n) }) AS relationships"
@@ -49,7 +50,7 @@ class Batch:
 @dataclass(eq=False)
 class Database:
     name: str
-    #: The numbers of primaries and secondaries. None: every member has a copy.
+    #: The numbers of primaries and secondaries. None: every member has a replica.
     topology: tuple[int, int] | None = None
     is_stopped: bool = False
     is_read_only: bool = False
@@ -64,12 +65,12 @@ class Database:
         return {n: states[0] for n, states in single.items() if len(states) == 1 and states[0]}
 
     def size(self) -> tuple[int, int]:
-        """Return the most nodes and the most characters that the database may have."""
+        """Return upper bounds for the node count and the character count."""
         states = [state for states in self.batches.copy().values() for state in states if state]
         return sum(s.nodes for s in states), sum(s.nodes * s.characters for s in states)
 
     def differences(self, rows: list[list[Any]]) -> Iterator[str]:
-        """Yield a sentence for each batch that the rows of ``CONTENT`` show in a state that it must not have."""
+        """Yield a message for each batch whose state in the rows of ``CONTENT`` is not allowed."""
         found: dict[int, list[Batch | None]] = defaultdict(list)
         for number, nodes, characters, version, relationships in rows:
             found[number].append(Batch(nodes, characters, version))
@@ -79,16 +80,16 @@ class Database:
         for number in sorted({*found, *batches}, key=str):
             states, allowed = found.get(number, [None]), batches.get(number, {None})
             if len(states) > 1 or states[0] not in allowed:
-                yield f"batch {number} is {_words(states, 'and')}, and must be {_words(allowed, 'or')}"
+                yield f"batch {number} is {_describe(states, 'and')}, and must be {_describe(allowed, 'or')}"
 
 
-def _words(states: Any, joint: str) -> str:
+def _describe(states: Any, joint: str) -> str:
     return f" {joint} ".join(sorted(str(state or "absent") for state in states))
 
 
 @dataclass
 class Write:
-    """A statement that takes one batch from one state to another. Until :meth:`note` is called, both are allowed."""
+    """A statement that takes one batch from one state to another. Until :meth:`record` is called, both are allowed."""
 
     database: Database
     batch: int
@@ -100,15 +101,15 @@ class Write:
     extra: dict[str, Any] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
-        self.note("unknown")
+        self.record("unknown")
 
-    def note(self, told: ErrorOutcome) -> None:
-        """Tell the model what the client was told."""
+    def record(self, outcome: ErrorOutcome) -> None:
+        """Record the outcome that the client received."""
         self.database.batches[self.batch] = {
             "acknowledged": {self.after},
             "rejected": {self.before},
             "unknown": {self.before, self.after},
-        }[told]
+        }[outcome]
 
 
 @dataclass(frozen=True)
@@ -132,7 +133,7 @@ class User:
     #: The name of a database or an alias.
     home: str = DEFAULT
     is_suspended: bool = False
-    #: Rises with each command that ends the connections of the user.
+    #: Incremented by each command that closes the user's connections.
     generation: int = 0
 
 
@@ -142,7 +143,8 @@ ADMIN = User("neo4j", "password of the campaign")
 @dataclass
 class Model:
     databases: dict[str, Database] = field(default_factory=lambda: {DEFAULT: Database(DEFAULT)})
-    #: The target of each alias. The parts of a composite database are aliases with the name ``composite.part``.
+    #: The target of each alias. The constituents of a composite database are aliases with the name
+    #: ``composite.part``.
     aliases: dict[str, str] = field(default_factory=dict)
     composites: list[str] = field(default_factory=list)
     #: All users except the administrator.
@@ -154,7 +156,7 @@ class Model:
     _numbers: Iterator[int] = field(default_factory=lambda: itertools.count(1))
 
     def number(self) -> int:
-        """Return a number that no batch and no name has had."""
+        """Return a fresh number for a batch or a name."""
         return next(self._numbers)
 
     def started(self) -> list[Database]:
@@ -176,19 +178,23 @@ class Model:
         return {name: self.databases[self.aliases[name]] for name in names}
 
     def privileges(self, roles: Iterable[str]) -> list[Privilege]:
-        """Return the privileges of the roles. Those that named a database have ended with it."""
+        """Return the privileges of the roles. Privileges on a dropped database are omitted."""
         return [
-            one
+            privilege
             for role in sorted(roles)
-            for one in self.roles[role]
-            if isinstance(one.target, str) or one.target in self.databases.values()
+            for privilege in self.roles[role]
+            if isinstance(privilege.target, str) or privilege.target in self.databases.values()
         ]
 
     def rename(self, user: User, name: str | None) -> None:
-        """Note that the user has another name, or with None is gone. The privileges that name the user follow."""
+        """Record that a user was renamed, or dropped if the name is None. Privileges on the user follow."""
         for held in self.roles.values():
-            moved = [replace(one, target=name) for one in held if name and one.target == user.name]
-            held[:] = [one for one in held if one.target != user.name] + moved
+            moved = [
+                replace(privilege, target=name)
+                for privilege in held
+                if name and privilege.target == user.name
+            ]
+            held[:] = [privilege for privilege in held if privilege.target != user.name] + moved
         user.generation += 1
         if name:
             user.name = name
@@ -197,8 +203,12 @@ class Model:
 
     def may(self, user: User, action: str, target: Database | str = "*") -> bool:
         """Return whether a role of the user is granted the action, and none is denied it."""
-        held = [one for one in self.privileges(user.roles) if one.action == action]
-        return {one.is_denied for one in held if one.target in ("*", target)} == {False}
+        held = [
+            privilege for privilege in self.privileges(user.roles) if privilege.action == action
+        ]
+        return {privilege.is_denied for privilege in held if privilege.target in ("*", target)} == {
+            False
+        }
 
     def may_write(self, user: User, database: Database) -> bool:
         return self.may(user, "access", database) and self.may(user, "write", database)

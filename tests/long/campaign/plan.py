@@ -1,7 +1,7 @@
-"""What a seed stands for: the size of a cluster, its settings, and a list of steps.
+"""The plan generated from a seed: cluster size, settings and steps.
 
-A seed draws only a few kinds of operations, and leaves out some operations of these. The remaining ones then meet
-often, which finds more than drawing from all of them (Groce and others, "Swarm Testing", 2012).
+A seed draws only a few kinds of operations, and leaves out some operations of these. The remaining ones then
+interact often, which finds more bugs than drawing from all of them (Groce et al., "Swarm Testing", 2012).
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ __all__ = ["STEPS", "Plan", "draw_plan"]
 
 STEPS = 40
 SIZES = (1, 1, 1, 3, 3, 3, 3, 3, 3, 5)
-#: How likely a run is to have a kind of operations. Without data nothing can be lost, and moving them is dangerous.
+#: The probability that a run includes each kind. Writes provide data to lose, and moving data is risky.
 CHANCE = 0.25
 CHANCES = {"writes": 1.0, "databases": 0.6}
-#: The share of the operations of a kind that a run uses.
+#: The fraction of a kind's operations that a run uses.
 SHARE = 0.8
 
 
@@ -30,7 +30,7 @@ SHARE = 0.8
 class Plan:
     seed: int
     nodes: int
-    #: Those that differ from their defaults.
+    #: Only settings that differ from their defaults.
     settings: dict[str, Any]
     #: The name of each operation, with the seed of its choices.
     steps: list[tuple[str, int]]
@@ -39,18 +39,19 @@ class Plan:
 def draw_plan(seed: int, steps: int = STEPS, always: Collection[str] = ()) -> Plan:
     """Return the plan of a seed. It stays the same as long as the operations and the drawn settings do.
 
-    ``always`` names kinds of operations that the plan has in any case.
+    ``always`` lists the kinds that every plan includes.
     """
     random = Random(seed)
     nodes, settings = random.choice(SIZES), draw_settings(random)
     kinds: dict[str, list[Operation]] = defaultdict(list)
-    for one in operations().values():
-        kinds[one.kind].append(one)
+    for operation in operations().values():
+        kinds[operation.kind].append(operation)
     drawn = [
         kind for kind in kinds if random.random() < CHANCES.get(kind, CHANCE) or kind in always
     ]
     used = [
-        [one for one in kinds[kind] if random.random() < SHARE] or kinds[kind] for kind in drawn
+        [operation for operation in kinds[kind] if random.random() < SHARE] or kinds[kind]
+        for kind in drawn
     ]
     # Some runs consist mostly of one kind.
     shares = [random.choice([1, 1, 5]) for _ in drawn]
@@ -58,5 +59,5 @@ def draw_plan(seed: int, steps: int = STEPS, always: Collection[str] = ()) -> Pl
     names = ["create_database"] * random.randint(1, 3) + ["fill_every_database"]
     while len(names) < steps:
         [kind] = random.choices(used, shares)
-        names.append(random.choices(kind, [one.weight for one in kind])[0].name)
+        names.append(random.choices(kind, [operation.weight for operation in kind])[0].name)
     return Plan(seed, nodes, settings, [(name, random.getrandbits(32)) for name in names])

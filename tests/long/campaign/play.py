@@ -1,4 +1,4 @@
-"""Carries out a plan on a cluster of real processes, and shrinks a plan that has found something."""
+"""Runs a plan on a multi-process cluster, and shrinks failing plans."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pathlib import Path
 from random import Random
 from unittest.mock import patch
 
-from tests.cluster.security.certificates import Files
+from tests.cluster.security.certificates import CertificateFiles
 from tests.long.campaign.check import check_everything
 from tests.long.campaign.model import ADMIN
 from tests.long.campaign.plan import Plan
@@ -38,9 +38,9 @@ body = "MATCH (n:Item {batch: batch}) SET n.version = n.version + 1"
 @dataclass
 class Result:
     plan: Plan
-    #: The operations that were carried out and not skipped, in order.
+    #: The operations that ran and were not skipped, in order.
     done: list[str] = field(default_factory=list)
-    #: The number of steps that were begun.
+    #: The number of steps started.
     begun: int = 0
     #: Both are empty if nothing was found.
     kind: str = ""
@@ -51,7 +51,7 @@ class Result:
 def play(
     plan: Plan, directory: Path, timeout_s: float = TIMEOUT_S, *, is_verbose: bool = False
 ) -> Result:
-    """Carry out a plan. ``directory`` is emptied first; it is kept, with a trace and all files, after a finding."""
+    """Run a plan. ``directory`` is emptied first; it is kept, with a trace and all files, after a finding."""
     shutil.rmtree(directory, ignore_errors=True)
     directory.mkdir(parents=True)
     result, began = Result(plan), time.monotonic()
@@ -66,13 +66,13 @@ def play(
         try:
             with _started(plan, directory.resolve(), timeout_s) as run:
                 run.trace = lambda line: trace(f"    {line}")
-                _take_steps(run, result, trace)
+                _run_steps(run, result, trace)
         except Finding as finding:
             result.kind, result.finding = finding.kind, str(finding)
         except (StartFailed, Timeout) as error:
             result.kind, result.finding = type(error).__name__, str(error)
         except Exception:
-            result.kind, result.finding = "bug of the campaign", traceback.format_exc()
+            result.kind, result.finding = "harness bug", traceback.format_exc()
         trace(result.finding)
     if not result.kind:
         shutil.rmtree(directory)
@@ -80,7 +80,7 @@ def play(
     return result
 
 
-def _take_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
+def _run_steps(run: Run, result: Result, trace: Callable[[str], None]) -> None:
     known = operations()
     for name, seed in result.plan.steps:
         result.begun += 1
@@ -136,22 +136,22 @@ def _write_files(directory: Path) -> dict[str, object]:
     paths = {name: directory / file for name, file in FILES.items()}
     paths["load.csv_directory"].mkdir()
     paths["procedures.file"].write_text(PROCEDURES)
-    Files.write(paths["security.initial_password_file"], ADMIN.password.encode())
-    Files(directory)
+    CertificateFiles.write(paths["security.initial_password_file"], ADMIN.password.encode())
+    CertificateFiles(directory)
     shutil.copy(Path(__file__).with_name("user_code.py"), module := paths.pop("procedures.modules"))
     return {name: str(path) for name, path in paths.items()} | {"procedures.modules": [str(module)]}
 
 
 def shrink(found: Result, attempt: Callable[[Plan], Result], budget_s: float) -> Result:
-    """Return the result of the smallest plan that was seen to find the same kind of thing within the time.
+    """Return the result of the smallest plan that reproduced the same kind of finding within the time budget.
 
-    Steps are left out, in ever shorter stretches; then settings; then nodes. Real processes do not repeat their timing,
-    so a finding that depends on it may not shrink.
+    Removes ever shorter runs of steps, then settings, then nodes. Timing is not reproducible, so a finding that
+    depends on it may not shrink.
     """
     deadline = time.monotonic() + budget_s
     best = replace(found, plan=replace(found.plan, steps=found.plan.steps[: found.begun]))
 
-    def finds_it(**changes: object) -> bool:
+    def reproduces(**changes: object) -> bool:
         nonlocal best
         if time.monotonic() > deadline:
             raise TimeoutError
@@ -164,9 +164,9 @@ def shrink(found: Result, attempt: Callable[[Plan], Result], budget_s: float) ->
         while (length := (length + 1) // 2 if length > 1 else 0) > 0:
             at = 0
             while at < len(steps := best.plan.steps):
-                at += 0 if finds_it(steps=steps[:at] + steps[at + length :]) else length
-        if best.plan.settings and not finds_it(settings={}):
+                at += 0 if reproduces(steps=steps[:at] + steps[at + length :]) else length
+        if best.plan.settings and not reproduces(settings={}):
             for name in list(best.plan.settings):
-                finds_it(settings={k: v for k, v in best.plan.settings.items() if k != name})
-        any(finds_it(nodes=nodes) for nodes in (1, 3) if nodes < best.plan.nodes)
+                reproduces(settings={k: v for k, v in best.plan.settings.items() if k != name})
+        any(reproduces(nodes=nodes) for nodes in (1, 3) if nodes < best.plan.nodes)
     return best

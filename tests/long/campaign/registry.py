@@ -1,4 +1,4 @@
-"""The list of operations. A function in a module of ``operations`` joins it with ``@operation()``."""
+"""The operation registry. Functions in ``operations`` register with ``@operation()``."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def operation(weight: float = 1) -> Callable[[Function], Function]:
 
 
 def operations() -> dict[str, Operation]:
-    """Return all operations by name, in an order that does not depend on that of the imports."""
+    """Return all operations by name, independent of import order."""
     for path in FOLDER.glob("*.py"):
         importlib.import_module(f"tests.long.campaign.operations.{path.stem}")
     return dict(sorted(_OPERATIONS.items(), key=lambda item: (item[1].kind, item[0])))

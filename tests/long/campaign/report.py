@@ -1,4 +1,4 @@
-"""Shows which pairs of operations have met, which means that both were carried out on the same cluster."""
+"""Reports pairwise coverage: which operations ran on the same cluster."""
 
 from __future__ import annotations
 
@@ -12,22 +12,22 @@ __all__ = ["count_pairs", "render_pairs"]
 
 
 def count_pairs(runs: Iterable[list[str]]) -> Counter[tuple[str, str]]:
-    """Count the runs in which each ordered pair has met. The pair of an operation with itself counts its runs."""
+    """Count the runs that covered each ordered pair. The pair of an operation with itself counts its runs."""
     return Counter(pair for done in runs for pair in itertools.product(set(done), repeat=2))
 
 
 def render_pairs(pairs: Counter[tuple[str, str]]) -> str:
     """Return a table with a row for each operation, and a column for each in the same order."""
     all_ = list(operations().values())
-    kinds = [[*some] for _, some in itertools.groupby(all_, lambda one: one.kind)]
-    lines = ["Runs in which two operations have met (. none, + ten or more):"]
-    for one in all_:
-        counts = [[pairs[one.name, other.name] for other in kind] for kind in kinds]
+    kinds = [[*some] for _, some in itertools.groupby(all_, lambda operation: operation.kind)]
+    lines = ["Runs in which two operations were combined (. none, + ten or more):"]
+    for operation in all_:
+        counts = [[pairs[operation.name, other.name] for other in kind] for kind in kinds]
         marks = ["".join(".123456789+"[min(n, 10)] for n in kind) for kind in counts]
-        lines.append(f"{one.kind:10} {one.name:28} {' '.join(marks)}")
-    possible = list(itertools.combinations([one.name for one in all_], 2))
+        lines.append(f"{operation.kind:10} {operation.name:28} {' '.join(marks)}")
+    possible = list(itertools.combinations([operation.name for operation in all_], 2))
     met = sum(1 for pair in possible if pairs[pair])
-    lines.append(f"{met:,} of {len(possible):,} pairs have met.")
-    if never := [one.name for one in all_ if not pairs[one.name, one.name]]:
-        lines.append(f"Never carried out: {', '.join(never)}")
+    lines.append(f"{met:,} of {len(possible):,} pairs covered.")
+    if never := [operation.name for operation in all_ if not pairs[operation.name, operation.name]]:
+        lines.append(f"Never run: {', '.join(never)}")
     return "\n".join(lines)

@@ -1,4 +1,4 @@
-"""What an operation works with: the cluster, the model, and clients that know which answers are allowed."""
+"""The context of an operation: the cluster, the model, and clients that validate responses."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 
 from tests.cluster.query_api.client import QueryConnection
 from tests.long.campaign.model import ADMIN, Model, User, Write
-from tests.long.campaign.settings import REFUSALS
+from tests.long.campaign.settings import REJECTIONS
 from tests.support.command import samyama_command
 
 from samyama._base.exit_codes import Exit
@@ -28,7 +28,7 @@ from samyama.testing.outcomes import COMMIT_FAILED, ErrorOutcome
 __all__ = ["LINEARIZABLE", "Finding", "Outcome", "Run", "Skip"]
 
 T = TypeVar("T")
-#: During a fault, a client waits this long for an answer.
+#: During a fault, a client waits this long for a response.
 FAULT_TIMEOUT_S = 3.0
 LINEARIZABLE = {"mode": "r", "tx_metadata": {"samyama.read": "linearizable"}}
 NOT_REACHED = "Samyama.ClientNotification.Cluster.MembersNotReached"
@@ -39,7 +39,7 @@ LEADER_LOST_BETWEEN_BATCHES = re.compile(
 
 
 class Finding(Exception):
-    """The product has done something wrong. Two findings of the same ``kind`` count as the same while shrinking."""
+    """A bug in the product. Two findings of the same ``kind`` count as the same while shrinking."""
 
     def __init__(self, kind: str, details: str) -> None:
         super().__init__(f"{kind}: {details}")
@@ -52,8 +52,8 @@ class Skip(Exception):
 
 @dataclass
 class Outcome:
-    told: ErrorOutcome
-    #: What the action has returned, if it was acknowledged.
+    status: ErrorOutcome
+    #: The action's return value, if it was acknowledged.
     value: Any = None
     #: Otherwise the last word of the error code.
     error: str = ""
@@ -64,30 +64,30 @@ class Run:
     cluster: Cluster
     settings: dict[str, Any]
     directory: Path
-    #: How long anything may take while there is no fault. It is never a measurement.
+    #: The timeout when no fault is active. It is not a performance check.
     timeout_s: float
     model: Model = field(default_factory=Model)
-    #: Each step has its own, so that it makes the same choices if other steps are left out.
+    #: Seeded per step, so that removing other steps does not change its choices.
     random: Random = field(default_factory=Random)
-    #: What goes on beside the steps, such as a fault: how many more steps it lasts, and the function that ends it.
+    #: Background activities such as faults: the remaining steps, and the function that ends each.
     ongoing: list[tuple[int, Callable[[], None]]] = field(default_factory=list)
     has_fault: bool = False
-    #: The ids of the nodes whose processes may have ended.
+    #: The ids of the nodes whose processes may have exited.
     may_be_down: set[int] = field(default_factory=set)
-    #: The ids of the members on which a command that was acknowledged may not hold yet.
+    #: The ids of members that may not have applied an acknowledged command yet.
     unconfirmed: set[int] = field(default_factory=set)
     #: Undoes what must not outlast the run, such as a thread or a mount, also after a finding.
     cleanup: ExitStack = field(default_factory=ExitStack)
-    #: What operations keep from one step to the next, by the names of their kinds.
-    kept: dict[str, Any] = field(default_factory=dict)
+    #: State that operations keep between steps, by kind.
+    state: dict[str, Any] = field(default_factory=dict)
     #: Called after the last step, when all databases are started.
     last_checks: list[Callable[[], None]] = field(default_factory=list)
-    #: Called with each statement and command, and what became of it.
+    #: Called with each statement and command, and its outcome.
     trace: Callable[[str], None] = lambda _: None
 
-    def pick(self, things: Iterable[T]) -> T:
-        """Return one of the things. Raises: Skip: there is none."""
-        if not (listed := list(things)):
+    def pick(self, items: Iterable[T]) -> T:
+        """Return a random item. Raises: Skip: there is none."""
+        if not (listed := list(items)):
             raise Skip
         return self.random.choice(listed)
 
@@ -97,7 +97,7 @@ class Run:
         return self.pick(self.pick([["system"], started or ["system"]]))
 
     def magnitude(self, low: int, high: int) -> int:
-        """Return a number of the range, such that all orders of magnitude are equally likely."""
+        """Return a log-uniform number in the range."""
         return round(low * (high / low) ** self.random.random())
 
     # ---------------------------------------------------------------------------------------------- clients
@@ -106,7 +106,7 @@ class Run:
         auth = {"scheme": "basic", "principal": user.name, "credentials": user.password}
         timeout_s = FAULT_TIMEOUT_S if self.has_fault else self.timeout_s
         address = node.http if kind is QueryConnection else node.bolt
-        # Older versions of Bolt only tell the type of a vector or a UUID.
+        # Older versions of Bolt only report the type of a vector or a UUID.
         options = {"version": (6, 1)} if kind is BoltConnection else {}
         connection: BoltConnection = kind(address, timeout_s=timeout_s, auth=auth, **options)
         return connection
@@ -120,10 +120,10 @@ class Run:
         nodes: list[Node] | None = None,
         kind: Any = BoltConnection,
     ) -> Outcome:
-        """Call ``action`` with a connection to one node after the other, as long as drivers would try again.
+        """Call ``action`` on each node in turn, for as long as a driver would retry.
 
-        During a fault each node is tried once, and any error is allowed. Otherwise only those are allowed that a busy
-        machine or the drawn limits can cause, and the one whose code ends in ``expected``.
+        During a fault each node is tried once, and any error is allowed. Otherwise only those are allowed that a
+        busy machine or the randomized limits can cause, and the one whose code ends in ``expected``.
         """
         nodes = list(nodes or self.cluster.nodes)
         # How often this is called depends on the timing, so it must not use up the step's random numbers.
@@ -138,7 +138,7 @@ class Run:
                 except (BoltFailure, ConnectionLost) as error:
                     self.trace(f"node {node.id}: {str(error)[:200]}")
                     errors[node.id] = str(error)
-                    if outcome := self._judge(error, expected, is_disturbed or self.has_fault):
+                    if outcome := self._classify(error, expected, is_disturbed or self.has_fault):
                         return outcome
             if is_disturbed:
                 return Outcome("rejected", error="fault")
@@ -146,29 +146,29 @@ class Run:
                 raise Finding("unavailable", f"for {self.timeout_s:g} s: {errors}")
             time.sleep(0.2)
 
-    def _judge(
+    def _classify(
         self, error: BoltFailure | ConnectionLost, expected: str | None, is_disturbed: bool
     ) -> Outcome | None:
-        """Return the outcome that the error means, or None if the request is to be sent again."""
+        """Return the outcome that an error implies, or None to retry."""
         self.check_processes()
-        told, code = classify_error(error)
+        status, code = classify_error(error)
         word = code.rpartition(".")[2]
-        if word == expected or word in self.refusals():
-            return Outcome(told, error=word)
+        if word == expected or word in self.allowed_rejections():
+            return Outcome(status, error=word)
         if is_disturbed:
-            return Outcome(told, error=word) if told == "unknown" else None
+            return Outcome(status, error=word) if status == "unknown" else None
         if isinstance(error, ConnectionLost) and "timed out" in str(error):
-            raise Finding("no answer", f"within {self.timeout_s:g} s: {error}")
+            raise Finding("no response", f"within {self.timeout_s:g} s: {error}")
         is_cut_short = word == "ExecutionFailed" and LEADER_LOST_BETWEEN_BATCHES.search(str(error))
         if isinstance(error, ConnectionLost) or code == COMMIT_FAILED or is_cut_short:
-            return Outcome(told, error=word) if told == "unknown" else None
+            return Outcome(status, error=word) if status == "unknown" else None
         if ".TransientError." in code or word in ("NotALeader", "AuthenticationRateLimit"):
             return None
         raise Finding(f"unexpected {word}", str(error))
 
-    def refusals(self) -> set[str]:
-        """Return the last words of the error codes that the drawn limits allow."""
-        return {word for name in self.settings for word in REFUSALS.get(name, ())}
+    def allowed_rejections(self) -> set[str]:
+        """Return the last words of the error codes that the randomized limits allow."""
+        return {word for name in self.settings for word in REJECTIONS.get(name, ())}
 
     def statement(
         self, query: str, parameters: dict[str, Any] | None = None, **extra: Any
@@ -178,13 +178,13 @@ class Run:
         return lambda connection: connection.run(query, parameters, **extra).rows
 
     def write(self, write: Write, **options: Any) -> Outcome:
-        """Send a write as a transaction of its own, and tell the model. ``options`` are those of :meth:`send`."""
+        """Send a write in its own transaction and record the outcome. ``options`` go to :meth:`send`."""
         outcome = self.send(self.statement(write.query, write.parameters, **write.extra), **options)
-        write.note(outcome.told)
+        write.record(outcome.status)
         return outcome
 
     def write_pipelined(self, writes: list[Write], **options: Any) -> None:
-        """Send all writes before the first answer is read, each as a transaction of its own, and tell the model."""
+        """Pipeline the writes, each in its own transaction, and record their outcomes."""
         waiting = list(writes)
 
         def send_all(connection: BoltConnection) -> None:
@@ -194,23 +194,23 @@ class Run:
             while waiting:
                 connection.summary()
                 connection.summary([])
-                waiting.pop(0).note("acknowledged")
+                waiting.pop(0).record("acknowledged")
 
         outcome = self.send(send_all, **options)
-        for one in waiting:
-            one.note(outcome.told)
+        for write in waiting:
+            write.record(outcome.status)
 
     def read(self, query: str, parameters: dict[str, Any] | None = None, **extra: Any) -> Any:
         """Return the rows of a linearizable read. Raises: Skip: a fault or a limit has prevented it."""
         outcome = self.send(self.statement(query, parameters, **LINEARIZABLE | extra))
-        if outcome.told != "acknowledged":
+        if outcome.status != "acknowledged":
             raise Skip
         return outcome.value
 
     def expect_failure(self, word: str, action: Callable[[Any], Any], **options: Any) -> None:
         """Send something that must fail with the error whose code ends in ``word``."""
-        if self.send(action, expected=word, **options).told == "acknowledged":
-            raise Finding("no error", f"a statement has succeeded that must fail with {word}")
+        if self.send(action, expected=word, **options).status == "acknowledged":
+            raise Finding("no error", f"expected {word}, but the statement succeeded")
 
     def administer(
         self,
@@ -223,31 +223,31 @@ class Run:
     ) -> None:
         """Send a command until it is acknowledged, as an operator would. It must be safe to repeat.
 
-        Unless there is a fault, it then holds on all members. Without ``waits``, the answer is trusted for that.
-        ``may_be_done`` says that an earlier attempt may have had the same effect, so that it cannot be given up.
+        Unless a fault is active, all members have then applied it. Without ``waits``, this relies on the response.
+        ``may_be_done`` means that an earlier attempt may have taken effect, so the command cannot be abandoned.
 
-        Raises: Skip: one of the drawn limits refuses it.
+        Raises: Skip: one of the randomized limits rejects it.
         """
         self.trace(f"{query} {parameters} on {db}")
         for _ in range(10):
             outcome = self.send(lambda connection: connection.run(query, parameters, db=db).summary)
-            if outcome.told == "acknowledged":
+            if outcome.status == "acknowledged":
                 if late := _not_reached(outcome.value):
                     self.trace(f"not confirmed by nodes {late}")
                     self.unconfirmed |= late
                 if not self.has_fault and (waits or late or may_be_done):
                     self.wait_caught_up()
                 return
-            may_be_done |= outcome.told == "unknown"
+            may_be_done |= outcome.status == "unknown"
             if not may_be_done and not self.has_fault:
                 raise Skip
             self.recover()
-        raise Finding("unavailable", f"`{query}` has failed ten times, last with {outcome.error}")
+        raise Finding("unavailable", f"`{query}` failed ten times, last with {outcome.error}")
 
     def command(
-        self, name: str, *arguments: object, may_refuse: bool = False, unless: str = ""
+        self, name: str, *arguments: object, may_reject: bool = False, unless: str = ""
     ) -> bool:
-        """Run ``samyama NAME ARGUMENTS``. Return false if it has failed in a way that is allowed.
+        """Run ``samyama NAME ARGUMENTS``. Return false after an allowed failure.
 
         A failure is also allowed if its message contains ``unless``.
         """
@@ -261,30 +261,34 @@ class Run:
                 NEO4J_PASSWORD=ADMIN.password,
             )
         except subprocess.TimeoutExpired as error:
-            raise Finding("no answer", str(error)) from None
-        said = f"samyama {' '.join(words)}: exit code {done.returncode}"
-        said += f"\n{done.stdout[-1_500:]}{done.stderr[-1_500:]}" if done.returncode else ""
-        self.trace(said)
+            raise Finding("no response", str(error)) from None
+        output = f"samyama {' '.join(words)}: exit code {done.returncode}"
+        output += f"\n{done.stdout[-1_500:]}{done.stderr[-1_500:]}" if done.returncode else ""
+        self.trace(output)
         self.check_processes()
-        is_passing = any(w in said for w in ("TransientError", "NotALeader", *self.refusals()))
-        is_passing |= bool(unless) and unless in said
-        # A restore that is refused midway has the same exit code as an unknown outcome.
-        is_refused_midway = "The restore is incomplete. Empty" in said and "connection" not in said
-        is_unknown = done.returncode == Exit.UNKNOWN and not is_refused_midway
-        is_allowed = may_refuse or is_passing or self.has_fault or is_unknown
+        is_transient = any(
+            w in output for w in ("TransientError", "NotALeader", *self.allowed_rejections())
+        )
+        is_transient |= bool(unless) and unless in output
+        # A restore that is rejected midway has the same exit code as an unknown outcome.
+        is_rejected_midway = (
+            "The restore is incomplete. Empty" in output and "connection" not in output
+        )
+        is_unknown = done.returncode == Exit.UNKNOWN and not is_rejected_midway
+        is_allowed = may_reject or is_transient or self.has_fault or is_unknown
         if done.returncode in (Exit.BUG, Exit.USAGE) or (done.returncode and not is_allowed):
-            raise Finding(f"{name} has failed", said)
+            raise Finding(f"{name} failed", output)
         return done.returncode == 0
 
     # ---------------------------------------------------------------------------------------------- waiting
 
-    def wait(self, kind: str, what_is_wrong: Callable[[], str | None]) -> None:
-        """Wait until nothing is wrong. Raises: Finding: something still is after ``timeout_s``."""
+    def wait(self, kind: str, find_problem: Callable[[], str | None]) -> None:
+        """Wait until there is no problem. Raises: Finding: one remains after ``timeout_s``."""
         deadline = time.monotonic() + self.timeout_s
         while True:
             self.check_processes()
             try:
-                wrong = what_is_wrong()
+                wrong = find_problem()
             except SamyamaError as error:
                 wrong = str(error)
             if not wrong:
@@ -301,7 +305,7 @@ class Run:
         """Wait until all members know of the newest databases, aliases and users."""
         newest: list[int] = []
 
-        def behind() -> str | None:
+        def find_lag() -> str | None:
             statuses = self.statuses()
             if any(status.leader is None for status in statuses):
                 return f"a member knows no leader: {statuses}"
@@ -309,20 +313,20 @@ class Run:
             late = [status.id for status in statuses if status.applied_index < newest[0]]
             return f"nodes {late} have not applied index {newest[0]}" if late else None
 
-        self.wait("unavailable", behind)
+        self.wait("unavailable", find_lag)
         self.unconfirmed.clear()
 
     def check_processes(self) -> None:
         for node in self.cluster:
             if not node.alive and node.id not in self.may_be_down:
-                raise Finding("a node has ended", f"node {node.id}, exit code {node.exit_code}")
+                raise Finding("node exited", f"node {node.id}, exit code {node.exit_code}")
 
-    def go_on(self, end: Callable[[], None]) -> None:
-        """Let something that has begun last for the next few steps. Then ``end`` is called."""
+    def keep_active(self, end: Callable[[], None]) -> None:
+        """Keep an activity running for the next few steps, then call ``end``."""
         self.ongoing.append((self.random.randint(1, 4), end))
 
     def end_step(self) -> None:
-        """End what has lasted long enough."""
+        """End the activities that have expired."""
         due = [end for steps, end in self.ongoing if steps == 0]
         self.ongoing = [(steps - 1, end) for steps, end in self.ongoing if steps > 0]
         for end in due:
@@ -332,13 +336,13 @@ class Run:
             raise Finding("panic", panics[0])
 
     def recover(self) -> None:
-        """End all that is going on, and wait until every node is up to date and at rest."""
+        """End all activities, and wait until every node is caught up and idle."""
         while self.ongoing:
             self.ongoing.pop()[1]()
         self.wait_caught_up()
         for node in self.cluster:
             if problems := wait_until_idle(node, self.timeout_s):
-                raise Finding("panic" if node.panics() else "not at rest", "; ".join(problems))
+                raise Finding("panic" if node.panics() else "not idle", "; ".join(problems))
 
 
 def _not_reached(summary: dict[str, Any]) -> set[int]:

@@ -1,4 +1,4 @@
-"""A short slice of ``make long NAME=campaign``, and that its model and its shrinking can be trusted."""
+"""A short run of ``make long NAME=campaign``, and tests of its model and shrinker."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.long.campaign.play import Result, play, shrink
 from tests.long.campaign.registry import operations
 
 #: These take seconds each, or need another engine.
-LEFT_OUT = {"use_many_keys", "fill_a_disk", "write_much"}
+EXCLUDED = {"use_many_keys", "fill_a_disk", "write_much"}
 
 
 @pytest.mark.cluster
@@ -23,11 +23,16 @@ LEFT_OUT = {"use_many_keys", "fill_a_disk", "write_much"}
         (3, ("writes", "databases", "network")),
     ],
 )
-def test_a_slice_finds_nothing(nodes: int, kinds: tuple[str, ...], tmp_path: Path) -> None:
+def test_a_short_run_has_no_findings(nodes: int, kinds: tuple[str, ...], tmp_path: Path) -> None:
     """The steps do not come from a seed, so that they stay the same when an operation is added elsewhere."""
-    names = [one.name for kind in kinds for one in operations().values() if one.kind == kind]
+    names = [
+        operation.name
+        for kind in kinds
+        for operation in operations().values()
+        if operation.kind == kind
+    ]
     names = ["create_database", "fill_every_database", *names, "kill_or_stop", "write_pipelined"]
-    steps = [(name, seed) for seed, name in enumerate(names) if name not in LEFT_OUT]
+    steps = [(name, seed) for seed, name in enumerate(names) if name not in EXCLUDED]
     result = play(
         Plan(0, nodes, {"raft.snapshot_log_entries": 20}, steps), tmp_path, is_verbose=True
     )
@@ -35,13 +40,13 @@ def test_a_slice_finds_nothing(nodes: int, kinds: tuple[str, ...], tmp_path: Pat
     assert len(result.done) > len(steps) / 2, "most steps were skipped"
 
 
-def test_a_seed_is_always_the_same_plan_and_seeds_draw_every_operation() -> None:
+def test_plans_are_deterministic_and_cover_every_operation() -> None:
     plans = [draw_plan(seed) for seed in range(200)]
     assert plans[7] == draw_plan(7)
     assert {name for plan in plans for name, _ in plan.steps} == operations().keys()
 
 
-def test_the_model_allows_what_the_client_was_told_and_nothing_else() -> None:
+def test_the_model_allows_only_the_reported_outcome() -> None:
     database = Database("films")
     write = Write(database, 7, None, Batch(nodes=2, characters=5), "", {})
     found = {
@@ -49,17 +54,17 @@ def test_the_model_allows_what_the_client_was_told_and_nothing_else() -> None:
         "there": [[7, 2, 5, 0, 2]],
         "twice": [[7, 4, 5, 0, 4]],
         "in part": [[7, 2, 5, 0, 1]],
-        "with a stranger": [[7, 2, 5, 0, 2], [8, 2, 5, 0, 2]],
+        "with a phantom": [[7, 2, 5, 0, 2], [8, 2, 5, 0, 2]],
     }
     expected = {"acknowledged": ["there"], "rejected": ["absent"], "unknown": ["absent", "there"]}
-    for told, allowed in expected.items():
-        write.note(told)
+    for outcome, allowed in expected.items():
+        write.record(outcome)
         assert [
             name for name, rows in found.items() if not any(database.differences(rows))
         ] == allowed
 
 
-def test_a_finding_shrinks_to_what_it_needs() -> None:
+def test_a_finding_shrinks_to_a_minimal_plan() -> None:
     steps = [(name, 0) for name in "abcdefghijk"]
 
     def attempt(plan: Plan) -> Result:

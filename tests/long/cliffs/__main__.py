@@ -1,7 +1,7 @@
 """Lists generated queries that do far more work than an equivalent query, or take longer than in Neo4j.
 
-A query may take three times Neo4j's processor time plus 50 ms, without compilation on either side. So Neo4j is asked
-about each query that takes longer than 50 ms here, and about a sample of the others for its answer.
+A query may take three times Neo4j's CPU time plus 50 ms, without compilation on either side. So Neo4j runs each
+query that takes longer than 50 ms here, and a sample of the others to compare results.
 """
 
 from __future__ import annotations
@@ -23,22 +23,22 @@ from tests.long.cliffs.work import Outcome, differences, run
 
 from samyama.testing import Cluster
 
-FACTOR, FREE_S = 3, 0.05
+FACTOR, ALLOWANCE_S = 3, 0.05
 SAMPLE_EVERY = 25
 
 
 def _timed(
     server: Server, statement: Statement, timeout_s: float, times: int = 2
 ) -> tuple[float, Outcome]:
-    """Return the shortest processor time of some runs. The first one includes the compilation."""
+    """Return the shortest CPU time of several runs. The first one includes the compilation."""
     runs = []
     for _ in range(times):
         before = working_s(server)
         outcome = run(server.connection, *statement, timeout_s)
         runs.append((working_s(server) - before, outcome))
-        if runs[-1][0] < FREE_S or outcome.error:
+        if runs[-1][0] < ALLOWANCE_S or outcome.error:
             break
-    return min(runs, key=lambda one: one[0])
+    return min(runs, key=lambda server: server[0])
 
 
 def _against_neo4j(
@@ -51,9 +51,9 @@ def _against_neo4j(
     is_sample: bool,
 ) -> Iterator[str]:
     own_s, own = profiled
-    if own_s >= FREE_S and not own.error:
+    if own_s >= ALLOWANCE_S and not own.error:
         own_s, own = _timed(ours, statement, timeout_s)
-    if own_s < FREE_S and not own.error and not is_sample:
+    if own_s < ALLOWANCE_S and not own.error and not is_sample:
         return
     run(neo4j.connection, f"EXPLAIN {statement[0]}", statement[1], 60)
     their_s, their = _timed(
@@ -61,14 +61,14 @@ def _against_neo4j(
     )
     if their.error:
         return
-    if own.error or own_s > FACTOR * their_s + FREE_S:
+    if own.error or own_s > FACTOR * their_s + ALLOWANCE_S:
         yield f"slow {own_s:.3f} s against {their_s:.3f} s: {statement[0]} {own.error[:70]}"
-    elif own.answer != their.answer:
-        yield f"answers {own.answer}, but Neo4j {their.answer}: {statement[0]}"
+    elif own.result != their.result:
+        yield f"answers {own.result}, but Neo4j {their.result}: {statement[0]}"
 
 
 def _servers(stack: ExitStack, size: int) -> list[Server]:
-    """Start Samyama with a quarter of the size and with the whole, and Neo4j with the whole."""
+    """Start Samyama with quarter-size and full-size graphs, and Neo4j with the full size."""
     nodes = [stack.enter_context(Cluster(1)).nodes[0] for _ in range(2)]
     neo4j = stack.enter_context(
         Neo4j(
@@ -119,7 +119,11 @@ def main() -> int:
                 ]
                 for server, divisor in ((small, 4), (large, 1))
             )
-            found = [*differences(family, [one for _, one in before], [one for _, one in after])]
+            found = [
+                *differences(
+                    family, [outcome for _, outcome in before], [outcome for _, outcome in after]
+                )
+            ]
             for statement, profiled in zip(family, after, strict=True):
                 seen.add(statement[0])
                 found += _against_neo4j(

@@ -1,4 +1,4 @@
-"""Draws families of queries: several texts that mean the same, and so should take about the same work."""
+"""Generates families of equivalent queries, which should take about the same work."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from tests.long.cliffs.graphs import SHAPES, Shape, Statement
 
 __all__ = ["draw_family"]
 
-# In these templates, `@L` is the label, `@T` the type, `@A` the first node and `@.` any node. A number
-# behind `#` is written as a literal or as a parameter; `#i` and `#j` are drawn.
+# In these templates, `@L` is the label, `@T` the type, `@A` the first node and `@.` any node. A number after `#` is
+# written as a literal or as a parameter; `#i` and `#j` are drawn.
 _ONE_NODE = ("@.id = #i", "#i = @.id", "@.at = #i", "@.k = #i", "@.id = #0")
 _FEW_NODES = (
     "@.id IN [#i, #j]",
@@ -87,7 +87,7 @@ def _repeated(draw: Random, low: int, high: int | str) -> tuple[str, ...]:
 
 
 def _meaning(draw: Random, shape: Shape) -> _Meaning:
-    one, few = draw.choice(_ONE_NODE), draw.choice(_ONE_NODE + _FEW_NODES)
+    single, few = draw.choice(_ONE_NODE), draw.choice(_ONE_NODE + _FEW_NODES)
     ending = draw.choice(_ENDINGS + _SET_ENDINGS + _WRITES)
     on_end = (
         draw.choice(("", "", draw.choice(_ONE_NODE + _MANY_NODES)))
@@ -123,7 +123,7 @@ def _meaning(draw: Random, shape: Shape) -> _Meaning:
                 paths(
                     _repeated(draw, draw.choice((0, 1, 1, 2)), draw.choice(("", 2 * shape.depth)))
                 ),
-                one,
+                single,
                 ending,
                 (on_end,),
             )
@@ -133,7 +133,7 @@ def _meaning(draw: Random, shape: Shape) -> _Meaning:
                 draw.randint(0, 2),
                 "" if " = " in on_end and ".g" not in on_end else shape.depth,
             )[1:]
-            return _Meaning(paths(middles, draw.choice(_SELECTORS)), one, ending, (on_end,))
+            return _Meaning(paths(middles, draw.choice(_SELECTORS)), single, ending, (on_end,))
         case "condition":
             return _Meaning(
                 paths(_repeated(draw, 1, "")),
@@ -169,7 +169,7 @@ def _spelled(draw: Random, meaning: _Meaning) -> str:
 
 
 def draw_family(seed: int, size: int = 3) -> list[Statement]:
-    """Return up to ``size`` different texts with the same answer, for graphs of at least 200 nodes."""
+    """Return up to ``size`` equivalent queries, for graphs of at least 200 nodes."""
     draw = Random(seed)
     shape = draw.choice([*SHAPES.values()])
     meaning, drawn = _meaning(draw, shape), {"i": draw.randrange(200), "j": draw.randrange(200)}

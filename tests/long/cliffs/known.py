@@ -1,4 +1,4 @@
-"""Ordinary queries that once took far too long or too much memory. Each can run again and again.
+"""Ordinary queries that once took far too long or too much memory. Each can run repeatedly.
 
 ``test_cliffs.py`` bounds their work, and ``make bench NAME=neo4j`` compares their times with Neo4j's.
 """
@@ -144,6 +144,6 @@ KNOWN = {
 
 
 def statements(sizes: dict[str, int]) -> Iterator[Statement]:
-    """Yield what creates the graphs."""
+    """Yield the statements that create the graphs."""
     for label, size in sizes.items():
         yield from SHAPES[label].statements(size)

@@ -1,4 +1,4 @@
-"""The slice of ``make long NAME=slow-queries`` that needs neither Neo4j nor a clock."""
+"""The part of ``make long NAME=slow-queries`` that needs neither Neo4j nor a clock."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_a_known_query_takes_little_work(connection: BoltConnection, name: str) 
     assert outcome.work <= KNOWN[name].work_max, outcome
 
 
-def test_equivalent_texts_take_similar_work(connection: BoltConnection) -> None:
+def test_equivalent_queries_take_similar_work(connection: BoltConnection) -> None:
     for family in map(draw_family, range(40)):
         small, large = (
             [

@@ -1,4 +1,4 @@
-"""Measures the work of queries, and finds those whose work grows faster than that of an equivalent text."""
+"""Measures the work of queries, and finds those whose work grows faster than that of an equivalent query."""
 
 from __future__ import annotations
 
@@ -14,15 +14,15 @@ from samyama.testing.bolt import BoltConnection, BoltFailure
 
 __all__ = ["Outcome", "differences", "run"]
 
-#: A text may take this many times the work of its twin, and this much more, before its growth is looked at.
-TWIN_FACTOR, WORK_FREE = 10, 1_000
+#: Growth is checked only if a query exceeds an equivalent one's work by this factor plus this allowance.
+WORK_FACTOR, WORK_ALLOWANCE = 10, 1_000
 _WRITES = re.compile("CREATE|MERGE|SET|DELETE")
 
 
 @dataclass(frozen=True)
 class Outcome:
-    #: The rows and the counters. None if the query has failed.
-    answer: object
+    #: The rows and the counters. None if the query failed.
+    result: object
     #: The rows and database hits of all operators of a PROFILE.
     work: float = math.inf
     error: str = ""
@@ -63,17 +63,18 @@ def run(
 def differences(
     family: Sequence[Statement], small: Sequence[Outcome], large: Sequence[Outcome]
 ) -> Iterator[str]:
-    """Yield what is wrong with the outcomes of a family on two graphs, of which one is four times as large."""
+    """Yield the problems in a family's outcomes on two graphs, one four times as large as the other."""
     best = min(range(len(family)), key=lambda at: large[at].work)
     for at, (text, _) in enumerate(family):
-        own, twin = ((small[one].work, large[one].work) for one in (at, best))
+        own, baseline = ((small[index].work, large[index].work) for index in (at, best))
         if large[at].error and not any(
             limit in large[at].error for limit in ("TimedOut", "OutOfMemory")
         ):
             yield f"fails: {text}\n  {large[at].error}"
-        elif large[at].answer not in (None, large[best].answer):
-            yield f"answers {large[at].answer}: {text}\n  but {large[best].answer}: {family[best][0]}"
+        elif large[at].result not in (None, large[best].result):
+            yield f"answers {large[at].result}: {text}\n  but {large[best].result}: {family[best][0]}"
         elif (
-            own[1] > TWIN_FACTOR * twin[1] + WORK_FREE and own[1] * twin[0] >= 2 * own[0] * twin[1]
+            own[1] > WORK_FACTOR * baseline[1] + WORK_ALLOWANCE
+            and own[1] * baseline[0] >= 2 * own[0] * baseline[1]
         ):
-            yield f"grows {own}: {text}\n  but {twin}: {family[best][0]}"
+            yield f"grows {own}: {text}\n  but {baseline}: {family[best][0]}"

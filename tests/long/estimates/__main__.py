@@ -1,7 +1,8 @@
-"""``python -m tests.long.estimates``: where the planner is wrong about numbers of rows.
+"""``python -m tests.long.estimates``: finds cardinality misestimates.
 
-Runs the queries of the feature pages, of an example set and random ones with PROFILE, and lists the steps that have ten
-times more or fewer rows than estimated, the worst of each kind first. It changes nothing, and always ends with 0.
+Runs the queries of the feature pages, of an example set and random ones with PROFILE, and lists the steps that have
+ten times more or fewer rows than estimated, the worst of each kind first. It changes nothing, and always exits with
+0.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from collections.abc import Iterator
 import click
 from tests.embedded.features.scripts import SETTINGS, load_all, parameters_of
 from tests.long.estimates.examples import QUERIES, SETUP
-from tests.long.estimates.steps import Misjudged, misjudged
+from tests.long.estimates.steps import Misestimate, misestimates
 from tests.support import markdown
 from tests.support.generators.choices import Choices, Seeded
 from tests.support.generators.graphs import generate_graph
@@ -25,51 +26,51 @@ from samyama.errors import SamyamaError
 #: The size of random graphs. In smaller ones, no step can be wrong by much.
 NODES_MAX, RELATIONSHIPS_MAX = 100, 300
 QUERIES_PER_GRAPH = 50
-#: Some queries would make billions of rows. They are ended, and left out.
+#: Queries that would produce billions of rows time out and are skipped.
 TIMEOUT_S = 2.0
 
 
 @click.command()
-@click.option("--random", "count", default=1_000, help="How many random queries.")
+@click.option("--random", "count", default=1_000, help="Number of random queries.")
 @click.option("--seed", default=1, help="The same seed makes the same random queries.")
 @click.option("--show", default=5, help="How many steps of each kind are listed.")
 def main(count: int, seed: int, show: int) -> None:
-    """List the steps of plans whose numbers of rows are misjudged by more than ten times."""
+    """List the plan steps whose row estimates are off by more than a factor of ten."""
     for name, found in (
         ("Feature pages", _features()),
         ("Example set", _examples()),
         ("Random queries", _random(count, seed)),
     ):
-        _tell(name, found, show)
+        _report(name, found, show)
 
 
-def _tell(name: str, profiles: Iterator[list[Misjudged]], show: int) -> None:
-    queries, by_kind = 0, defaultdict[str, list[Misjudged]](list)
+def _report(name: str, profiles: Iterator[list[Misestimate]], show: int) -> None:
+    queries, by_kind = 0, defaultdict[str, list[Misestimate]](list)
     for found in profiles:
         queries += 1
-        for one in found:
-            by_kind[one.operator].append(one)
+        for step in found:
+            by_kind[step.operator].append(step)
     total = sum(map(len, by_kind.values()))
-    click.echo(f"== {name}: {queries:,} queries, {total:,} misjudged steps")
+    click.echo(f"== {name}: {queries:,} queries, {total:,} misestimated steps")
     for kind, steps in sorted(by_kind.items(), key=lambda item: -len(item[1])):
         click.echo(f"  {kind}: {len(steps)}")
-        for one in sorted(steps, key=lambda step: -step.factor)[:show]:
-            click.echo(f"  {one}")
+        for step in sorted(steps, key=lambda step: -step.factor)[:show]:
+            click.echo(f"  {step}")
 
 
 def _profiled(
     database: samyama.Database, query: str, parameters: dict[str, object]
-) -> list[Misjudged] | None:
-    """Returns the misjudged steps of a query, or None if it has no profile: it fails, or is a command."""
+) -> list[Misestimate] | None:
+    """Returns the misestimated steps of a query, or None if it has no profile: it fails, or is a command."""
     try:
         profiled = samyama.Query(f"PROFILE {query}", timeout=TIMEOUT_S)
         profile = database.session().run(profiled, parameters).consume().profile
     except SamyamaError:
         return None
-    return misjudged(profile, query) if profile else None
+    return misestimates(profile, query) if profile else None
 
 
-def _features() -> Iterator[list[Misjudged]]:
+def _features() -> Iterator[list[Misestimate]]:
     for script in load_all():
         with samyama.open(settings=SETTINGS) as database:
             for block in markdown.blocks(script.path, "cypher"):
@@ -88,7 +89,7 @@ def _features() -> Iterator[list[Misjudged]]:
                         yield found
 
 
-def _examples() -> Iterator[list[Misjudged]]:
+def _examples() -> Iterator[list[Misestimate]]:
     with samyama.open() as database:
         for statement in markdown.statements(SETUP):
             database.execute(statement).consume()
@@ -98,7 +99,7 @@ def _examples() -> Iterator[list[Misjudged]]:
             yield found
 
 
-def _random(count: int, seed: int) -> Iterator[list[Misjudged]]:
+def _random(count: int, seed: int) -> Iterator[list[Misestimate]]:
     for first in range(0, count, QUERIES_PER_GRAPH):
         choices = Choices(Seeded(seed * 1_000_003 + first))
         graph = generate_graph(choices, NODES_MAX, RELATIONSHIPS_MAX)

@@ -1,4 +1,4 @@
-"""An example set: a social network in which few things are evenly spread, and questions about it."""
+"""An example data set: a social network with skewed distributions, and queries on it."""
 
 from __future__ import annotations
 

@@ -6,17 +6,17 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-__all__ = ["FACTOR", "Misjudged", "misjudged"]
+__all__ = ["FACTOR", "Misestimate", "misestimates"]
 
 #: A step is listed if it has this many times more or fewer rows than estimated.
 FACTOR = 10.0
-#: Operators that stop their input before its end, so that nothing can be said about the steps below.
+#: Operators that stop reading early, so the row counts of their inputs are meaningless.
 _STOPS = ("Limit", "SemiApply")
 
 
 @dataclass
-class Misjudged:
-    """A step, and by how much it is wrong beyond what the steps below it are."""
+class Misestimate:
+    """A step, and the estimation error that it adds to its inputs."""
 
     operator: str
     details: str
@@ -32,13 +32,12 @@ class Misjudged:
         )
 
 
-def misjudged(profile: dict[str, Any], query: str) -> list[Misjudged]:
-    """Returns the steps that are misjudged by more than ``FACTOR``.
+def misestimates(profile: dict[str, Any], query: str) -> list[Misestimate]:
+    """Returns the steps whose estimates are off by more than ``FACTOR``.
 
-    An error goes on through all steps above. So each step is compared with its input, too: only
-    what it adds to the error counts.
+    Errors propagate upward, so each step is also compared with its input, and only the added error counts.
     """
-    return [one for one in _steps(profile, query) if one.factor >= FACTOR]
+    return [step for step in _steps(profile, query) if step.factor >= FACTOR]
 
 
 def _ratio(step: dict[str, Any]) -> float:
@@ -46,7 +45,7 @@ def _ratio(step: dict[str, Any]) -> float:
     return float(step["rows"] + 1) / float(step["args"]["EstimatedRows"] + 1)
 
 
-def _steps(step: dict[str, Any], query: str) -> Iterator[Misjudged]:
+def _steps(step: dict[str, Any], query: str) -> Iterator[Misestimate]:
     children = step.get("children", [])
     before = 1.0
     for child in children:
@@ -57,7 +56,7 @@ def _steps(step: dict[str, Any], query: str) -> Iterator[Misjudged]:
     if kind != "Argument":
         factor = min(max(own, 1 / own), max(added, 1 / added))
         estimated, rows = arguments["EstimatedRows"], step["rows"]
-        yield Misjudged(kind, arguments["Details"], estimated, rows, factor, query)
+        yield Misestimate(kind, arguments["Details"], estimated, rows, factor, query)
     if kind not in _STOPS:
         for child in children:
             yield from _steps(child, query)

@@ -1,8 +1,8 @@
 """``make long NAME=applications``: real applications, unchanged, against Neo4j, one node, and three nodes.
 
-``python -m tests.long.libraries NAME…`` selects some of those in ``applications.py``. Whatever passes on Neo4j
-must pass here with the same answer. ``expected.toml`` lists the deliberate differences; any other difference, and a
-listed one that is not there, is an error.
+``python -m tests.long.libraries NAME…`` selects some of those in ``applications.py``. Whatever passes on Neo4j must
+pass here with the same result. ``expected.toml`` lists the deliberate differences; any other difference, and a
+listed one that does not occur, is an error.
 """
 
 from __future__ import annotations
@@ -12,15 +12,15 @@ import time
 import tomllib
 from pathlib import Path
 
-from tests.cluster.drivers.installed import NotFetched
+from tests.cluster.drivers.installed import FetchError
 from tests.long.libraries.applications import APPLICATIONS
 from tests.long.libraries.runs import Application
 from tests.long.libraries.servers import REFERENCE, SERVERS
-from tests.long.libraries.verdict import Outcomes, complaints, differences, passing
+from tests.long.libraries.verdict import Outcomes, differences, find_problems, passing
 
 _EXPECTED = tomllib.loads(Path(__file__).with_name("expected.toml").read_text("utf-8"))
 _ROW = "{:<17}{:<10}{:>12}{:>12}{:>13}{:>8}  {}"
-_COMPLAINT_CHARACTERS_MAX = 1500
+_PROBLEM_CHARACTERS_MAX = 1500
 
 
 def run(application: Application, server_name: str) -> Outcomes:
@@ -34,7 +34,7 @@ def run(application: Application, server_name: str) -> Outcomes:
     return outcomes
 
 
-def judge(application: Application) -> tuple[bool, str]:
+def evaluate(application: Application) -> tuple[bool, str]:
     """Whether the application does as well here as on Neo4j, and its row of the table."""
     print(f"== {application.name} {application.version}", flush=True)
     expected = _EXPECTED.get(application.name, {})
@@ -46,9 +46,9 @@ def judge(application: Application) -> tuple[bool, str]:
     for name in [name for name in SERVERS if name != REFERENCE]:
         found = differences(reference, run(application, name))
         cells.append(f"{passes - len(found)} of {passes}")
-        wrong += [f"{name}: {complaint}" for complaint in complaints(found, expected)]
-    for complaint in wrong:
-        print(complaint[:_COMPLAINT_CHARACTERS_MAX], flush=True)
+        wrong += [f"{name}: {problem}" for problem in find_problems(found, expected)]
+    for problem in wrong:
+        print(problem[:_PROBLEM_CHARACTERS_MAX], flush=True)
     verdict = "FAILED" if wrong else "ok"
     row = _ROW.format(application.name, application.version, *cells, len(expected), verdict)
     return not wrong, row
@@ -62,8 +62,8 @@ def main(names: list[str]) -> int:
     results = []
     for name in names or known:
         try:
-            results.append(judge(known[name]))
-        except NotFetched as error:
+            results.append(evaluate(known[name]))
+        except FetchError as error:
             results.append((False, f"{name:<17}FAILED, not run: {error}"))
     print("\n" + _ROW.format("application", "version", *SERVERS, "listed", "verdict"))
     print(*(row for _, row in results), sep="\n")

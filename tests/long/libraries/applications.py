@@ -1,11 +1,11 @@
-"""The applications that ``make long NAME=applications`` runs, and what of each."""
+"""The applications that ``make long NAME=applications`` runs, and their tests."""
 
 from __future__ import annotations
 
 import shutil
 
-from tests.cluster.drivers.installed import NotFetched, jars, node_packages
-from tests.long.libraries.runs import SCRIPTS, Application, OwnTests, Script, python_script
+from tests.cluster.drivers.installed import FetchError, jars, node_packages
+from tests.long.libraries.runs import SCRIPTS, Application, Script, UpstreamTests, python_script
 
 __all__ = ["APPLICATIONS"]
 
@@ -14,8 +14,8 @@ _DEFAULT_PORT = 7687
 
 
 def _graphql(application: Application) -> list[str]:
-    wanted = (f"{application.package}@{application.version}", "graphql@16", "neo4j-driver@6.3.2")
-    place = node_packages(f"{application.name}-{application.version}", *wanted)
+    expected = (f"{application.package}@{application.version}", "graphql@16", "neo4j-driver@6.3.2")
+    place = node_packages(f"{application.name}-{application.version}", *expected)
     # Node looks for packages beside the script.
     return ["node", str(shutil.copy(SCRIPTS / "use_graphql.mjs", place))]
 
@@ -29,7 +29,7 @@ def _jdbc(application: Application) -> list[str]:
 def _infrahub(application: Application) -> list[str]:
     for program in ("redis-server", "nats-server"):
         if shutil.which(program) is None:
-            raise NotFetched(f"{program} is not installed; Debian has a package of this name")
+            raise FetchError(f"{program} is not installed; Debian has a package of this name")
     return [str(application.programs() / "python"), str(SCRIPTS / "use_infrahub.py")]
 
 
@@ -37,7 +37,7 @@ NEOMODEL = Application(
     "neomodel",
     "neomodel",
     "7.0.0",
-    (OwnTests(("test",), ("test/sync_", "test/test_contrib", "--resetdb")),),
+    (UpstreamTests(("test",), ("test/sync_", "test/test_contrib", "--resetdb")),),
     passes_min=343,
     needs=(*_PYTEST, "pytest-mock==3.17.0", "pydantic", "pandas", "shapely"),
     variables={"NEO4J_BOLT_URL": "bolt://{user}:{password}@localhost:{port}"},
@@ -49,7 +49,7 @@ LANGCHAIN = Application(
     "langchain-neo4j",
     "langchain-neo4j",
     "0.11.0",
-    (OwnTests(("tests",), ("tests/integration_tests",)),),
+    (UpstreamTests(("tests",), ("tests/integration_tests",)),),
     passes_min=106,
     needs=(*_PYTEST, "pytest-socket==0.7.0", "syrupy"),
     variables={"NEO4J_URI": "bolt://localhost:{port}"},
@@ -66,7 +66,7 @@ GRAPHRAG = Application(
     "neo4j-graphrag",
     "neo4j-graphrag",
     "1.22.0",
-    (OwnTests(("tests",), _GRAPHRAG_TESTS),),
+    (UpstreamTests(("tests",), _GRAPHRAG_TESTS),),
     passes_min=93,
     extras="[openai,experimental,fuzzy-matching]",
     needs=(*_PYTEST, "requests"),
@@ -81,8 +81,8 @@ GRAPHITI = Application(
     "0.31.2",
     (
         python_script("use_graphiti.py"),
-        OwnTests(
-            ("tests", "conftest.py"), tuple(f"tests/test_{one}.py" for one in _GRAPHITI_TESTS)
+        UpstreamTests(
+            ("tests", "conftest.py"), tuple(f"tests/test_{test}.py" for test in _GRAPHITI_TESTS)
         ),
     ),
     passes_min=63,
@@ -114,7 +114,7 @@ COGNEE = Application(
     "cognee",
     "cognee",
     "1.6.6",
-    tuple(OwnTests(("cognee/tests",), arguments) for arguments in _COGNEE_TESTS),
+    tuple(UpstreamTests(("cognee/tests",), arguments) for arguments in _COGNEE_TESTS),
     passes_min=38,
     extras="[neo4j]",
     needs=_PYTEST,
@@ -128,7 +128,7 @@ COGNEE = Application(
         "TEST_NEO4J_URL": "{uri}",
         "TEST_NEO4J_USERNAME": "{user}",
         "TEST_NEO4J_PASSWORD": "{password}",
-        # Otherwise cognee makes a database for each data set, which Neo4j Community refuses.
+        # Otherwise cognee makes a database for each data set, which Neo4j Community rejects.
         "ENABLE_BACKEND_ACCESS_CONTROL": "false",
         "INCR_TEST_ACL": "false",
         "COGNEE_SKIP_CONNECTION_TEST": "true",

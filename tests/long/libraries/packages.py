@@ -11,7 +11,7 @@ from pathlib import Path
 from urllib.parse import urljoin
 from urllib.request import urlopen
 
-from tests.cluster.drivers.installed import NotFetched, run
+from tests.cluster.drivers.installed import FetchError, run
 from tests.support.paths import ROOT
 
 __all__ = ["CACHE", "environment", "sources"]
@@ -30,37 +30,37 @@ def _uv() -> str:
 
 
 def environment(place: Path, requirements: Sequence[str], python: str | None) -> Path:
-    """The folder with the programs of an environment that has ``requirements``. It is made anew when they change.
+    """The folder with the programs of an environment that has ``requirements``. It is rebuilt when they change.
 
     ``python`` is a range of versions of which one must be installed; None means the running interpreter.
 
-    Raises: NotFetched.
+    Raises: FetchError.
     """
-    stamp, wanted = place / "requirements.txt", "\n".join(requirements)
-    if not stamp.exists() or stamp.read_text("utf-8") != wanted:
+    stamp, expected = place / "requirements.txt", "\n".join(requirements)
+    if not stamp.exists() or stamp.read_text("utf-8") != expected:
         shutil.rmtree(place, ignore_errors=True)
         uv = (_uv(), "--no-config", "--no-python-downloads", "--native-tls")
         run(*uv, "venv", "--no-project", "--python", python or sys.executable, str(place))
         install = ("pip", "install", "--python", str(place))
         run(*uv, *install, *requirements, timeout_s=1200)
-        stamp.write_text(wanted, "utf-8")
+        stamp.write_text(expected, "utf-8")
     return place / "bin"
 
 
 def sources(place: Path, name: str, version: str) -> Path:
-    """The unpacked source distribution of a package. Raises: NotFetched."""
+    """The unpacked source distribution of a package. Raises: FetchError."""
     if not place.exists():
         page = urljoin(_INDEX, f"{name}/")
-        with urlopen(page, timeout=60) as answer:
-            links = re.findall(r'href="([^"#]+)', answer.read().decode())
-        link = next((one for one in links if one.endswith(f"-{version}.tar.gz")), None)
+        with urlopen(page, timeout=60) as response:
+            links = re.findall(r'href="([^"#]+)', response.read().decode())
+        link = next((link for link in links if link.endswith(f"-{version}.tar.gz")), None)
         if link is None:
-            raise NotFetched(f"PyPI has no sources of {name} {version}")
+            raise FetchError(f"PyPI has no sources of {name} {version}")
         fresh = place.with_name(f"{place.name}.new")
         shutil.rmtree(fresh, ignore_errors=True)
         with (
-            urlopen(urljoin(page, link), timeout=60) as answer,
-            tarfile.open(fileobj=answer, mode="r|gz") as archive,
+            urlopen(urljoin(page, link), timeout=60) as response,
+            tarfile.open(fileobj=response, mode="r|gz") as archive,
         ):
             archive.extractall(fresh, filter="data")
         next(fresh.iterdir()).rename(place)

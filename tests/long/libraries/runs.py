@@ -17,7 +17,7 @@ from tests.long.libraries import packages
 from tests.long.libraries.servers import PASSWORD, Server
 from tests.long.libraries.verdict import Outcome, Outcomes
 
-__all__ = ["SCRIPTS", "Application", "OwnTests", "Script", "python_script"]
+__all__ = ["SCRIPTS", "Application", "UpstreamTests", "Script", "python_script"]
 
 SCRIPTS = Path(__file__).with_name("scripts")
 _TIMEOUT_S = 3600
@@ -37,7 +37,7 @@ _VARIABLES = {
 
 
 @dataclass(frozen=True)
-class OwnTests:
+class UpstreamTests:
     """Tests from the application's source distribution.
 
     ``files`` are copied out of it, so that the tests import the installed package. ``arguments`` are for pytest.
@@ -59,10 +59,10 @@ class OwnTests:
         pytest = str(application.programs() / "pytest")
         _execute([pytest, *options, *self.arguments], application, server, directory)
         if not (directory / "report.xml").exists():
-            return {" ".join(self.arguments): Outcome("pytest has written no report")}
+            return {" ".join(self.arguments): Outcome("pytest wrote no report")}
         outcomes = {}
         for case in ElementTree.parse(directory / "report.xml").iter("testcase"):
-            faults = [one for one in case if one.tag in ("failure", "error", "skipped")]
+            faults = [child for child in case if child.tag in ("failure", "error", "skipped")]
             error = f"{faults[0].tag}: {faults[0].get('message')}" if faults else None
             outcomes[f"{case.get('classname')}::{case.get('name')}"] = Outcome(error)
         return outcomes
@@ -70,7 +70,7 @@ class OwnTests:
 
 @dataclass(frozen=True)
 class Script:
-    """A program that writes a line of JSON to ``steps.jsonl`` for each step: its name, and an answer or an error.
+    """A program that writes a line of JSON to ``steps.jsonl`` for each step: its name, and a result or an error.
 
     ``command`` installs what the program needs, and returns its command line.
     """
@@ -81,7 +81,7 @@ class Script:
         (directory / "steps.jsonl").touch()
         code = _execute(self.command(application), application, server, directory)
         steps = map(json.loads, (directory / "steps.jsonl").read_text("utf-8").splitlines())
-        outcomes = {one["step"]: Outcome(one.get("error"), one.get("answer")) for one in steps}
+        outcomes = {step["step"]: Outcome(step.get("error"), step.get("answer")) for step in steps}
         return outcomes | {"the script ends": Outcome(f"exit code {code}" if code else None)}
 
 
@@ -97,20 +97,20 @@ class Application:
     Attributes:
         name: Selects it on the command line.
         package: Its name in its registry.
-        parts: They run one after the other against the same server.
-        passes_min: So many tests and steps pass on Neo4j. Fewer mean that the installation is broken.
+        parts: They run sequentially against the same server.
+        passes_min: The number of tests and steps that pass on Neo4j. Fewer mean that the installation is broken.
         extras: The optional parts of the package, for one from PyPI.
         needs: Further packages from PyPI.
         variables: For its environment. The values are templates for :meth:`Server.fill`.
         folders: Further variables, which name folders of its Python environment by patterns.
-        port: The port that its tests take for granted, if any.
+        port: The port that its tests assume, if any.
         python: The versions of Python that it needs, if the running one may be too old.
     """
 
     name: str
     package: str
     version: str
-    parts: tuple[OwnTests | Script, ...]
+    parts: tuple[UpstreamTests | Script, ...]
     passes_min: int
     extras: str = ""
     needs: tuple[str, ...] = ()
@@ -125,7 +125,7 @@ class Application:
         return packages.CACHE / f"{self.name}-{self.version}"
 
     def programs(self) -> Path:
-        """The folder with the programs of its Python environment. Raises: NotFetched."""
+        """The folder with the programs of its Python environment. Raises: FetchError."""
         requirements = (f"{self.package}{self.extras}=={self.version}", *self.needs)
         return packages.environment(self.place / "environment", requirements, self.python)
 
@@ -142,7 +142,7 @@ class Application:
 def _execute(
     command: Sequence[str], application: Application, server: Server, directory: Path
 ) -> int:
-    """Run a command, end all processes that it leaves behind, and return its exit code."""
+    """Run a command, kill all processes that it leaves behind, and return its exit code."""
     templates = {**_VARIABLES, **application.variables}
     variables = {name: server.fill(value) for name, value in templates.items()}
     for name, pattern in application.folders.items():

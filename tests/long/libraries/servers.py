@@ -1,4 +1,4 @@
-"""The three servers that each application runs against. Each is new and empty, and its clients have to log on."""
+"""The three servers that each application runs against. Each is new and empty, and its clients have to log in."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from samyama.testing import Cluster
 
 __all__ = ["PASSWORD", "REFERENCE", "SERVERS", "USER", "Server"]
 
-#: The tests of neo4j-graphrag take this user and this password for granted.
+#: The neo4j-graphrag tests hardcode these credentials.
 USER, PASSWORD = "neo4j", "password"
 REFERENCE = "Neo4j"
 
@@ -54,7 +54,7 @@ def _samyama(size: int, port: int | None, password: str) -> Iterator[Server]:
         yield Server(_port_of(first.bolt), password)
         for node in cluster:
             node.check_alive()
-        assert not cluster.panics(), f"a node has panicked: {cluster.panics()}"
+        assert not cluster.panics(), f"a node panicked: {cluster.panics()}"
 
 
 #: Each takes a port, or None for a free one, and the password.

@@ -1,20 +1,20 @@
-"""``make long NAME=applications`` notices each way in which an application can do worse here than on Neo4j."""
+"""``make long NAME=applications`` detects each way in which an application can do worse here than on Neo4j."""
 
 from __future__ import annotations
 
-from tests.long.libraries.verdict import Outcome, complaints, differences
+from tests.long.libraries.verdict import Outcome, differences, find_problems
 
 
-def test_a_failure_another_answer_and_a_missing_step_differ() -> None:
+def test_failures_wrong_results_and_missing_steps_are_differences() -> None:
     reference = dict.fromkeys(("same", "fails", "other", "missing"), Outcome(None, [1]))
     ours = {"same": Outcome(None, [1]), "fails": Outcome("no"), "other": Outcome(None, [2])}
     assert list(differences(reference, ours)) == ["fails", "other", "missing"]
 
 
-def test_what_fails_on_neo4j_is_not_compared() -> None:
+def test_steps_that_fail_on_neo4j_are_not_compared() -> None:
     assert not differences({"step": Outcome("no")}, {"step": Outcome("another error")})
 
 
 def test_the_list_of_expected_differences_must_be_exact() -> None:
-    found = complaints({"new": "no", "known": "no"}, ["known", "mended"])
+    found = find_problems({"new": "no", "known": "no"}, ["known", "mended"])
     assert [line.split()[0] for line in found] == ["new", "mended"]

@@ -1,4 +1,4 @@
-"""The codes and words that libraries look for are there: ``words.toml`` says which, and who reads them."""
+"""Errors contain the codes and phrases that libraries match on, as listed in ``words.toml``."""
 
 from __future__ import annotations
 

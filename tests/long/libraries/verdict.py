@@ -1,16 +1,16 @@
-"""The verdict: what passes on Neo4j passes here, with the same answer."""
+"""Checks that everything that passes on Neo4j passes here with the same result."""
 
 from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
 
-__all__ = ["Outcome", "Outcomes", "complaints", "differences", "passing"]
+__all__ = ["Outcome", "Outcomes", "find_problems", "differences", "passing"]
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """How a test or a step has ended. A skipped test has an error, too. Only steps have answers."""
+    """The outcome of a test or step. A skip counts as an error. Only steps have results."""
 
     error: str | None
     answer: object = None
@@ -20,12 +20,12 @@ Outcomes = dict[str, Outcome]
 
 
 def passing(outcomes: Outcomes) -> list[str]:
-    """The names of what has passed."""
+    """Return the names of the tests and steps that passed."""
     return [name for name, outcome in outcomes.items() if outcome.error is None]
 
 
 def differences(reference: Outcomes, ours: Outcomes) -> dict[str, str]:
-    """What passes on Neo4j and does not end in the same way here, each with a description."""
+    """Describe each test or step that passes on Neo4j and has a different outcome here."""
     found = {}
     for name in passing(reference):
         outcome = ours.get(name, Outcome("it did not run"))
@@ -36,8 +36,8 @@ def differences(reference: Outcomes, ours: Outcomes) -> dict[str, str]:
     return found
 
 
-def complaints(found: dict[str, str], expected: Collection[str]) -> list[str]:
-    """The differences that are not expected, and the expected ones that are not there."""
+def find_problems(found: dict[str, str], expected: Collection[str]) -> list[str]:
+    """Return unexpected differences, and expected ones that did not occur."""
     return [
         *(f"{name}\n    {what}" for name, what in found.items() if name not in expected),
         *(f"{name}\n    is listed, and does not differ" for name in expected if name not in found),

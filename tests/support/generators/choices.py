@@ -49,11 +49,11 @@ class Choices:
 
     def weighted(self, *options: tuple[int, T]) -> T:
         """Pick from (weight, option) pairs. List the simplest first."""
-        place = self.below(sum(weight for weight, _ in options))
+        position = self.below(sum(weight for weight, _ in options))
         for weight, option in options:
-            if place < weight:
+            if position < weight:
                 return option
-            place -= weight
+            position -= weight
         raise AssertionError("unreachable: the draw is below the total weight")
 
     def subset(self, options: Sequence[T], most: int) -> list[T]:

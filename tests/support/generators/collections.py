@@ -128,5 +128,5 @@ class Collections(Writer):
     def end_of(self, scope: Scope, _: int) -> str | None:
         relationships, paths = scope.of("relationship"), scope.of("path")
         options = [f"{end}({r})" for r in relationships for end in ("startNode", "endNode")]
-        options += [f"nodes({p})[{place}]" for p in paths for place in ("0", "-1", "1")]
+        options += [f"nodes({p})[{position}]" for p in paths for position in ("0", "-1", "1")]
         return self.choices.pick(options) if options else None

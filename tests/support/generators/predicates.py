@@ -71,16 +71,16 @@ class Predicates(Writer):
     def seekable(self, scope: Scope) -> str:
         """Equalities joined by OR and AND, which an index, a join or a reversed expansion can serve."""
         names = scope.of("node")
-        one, other = self.choices.pick(names), names[-1]
+        first, other = self.choices.pick(names), names[-1]
         forms = [
-            f"{self.key_test(one, scope)} OR {self.key_test(one, scope)}",
+            f"{self.key_test(first, scope)} OR {self.key_test(first, scope)}",
             f"{self.key_test(other, scope)}",
-            f"({self.key_test(one, scope)} AND {self.key_test(other, scope)}) OR {self.key_test(one, scope)}",
-            f"{self.key_test(one, scope)} AND {self.key_test(other, scope)}",
-            f"{one}:{self.choices.pick(LABELS)}|{self.choices.pick(LABELS)}",
+            f"({self.key_test(first, scope)} AND {self.key_test(other, scope)}) OR {self.key_test(first, scope)}",
+            f"{self.key_test(first, scope)} AND {self.key_test(other, scope)}",
+            f"{first}:{self.choices.pick(LABELS)}|{self.choices.pick(LABELS)}",
         ]
         key = self.choices.pick(KEYS)
-        forms.append(f"{one}.{key} = {other}.{key}")
+        forms.append(f"{first}.{key} = {other}.{key}")
         return self.choices.pick(forms)
 
     def key_test(self, name: str, scope: Scope) -> str:

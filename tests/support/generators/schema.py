@@ -65,6 +65,6 @@ VALUES["any"] = tuple(
 )
 
 
-def literal_of(kind: str, place: int) -> str:
+def literal_of(kind: str, position: int) -> str:
     options = VALUES[kind]
-    return options[place % len(options)]
+    return options[position % len(options)]

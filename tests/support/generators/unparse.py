@@ -326,12 +326,12 @@ _SEARCH_OPERATORS = {
 
 
 def _search(node: ast.Search) -> str:
-    def condition(one: ast.SearchCondition) -> str:
-        subject = f"{name(node.variable)}.{name(one.key)}"
-        if one.operator == "isNull":
-            assert isinstance(one.operand, ast.Literal), "expected a boolean"
-            return f"{subject} IS {'' if one.operand.value else 'NOT '}NULL"
-        return f"{subject} {_SEARCH_OPERATORS[one.operator]} {_inner(one.operand)}"
+    def condition(search_condition: ast.SearchCondition) -> str:
+        subject = f"{name(node.variable)}.{name(search_condition.key)}"
+        if search_condition.operator == "isNull":
+            assert isinstance(search_condition.operand, ast.Literal), "expected a boolean"
+            return f"{subject} IS {'' if search_condition.operand.value else 'NOT '}NULL"
+        return f"{subject} {_SEARCH_OPERATORS[search_condition.operator]} {_inner(search_condition.operand)}"
 
     where = f" WHERE {' AND '.join(map(condition, node.conditions))}" if node.conditions else ""
     nearest = f"VECTOR INDEX {name(node.index)} FOR {_inner(node.vector)}{where} LIMIT {_inner(node.limit)}"
@@ -394,7 +394,7 @@ def _update(node: ast.Node) -> str:
             return f"{entity} {'=' if node.replace else '+='} {unparse_expression(node.value)}"
         case ast.SetLabels() | ast.RemoveLabels():
             values = (f"$({unparse_expression(value)})" for value in node.values)
-            return entity + "".join(f":{one}" for one in (*map(name, node.labels), *values))
+            return entity + "".join(f":{part}" for part in (*map(name, node.labels), *values))
         case ast.RemoveProperty():
             return f"{entity}.{name(node.key)}"
     raise AssertionError(f"nothing to set: {node}")
@@ -484,8 +484,8 @@ def _use(node: ast.Use) -> str:
 def _clauses(clauses: list[ast.Clause]) -> Iterator[str]:
     """The parser splits WHEN into two clauses: one that chooses the branch by CASE, and one with the branches."""
     rest = iter(clauses)
-    for one in rest:
-        match one:
+    for part in rest:
+        match part:
             case ast.Projection(items=[ast.Item(expression=ast.Case() as choice) as item]) if (
                 item.name[0] == "\0"
             ):
@@ -496,7 +496,7 @@ def _clauses(clauses: list[ast.Clause]) -> Iterator[str]:
                     for word, part in zip(words, parts, strict=False)
                 )
             case _:
-                yield clause(one)
+                yield clause(part)
 
 
 def query(node: ast.Query, joint: str = " ") -> str:

@@ -170,10 +170,10 @@ class Writes:
         if form == 0:
             return f"SET {self.assignments(name)}", scope
         if form == 1 and is_node:
-            one, other = self.choices.pick(LABELS), self.choices.pick(LABELS)
+            first, other = self.choices.pick(LABELS), self.choices.pick(LABELS)
             if self.choices.chance(20):
-                return f"SET {name}:$(['{one}', '{other}'])", scope
-            return f"SET {name}:{one}:{other}", scope
+                return f"SET {name}:$(['{first}', '{other}'])", scope
+            return f"SET {name}:{first}:{other}", scope
         if form == 2:
             return f"SET {name} += {{i: {self.values['i']}, s: null}}", scope
         if form == 3:

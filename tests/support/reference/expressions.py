@@ -18,7 +18,7 @@ from tests.support.reference.errors import fail
 from tests.support.reference.functions.lists import as_list, require_live
 from tests.support.reference.functions.registry import call
 from tests.support.reference.graph import Node, Relationship
-from tests.support.reference.kinds import cut, is_integer, kind
+from tests.support.reference.kinds import is_integer, kind, truncate_float
 from tests.support.reference.points import Point, component
 from tests.support.reference.temporal.parts import part_of
 from tests.support.reference.temporal.values import (
@@ -124,7 +124,7 @@ def _slice(context: Context, node: ast.Slice, env: Env) -> Any:
     last = len(items) if node.last is None else evaluate(context, node.last, env)
     if last is None:
         return None
-    first, last = cut(first), cut(last)
+    first, last = truncate_float(first), truncate_float(last)
     if not (is_integer(first) and is_integer(last)):
         fail("TypeError", "InvalidArgumentType", f"list[{kind(first)}..{kind(last)}]")
     # Indexes before the start are clamped, as in Python.
@@ -219,18 +219,18 @@ def _comparison(context: Context, node: ast.Comparison, env: Env) -> Truth:
 
 
 def _has_labels(context: Context, node: ast.HasLabels, env: Env) -> Truth:
-    def give(value: ast.Expr) -> Any:
+    def value_of(value: ast.Expr) -> Any:
         return evaluate(context, value, env)
 
-    entity = give(node.entity)
+    entity = value_of(node.entity)
     match entity:
         case None:
             return None
         case Node():
             require_live(entity)
-            return labels.matches(node.labels, entity.labels, give)
+            return labels.matches(node.labels, entity.labels, value_of)
         case Relationship():
-            return labels.matches(node.labels, {entity.type}, give)
+            return labels.matches(node.labels, {entity.type}, value_of)
     fail("TypeError", "InvalidArgumentType", f"a {kind(entity)} has no labels")
 
 
@@ -238,7 +238,7 @@ def _call(context: Context, node: ast.Call, env: Env) -> Any:
     name = node.name
     if name.lower() == "range" and any(map(_is_float_literal, node.arguments)):
         name = "range of integers"
-    return call(context, name, [evaluate(context, one, env) for one in node.arguments])
+    return call(context, name, [evaluate(context, argument, env) for argument in node.arguments])
 
 
 def _is_float_literal(node: ast.Expr) -> bool:

@@ -1,7 +1,7 @@
 """The property graph: nodes, relationships, paths, and a graph as two dictionaries (openCypher 9, section 2.1).
 
-Entities are objects with identity; a value of a query that is a node *is* the node, so it always shows the graph as it
-is now. Nothing is indexed. Deleting marks the entity, so that a value that still names it can be recognised.
+Entities have identity: a node value *is* the node, so it always reflects the current graph. Nothing is indexed. A
+deleted entity is flagged, so that remaining references to it can be detected.
 """
 
 from __future__ import annotations
@@ -42,13 +42,13 @@ class Relationship:
 
 @dataclass(eq=False)
 class Path:
-    """A walk: one node more than relationships."""
+    """A walk, with one more node than relationships."""
 
     nodes: list[Node]
     relationships: list[Relationship]
 
     def entities(self) -> list[Node | Relationship]:
-        """Nodes and relationships in turn."""
+        """Return alternating nodes and relationships."""
         turns: list[Node | Relationship] = [self.nodes[0]]
         for relationship, node in zip(self.relationships, self.nodes[1:], strict=True):
             turns += [relationship, node]
@@ -94,7 +94,7 @@ class Graph:
         return relationship
 
     def delete(self, entity: Node | Relationship) -> None:
-        """Deleting twice is fine. Whether a node still has relationships is asked at the end of the statement."""
+        """Deleting twice is allowed. Dangling relationships are checked at the end of the statement."""
         entity.deleted = True
         table: dict[int, Any] = self.nodes if isinstance(entity, Node) else self.relationships
         table.pop(entity.id, None)
@@ -103,11 +103,11 @@ class Graph:
         return [r for r in self.relationships.values() if r.start is node or r.end is node]
 
     def copy(self) -> Graph:
-        """An equal graph of other objects, with the same ids."""
-        twin = Graph(next_id=self.next_id, vector_indexes=self.vector_indexes)
+        """Return a deep copy with the same ids."""
+        clone = Graph(next_id=self.next_id, vector_indexes=self.vector_indexes)
         for node in self.nodes.values():
-            twin.nodes[node.id] = Node(node.id, set(node.labels), dict(node.properties))
+            clone.nodes[node.id] = Node(node.id, set(node.labels), dict(node.properties))
         for r in self.relationships.values():
-            ends = twin.nodes[r.start.id], twin.nodes[r.end.id]
-            twin.relationships[r.id] = Relationship(r.id, r.type, *ends, dict(r.properties))
-        return twin
+            ends = clone.nodes[r.start.id], clone.nodes[r.end.id]
+            clone.relationships[r.id] = Relationship(r.id, r.type, *ends, dict(r.properties))
+        return clone

@@ -1,7 +1,8 @@
 """Grouping and aggregation (openCypher 9, section 3.3.2; TCK clauses/return Return6, clauses/with With6).
 
-The items without an aggregate are the keys. Rows with equivalent keys are a group; without keys all rows are one group,
-also if there are none. Aggregates pass over null, ``count(*)`` counts rows, DISTINCT goes by equivalence.
+Items without an aggregate are the grouping keys. Rows with equivalent keys form a group; without keys there is
+exactly one group, even for empty input. Aggregates skip nulls, ``count(*)`` counts rows, and DISTINCT uses
+equivalence.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ __all__ = ["group"]
 
 
 def group(context: Context, items: list[ast.Item], rows: list[Env], outer: Env) -> list[Env]:
-    """One row a group. ``outer``: what is known even where there are no rows."""
+    """Return one row per group. ``outer`` holds the variables that are bound even without input rows."""
     keys = [item for item in items if not aggregates_in(item.expression)]
     groups: dict[Any, list[Env]] = {}
     for row in rows:
@@ -32,7 +33,7 @@ def group(context: Context, items: list[ast.Item], rows: list[Env], outer: Env) 
 
 
 def _aggregate(context: Context, items: list[ast.Item], rows: list[Env], outer: Env) -> Env:
-    """One row of a group. Outside its aggregates an item is the same for every row of the group: take the first."""
+    """Compute a group's row. Non-aggregated parts are constant within the group, so use its first row."""
     first = rows[0] if rows else outer
     result: Env = {}
     for item in items:
@@ -42,11 +43,11 @@ def _aggregate(context: Context, items: list[ast.Item], rows: list[Env], outer: 
         }
         numbers = {id(call): number for number, call in enumerate(calls)}
 
-        def stand_in(node: ast.Node, numbers: dict[int, int] = numbers) -> ast.Node | None:
+        def substitute(node: ast.Node, numbers: dict[int, int] = numbers) -> ast.Node | None:
             number = numbers.get(id(node))
             return None if number is None else ast.Variable(0, 0, f"\0aggregate{number}")
 
-        expression = replace(item.expression, stand_in)
+        expression = replace(item.expression, substitute)
         result[item.name] = evaluate(context, expression, {**first, **values})
     return result
 
@@ -63,7 +64,7 @@ def _value(context: Context, call: ast.Call, rows: list[Env]) -> Any:
             kept.setdefault(equivalence_key(value), value)
         values = list(kept.values())
     if len(call.arguments) == 2:
-        # The percentile is the same for all rows; without rows there is nothing to ask.
+        # The percentile is the same for all rows; without rows there is nothing to evaluate.
         return (
             AGGREGATES[name](values, evaluate(context, call.arguments[1], rows[0]))
             if rows

@@ -1,18 +1,18 @@
-"""The reference interpreter of Cypher: slow, plain, written from the language's definition.
+"""The reference Cypher interpreter: slow, simple, and written from the language specification.
 
-It takes the syntax tree of ``samyama._cypher.parser`` and nothing else of the product: no planner, no plan, no engine.
-A clause is a function from a table to a table, run for all rows before the next clause begins, so each clause sees all
-that the clauses before it did and nothing later (CIP2015-10-27). A statement that fails changes nothing.
+It shares only the syntax tree of ``samyama._cypher.parser`` with the product. A clause maps a table to a table and
+processes all rows before the next clause starts, so it sees the effects of all earlier clauses and of no later one
+(CIP2015-10-27). A failed statement changes nothing.
 
 >>> from tests.support.reference.graph import Graph
 >>> run(Graph(), "UNWIND [1, 2, 3] AS x RETURN sum(x) AS total").rows
 [{'total': 6}]
 
-Where to look: ``static/`` what is wrong before anything runs; ``matching`` patterns; ``search``; ``projection`` and
-``grouping`` WITH and RETURN; ``writes`` and ``merging``; ``expressions`` and ``functions/``; ``equality``,
-``comparability``, ``equivalence``, ``order``: the four ways in which values are alike; ``temporal/``.
+Layout: ``static/`` has the compile-time checks; ``matching`` and ``search`` evaluate patterns; ``projection`` and
+``grouping`` implement WITH and RETURN; ``writes`` and ``merging`` implement updates; ``expressions``, ``functions/``
+and ``temporal/`` compute values; ``equality``, ``comparability``, ``equivalence`` and ``order`` compare them.
 
-Not here: LOAD CSV, CALL { } IN TRANSACTIONS, schema and administration commands, procedures other than test
+Not supported: LOAD CSV, CALL { } IN TRANSACTIONS, schema and administration commands, procedures other than test
 tables.
 """
 
@@ -46,7 +46,7 @@ __all__ = ["Outcome", "run"]
 
 @dataclass
 class Outcome:
-    """What a statement gave. ``graph``: as it is afterwards; the one that was passed in is not touched."""
+    """The result of a statement. ``graph`` is the new state; the input graph is not modified."""
 
     names: list[str]
     rows: list[Env]
@@ -66,8 +66,8 @@ def run(
     """Run one statement.
 
     Raises:
-        CypherFailure: it is wrong, or goes wrong.
-        TooSlow: it takes more steps than it may.
+        CypherFailure: the statement is invalid or fails.
+        TooSlow: it exceeds the step limit.
     """
     try:
         statement = _parsed(text)
@@ -88,12 +88,12 @@ def run(
 
 @functools.lru_cache(maxsize=1024)
 def _parsed(text: str) -> ast.Statement:
-    """Trees are only read here, and the same text comes for several graphs in turn."""
+    """Cached, because trees are never modified and the same query runs on several graphs."""
     return parse(text)
 
 
 def _run_query(context: Context, query: ast.Query, table: Table, *, top: bool) -> Table:
-    """The parts of a UNION one after the other."""
+    """Run the parts of a UNION in order."""
     results = []
     for part in query.parts:
         start = Table(list(table.names), [dict(row) for row in table.rows], table.outer)
@@ -126,7 +126,7 @@ def _run_part(context: Context, part: ast.SingleQuery, table: Table, *, top: boo
     for clause in part.clauses:
         alone = top and len(part.clauses) == 1
         if isinstance(clause, ast.Next):
-            # The columns of the query before are the variables of the next one (Neo4j Cypher manual, "Sequential
+            # The columns of the previous query are the variables of the next one (Neo4j Cypher manual, "Sequential
             # queries").
             table = table if returned else Table([], [dict(table.outer)], table.outer)
             continue
@@ -140,7 +140,7 @@ def _run_part(context: Context, part: ast.SingleQuery, table: Table, *, top: boo
 def _run_subquery(context: Context, query: ast.Query, env: Env) -> Table:
     """EXISTS, COUNT, COLLECT: all variables of the row are in scope throughout (Neo4j Cypher manual, "Subqueries").
 
-    Without RETURN its rows are what was matched.
+    Without RETURN, the result is the matched rows.
     """
     return _run_query(context, query, Table([], [dict(env)], dict(env)), top=False)
 
@@ -175,7 +175,7 @@ def _run_clause(context: Context, clause: ast.Clause, table: Table, *, alone: bo
 
 
 def _update(context: Context, clause: ast.Clause, row: Env) -> None:
-    """A clause that writes, for one row, where nothing needs the rows behind it."""
+    """Run a write clause for one row, discarding its output rows."""
     match clause:
         case ast.Set():
             set_items(context, clause.items, row)
@@ -184,7 +184,7 @@ def _update(context: Context, clause: ast.Clause, row: Env) -> None:
         case ast.Foreach():
             _foreach(context, clause, row)
         case _:
-            raise AssertionError(f"FOREACH holds only clauses that write: {clause}")
+            raise AssertionError(f"FOREACH allows only write clauses: {clause}")
 
 
 def _match(context: Context, clause: ast.Match, table: Table) -> Table:
@@ -192,7 +192,7 @@ def _match(context: Context, clause: ast.Match, table: Table) -> Table:
     if search and search.score:
         names = [*names, search.score]
 
-    def grow(row: Env) -> list[Env]:
+    def expand(row: Env) -> list[Env]:
         if search:
             found = match_with_search(context, clause, search, row)
         else:
@@ -201,24 +201,24 @@ def _match(context: Context, clause: ast.Match, table: Table) -> Table:
             return [{**dict.fromkeys(names), **row}]
         return found
 
-    return table.flat_map(names, grow)
+    return table.flat_map(names, expand)
 
 
 def _unwind(context: Context, clause: ast.Unwind, table: Table) -> Table:
-    """Null gives no row; what is no list gives itself (Neo4j Cypher manual, "UNWIND")."""
+    """Null yields no row, and a non-list value yields itself (Neo4j Cypher manual, "UNWIND")."""
 
-    def grow(row: Env) -> list[Env]:
+    def expand(row: Env) -> list[Env]:
         value = evaluate(context, clause.list, row)
         if value is None:
             return []
         items = value if isinstance(value, list) else [value]
         return [{**row, clause.variable: item} for item in items]
 
-    return table.flat_map([clause.variable], grow)
+    return table.flat_map([clause.variable], expand)
 
 
 def _foreach(context: Context, clause: ast.Foreach, row: Env) -> None:
-    """For each element the clauses in order; what they bind is forgotten behind it."""
+    """Run the clauses for each element. Their variables are local to the FOREACH."""
     items = evaluate(context, clause.list, row)
     if items is None:
         return
@@ -244,7 +244,7 @@ def _call(context: Context, clause: ast.CallSubquery, table: Table) -> Table:
 
 
 def _run_inside(context: Context, clause: ast.CallSubquery, row: Env) -> Table:
-    """``CALL (a, b) { }`` sees what it names, throughout. The older form sees what its parts import by a first WITH."""
+    """``CALL (a, b) { }`` sees the listed variables throughout. The legacy form imports with a leading WITH."""
     if clause.imports is not None:
         names = list(row) if clause.import_all else clause.imports
         outer = {name: row[name] for name in names}

@@ -1,4 +1,4 @@
-"""What a value is: one word for each type of Cypher (CIP2016-06-14, section 2)."""
+"""Maps values to the names of their Cypher types (CIP2016-06-14, section 2)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.support.reference.temporal.values import (
     Time,
 )
 
-__all__ = ["cut", "is_integer", "is_number", "kind"]
+__all__ = ["truncate_float", "is_integer", "is_number", "kind"]
 
 _KINDS: dict[type, str] = {
     type(None): "null",
@@ -51,8 +51,8 @@ def is_integer(value: Any) -> bool:
     return type(value) is int
 
 
-def cut(value: Any) -> Any:
-    """A float where an integer is wanted loses its fraction: some drivers send every plain number as one."""
+def truncate_float(value: Any) -> Any:
+    """Truncate a float where an integer is expected, because some drivers send every number as a float."""
     if type(value) is not float:
         return value
     if not math.isfinite(value):

@@ -1,7 +1,7 @@
 """Label expressions: ``A``, ``A&B``, ``A|B``, ``!A``, ``%`` (Neo4j Cypher manual, "Label expressions"), ``$(...)``.
 
-Values are looked up in the row as far as it is known when the entity is met: a value that depends on a later part of
-the same pattern is not for this interpreter.
+Dynamic labels use the bindings known when the entity is reached. A value that depends on a later part of the same
+pattern is not supported.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from samyama._cypher import ast
 
 __all__ = ["matches", "names_in", "names_of"]
 
-#: What an expression gives in the row.
-Give = Callable[[ast.Expr], Any]
+#: Evaluates an expression in the current row.
+Evaluate = Callable[[ast.Expr], Any]
 
 
 def names_in(value: Any) -> list[str]:
@@ -27,25 +27,25 @@ def names_in(value: Any) -> list[str]:
         if not isinstance(name, str):
             fail("TypeError", "InvalidArgumentType", f"a label is a string, not a {kind(name)}")
         if not name:
-            fail("TypeError", "InvalidArgumentValue", "the empty string is no label")
+            fail("TypeError", "InvalidArgumentValue", "a label cannot be empty")
     return names
 
 
-def names_of(expression: ast.LabelExpr | None, give: Give) -> list[str]:
-    """Of what is created: all of them."""
+def names_of(expression: ast.LabelExpr | None, value_of: Evaluate) -> list[str]:
+    """Return all labels of an entity that is being created."""
     match expression:
         case None:
             return []
         case ast.LabelName():
             return [expression.name]
         case ast.LabelValue(is_any=False):
-            return names_in(give(expression.value))
+            return names_in(value_of(expression.value))
         case ast.LabelAnd():
-            return [name for operand in expression.operands for name in names_of(operand, give)]
+            return [name for operand in expression.operands for name in names_of(operand, value_of)]
     raise AssertionError("the static checks let only plain labels through")
 
 
-def matches(expression: ast.LabelExpr | None, names: Set[str], give: Give) -> bool:
+def matches(expression: ast.LabelExpr | None, names: Set[str], value_of: Evaluate) -> bool:
     """``names``: the labels of a node, or the one type of a relationship."""
     match expression:
         case None:
@@ -53,14 +53,14 @@ def matches(expression: ast.LabelExpr | None, names: Set[str], give: Give) -> bo
         case ast.LabelName():
             return expression.name in names
         case ast.LabelValue():
-            asked = [name in names for name in names_in(give(expression.value))]
+            asked = [name in names for name in names_in(value_of(expression.value))]
             return any(asked) if expression.is_any else all(asked)
         case ast.LabelAny():
             return bool(names)
         case ast.LabelNot():
-            return not matches(expression.operand, names, give)
+            return not matches(expression.operand, names, value_of)
         case ast.LabelAnd():
-            return all(matches(operand, names, give) for operand in expression.operands)
+            return all(matches(operand, names, value_of) for operand in expression.operands)
         case ast.LabelOr():
-            return any(matches(operand, names, give) for operand in expression.operands)
-    raise AssertionError(f"no label expression: {expression}")
+            return any(matches(operand, names, value_of) for operand in expression.operands)
+    raise AssertionError(f"not a label expression: {expression}")

@@ -1,11 +1,10 @@
 """Pattern matching by enumeration (openCypher 9, section 4.1 "MATCH"; CIP2017-02-06 for quantified patterns).
 
 A match binds every node and relationship of all paths of one clause, such that labels, types, directions, properties
-and predicates hold and **no relationship is used twice**, hops of variable length included (TCK Match4, Match6). With
-REPEATABLE ELEMENTS relationships may be used again, and an ACYCLIC path has no node twice (Neo4j Cypher manual,
-"Match modes"). It is
-found by trying every node and every relationship of the graph at every place. A predicate is asked as soon as all its
-variables are bound, or at the end.
+and predicates hold and **no relationship is used twice**, hops of variable length included (TCK Match4, Match6).
+With REPEATABLE ELEMENTS relationships may be used again, and an ACYCLIC path has no node twice (Neo4j Cypher manual,
+"Match modes"). It is found by trying every node and every relationship of the graph at every position. A predicate
+is evaluated as soon as all its variables are bound, or at the end.
 """
 
 from __future__ import annotations
@@ -27,15 +26,15 @@ from samyama._cypher import ast
 
 __all__ = ["match_paths", "new_names"]
 
-#: A predicate that waits for variables: their names, and the question.
+#: A deferred predicate: the variables that it needs, and its test.
 Pending = tuple[frozenset[str], Callable[[Env], bool]]
 
 
 @dataclass(frozen=True)
 class State:
-    """A part of a match.
+    """A partial match.
 
-    ``walk``: what the path at work has walked so far. ``used`` is None if relationships may repeat.
+    ``walk`` is the current path so far. ``used`` is None if relationships may repeat.
     """
 
     env: Env
@@ -44,7 +43,7 @@ class State:
     walk: tuple[Node | Relationship, ...] = ()
 
     def bind(self, name: str | None, value: Any) -> State | None:
-        """With a name bound; None if it is bound to something else already."""
+        """Bind a name. Return None if it is already bound to a different value."""
         if name is None:
             return self
         if name in self.env:
@@ -61,11 +60,11 @@ class State:
             return None
         return State(self.env, self.used | {relationship.id}, self.pending, self.walk)
 
-    def asks(self, names: frozenset[str], question: Callable[[Env], bool]) -> State | None:
-        """Ask now if all names are bound, else later; None if the answer is no."""
+    def require(self, names: frozenset[str], predicate: Callable[[Env], bool]) -> State | None:
+        """Evaluate a predicate, or defer it until its variables are bound. Return None if it does not hold."""
         if names <= self.env.keys():
-            return self if question(self.env) else None
-        pending = (*self.pending, (names, question))
+            return self if predicate(self.env) else None
+        pending = (*self.pending, (names, predicate))
         return State(self.env, self.used, pending, self.walk)
 
 
@@ -76,7 +75,7 @@ def _is_same(bound: Any, value: Any) -> bool:
 
 
 def new_names(paths: list[ast.PathPattern], env: Env) -> list[str]:
-    """Variables that a pattern brings, in the order of the text."""
+    """Return the variables that a pattern introduces, in source order."""
     found: list[str] = []
 
     def visit(path: ast.PathPattern) -> None:
@@ -126,7 +125,7 @@ def _match_path(
             continue
         after = found.bind(path.variable, Path(nodes, relationships)) if path.variable else found
         if after is not None and (path.shortest or path.selector):
-            # What paths are told apart by when some of them are selected: where they start and end.
+            # Selectors partition paths by their start and end nodes.
             ends = (nodes[0].id, nodes[-1].id, len(relationships))
             after = after.bind(f"\0end{number}", ends)
         # A predicate inside the parentheses of a path sees the path, and comes before the selection.
@@ -156,10 +155,10 @@ def _steps(
         moves = _variable_length(context, step, node, state)
     else:
         moves = _single(context, step, node, state)
-    for far, after in moves:
-        arrived = _at_node(context, path.nodes[at + 1], far, after)
+    for neighbor, after in moves:
+        arrived = _at_node(context, path.nodes[at + 1], neighbor, after)
         if arrived is not None:
-            yield from _steps(context, path, at + 1, far, arrived)
+            yield from _steps(context, path, at + 1, neighbor, arrived)
 
 
 def _at_node(context: Context, pattern: ast.NodePattern, node: Node, state: State) -> State | None:
@@ -168,10 +167,10 @@ def _at_node(context: Context, pattern: ast.NodePattern, node: Node, state: Stat
     ):
         return None
     bound = state.bind(pattern.variable, node)
-    return bound and _has(context, pattern, node, bound)
+    return bound and _apply_filters(context, pattern, node, bound)
 
 
-def _has(
+def _apply_filters(
     context: Context,
     pattern: ast.NodePattern | ast.RelationshipPattern,
     entity: Node | Relationship,
@@ -183,28 +182,28 @@ def _has(
     if properties is not None:
 
         def are_equal(env: Env) -> bool:
-            wanted = evaluate(context, properties, env)
-            if wanted is None:
+            expected = evaluate(context, properties, env)
+            if expected is None:
                 return False
-            if not isinstance(wanted, dict):
+            if not isinstance(expected, dict):
                 fail("TypeError", "InvalidArgumentType", "properties are a map")
-            return all(equals(entity.properties.get(k), v) is True for k, v in wanted.items())
+            return all(equals(entity.properties.get(k), v) is True for k, v in expected.items())
 
-        after = after.asks(frozenset(names_in(properties)), are_equal)
+        after = after.require(frozenset(names_in(properties)), are_equal)
     if where is not None and after is not None:
         name = pattern.variable
 
-        def is_kept(env: Env) -> bool:
+        def passes_where(env: Env) -> bool:
             return holds(context, where, env if name is None else {**env, name: entity})
 
-        after = after.asks(frozenset(names_in(where) - {name}), is_kept)
+        after = after.require(frozenset(names_in(where) - {name}), passes_where)
     return after
 
 
-def _ways(
+def _incident(
     context: Context, pattern: ast.RelationshipPattern, node: Node, env: Env
 ) -> Iterator[tuple[Relationship, Node]]:
-    """Relationships that fit at a node, with the node at their other end. A loop is walked once."""
+    """Yield a node's matching relationships, each with its other endpoint. A self-loop is yielded once."""
     for relationship in list(context.graph.relationships.values()):
         context.step()
         if not labels.matches(
@@ -223,19 +222,19 @@ def _ways(
 def _single(
     context: Context, pattern: ast.RelationshipPattern, node: Node, state: State
 ) -> Iterator[tuple[Node, State]]:
-    for relationship, far in _ways(context, pattern, node, state.env):
+    for relationship, neighbor in _incident(context, pattern, node, state.env):
         used = state.uses(relationship)
         bound = used and used.bind(pattern.variable, relationship)
-        after = bound and _has(context, pattern, relationship, bound)
+        after = bound and _apply_filters(context, pattern, relationship, bound)
         if after is not None:
-            yield far, after.walked(relationship, far)
+            yield neighbor, after.walked(relationship, neighbor)
 
 
 def _variable_length(
     context: Context, pattern: ast.RelationshipPattern, node: Node, state: State
 ) -> Iterator[tuple[Node, State]]:
     """Trails of every length within the bounds; the variable is the list of their relationships."""
-    assert pattern.length is not None, "the length was looked at"
+    assert pattern.length is not None, "the caller checked the length"
     low, high = pattern.length
 
     def extend(here: Node, trail: list[Relationship], state: State) -> Iterator[tuple[Node, State]]:
@@ -245,11 +244,13 @@ def _variable_length(
                 yield here, bound
         if high is not None and len(trail) >= high:
             return
-        for relationship, far in _ways(context, pattern, here, state.env):
+        for relationship, neighbor in _incident(context, pattern, here, state.env):
             used = state.uses(relationship)
-            after = used and _has(context, pattern, relationship, used)
+            after = used and _apply_filters(context, pattern, relationship, used)
             if after is not None:
-                yield from extend(far, [*trail, relationship], after.walked(relationship, far))
+                yield from extend(
+                    neighbor, [*trail, relationship], after.walked(relationship, neighbor)
+                )
 
     yield from extend(node, [], state)
 
@@ -257,10 +258,10 @@ def _variable_length(
 def _repeat(
     context: Context, step: ast.Quantified, node: Node, state: State
 ) -> Iterator[tuple[Node, State]]:
-    """A quantified path pattern: its path end to end, so many times; its variables become lists, one value a round."""
+    """Match a quantified path pattern. Its variables become lists, with one value per iteration."""
     names = new_names([step.path], {})
 
-    def rounds(
+    def iterate(
         here: Node, state: State, count: int, lists: dict[str, list[Any]]
     ) -> Iterator[tuple[Node, State]]:
         if count >= step.low:
@@ -268,18 +269,20 @@ def _repeat(
         if step.high is not None and count >= step.high:
             return
         begun = State(state.env, state.used, state.pending, ())
-        for found in _one_round(context, step, here, begun):
-            far = found.walk[-1]
-            assert isinstance(far, Node), "a walk ends at a node"
-            grown = {name: [*lists[name], found.env[name]] for name in names}
+        for found in _one_iteration(context, step, here, begun):
+            neighbor = found.walk[-1]
+            assert isinstance(neighbor, Node), "a walk ends at a node"
+            extended = {name: [*lists[name], found.env[name]] for name in names}
             walk = (*state.walk, *found.walk[1:])
             after = State(state.env, found.used, found.pending, walk)
-            yield from rounds(far, after, count + 1, grown)
+            yield from iterate(neighbor, after, count + 1, extended)
 
-    yield from rounds(node, state, 0, {name: [] for name in names})
+    yield from iterate(node, state, 0, {name: [] for name in names})
 
 
-def _one_round(context: Context, step: ast.Quantified, node: Node, state: State) -> Iterator[State]:
+def _one_iteration(
+    context: Context, step: ast.Quantified, node: Node, state: State
+) -> Iterator[State]:
     begun = _at_node(context, step.path.nodes[0], node, state)
     if begun is None:
         return
@@ -290,12 +293,12 @@ def _one_round(context: Context, step: ast.Quantified, node: Node, state: State)
             yield found
             continue
         inner = {name: value for name, value in found.env.items() if name not in outer}
-        question = _with_inner(context, where, inner)
-        after = found.asks(frozenset(names_in(where)), question)
+        predicate = _with_inner(context, where, inner)
+        after = found.require(frozenset(names_in(where)), predicate)
         if after is not None:
             yield after
 
 
 def _with_inner(context: Context, where: ast.Expr, inner: Env) -> Callable[[Env], bool]:
-    """Inside a round its variables are the single values of the round."""
+    """Within an iteration, group variables are bound to single values."""
     return lambda env: holds(context, where, {**env, **inner})

@@ -18,7 +18,7 @@ __all__ = ["merge"]
 
 
 def merge(context: Context, clause: ast.Merge, env: Env) -> list[Env]:
-    _refuse_nulls(context, clause.path, env)
+    _reject_nulls(context, clause.path, env)
     found = match_paths(context, [clause.path], None, env)
     if found:
         for row in found:
@@ -31,7 +31,7 @@ def merge(context: Context, clause: ast.Merge, env: Env) -> list[Env]:
     return [row]
 
 
-def _refuse_nulls(context: Context, path: ast.PathPattern, env: Env) -> None:
+def _reject_nulls(context: Context, path: ast.PathPattern, env: Env) -> None:
     for node in path.nodes:
         if node.variable is not None and node.variable in env and env[node.variable] is None:
             fail("SemanticError", "InvalidArgumentValue", f"`{node.variable}` is null")

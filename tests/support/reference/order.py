@@ -1,7 +1,8 @@
 """Orderability, as in ORDER BY, min and max (CIP2016-06-14, "Orderability"; TCK ReturnOrderBy1, WithOrderBy1).
 
-Total: types in a fixed order, then values within a type; NaN behind all numbers, null behind everything. The place of
-the temporal types and of points is Neo4j's (Cypher manual, "Equality, ordering, and comparison of value types").
+A total order: types in a fixed order, then values within a type; NaN sorts after all numbers, and null last. The
+rank of the temporal types and of points is Neo4j's (Cypher manual, "Equality, ordering, and comparison of value
+types").
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ _MONTH_NS = Fraction("30.436875") * DAY_NS
 
 
 def temporal_key(value: Any) -> Any:
-    """What values of one temporal type are ordered by: the instant, then the offset, then the zone."""
+    """Return the sort key within a temporal type: instant, then offset, then zone."""
     match value:
         case Date():
             return value.days
@@ -90,7 +91,7 @@ def _numbers(a: int | float, b: int | float) -> int:
 
 
 def _maps(a: dict[str, Any], b: dict[str, Any]) -> int:
-    """By size, by keys, by values of the keys in order."""
+    """Compare by size, then keys, then values in key order."""
     keys_a, keys_b = sorted(a), sorted(b)
     order = _plain(len(a), len(b)) or _plain(keys_a, keys_b)
     return order or _sequences([a[key] for key in keys_a], [b[key] for key in keys_b])

@@ -89,7 +89,7 @@ def component(point: Point, name: str) -> Any:
 
 
 def distance(a: Any, b: Any) -> float | None:
-    """Straight in a plane or space; on the globe along the great circle, height by Pythagoras."""
+    """Euclidean for Cartesian points. For geographic ones, the great-circle distance combined with height."""
     if not isinstance(a, Point) or not isinstance(b, Point) or a.srid != b.srid:
         return None
     if not a.is_geographic:
@@ -108,7 +108,7 @@ def distance(a: Any, b: Any) -> float | None:
 
 
 def within_box(point: Any, low: Any, high: Any) -> bool | None:
-    """On the globe the box may cross the date line: then its western edge is greater than its eastern."""
+    """A geographic box crosses the date line if its western edge is greater than its eastern edge."""
     points = (point, low, high)
     if not all(isinstance(p, Point) for p in points) or len({p.srid for p in points}) > 1:
         return None

@@ -57,19 +57,19 @@ def call_procedure(
 ) -> Table:
     procedure = find(context, clause.name)
     columns = yielded(clause, procedure, alone=alone)
-    places = [name for name, _ in procedure.outputs]
+    positions = [name for name, _ in procedure.outputs]
     width = len(procedure.inputs)
 
-    def grow(env: Env) -> list[Env]:
-        wanted = [equivalence_key(v) for v in _arguments(context, clause, procedure, env)]
+    def expand(env: Env) -> list[Env]:
+        expected = [equivalence_key(v) for v in _arguments(context, clause, procedure, env)]
         if not procedure.outputs:
             return [env]
         rows = []
         for line in procedure.rows:
-            if [equivalence_key(value) for value in line[:width]] == wanted:
+            if [equivalence_key(value) for value in line[:width]] == expected:
                 outputs = line[width:]
-                new = {variable: outputs[places.index(column)] for column, variable in columns}
+                new = {variable: outputs[positions.index(column)] for column, variable in columns}
                 rows.append({**env, **new})
         return [row for row in rows if holds(context, clause.where, row)]
 
-    return table.flat_map([variable for _, variable in columns], grow)
+    return table.flat_map([variable for _, variable in columns], expand)

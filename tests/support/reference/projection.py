@@ -1,8 +1,8 @@
 """WITH and RETURN (openCypher 9, sections 4.3-4.4; TCK clauses/return*, clauses/with*).
 
 In this order: project (and group), DISTINCT, ORDER BY, SKIP, LIMIT, WHERE. ORDER BY and WHERE see the new names and,
-if rows were neither grouped nor made distinct, the old ones too, which the new ones hide. An expression there
-that was projected stands for what was projected.
+if rows were neither grouped nor made distinct, the old ones too, which the new ones shadow. An expression that
+repeats a projected one refers to the projected value.
 """
 
 from __future__ import annotations
@@ -23,12 +23,12 @@ from tests.support.reference.tree import aggregates_in, replace, shape, walk
 
 from samyama._cypher import ast
 
-__all__ = ["expand_star", "is_grouping", "project", "stand_in_for", "usable_in_where"]
+__all__ = ["expand_star", "is_grouping", "project", "alias_substitution", "usable_in_where"]
 
 
 @dataclass
 class Projected:
-    """A new row, and what else ORDER BY and WHERE may see."""
+    """An output row, and the variables visible to ORDER BY and WHERE."""
 
     row: Env
     seen: Env
@@ -56,17 +56,19 @@ def project(context: Context, clause: ast.Projection, table: Table) -> Table:
     else:
         found = [Projected(new, {**row, **new}) for row, new in _plain(context, items, table.rows)]
     if clause.distinct:
-        found = [Projected(row, row) for row in distinct(names, [one.row for one in found])]
-    for one in found:
-        one.seen = {**table.outer, **one.seen}
+        found = [
+            Projected(row, row) for row in distinct(names, [projected.row for projected in found])
+        ]
+    for projected in found:
+        projected.seen = {**table.outer, **projected.seen}
     found = _ordered(context, clause, items, found)
     found = _window(context, clause, found)
     where = (
         None
         if clause.where is None
-        else replace(clause.where, stand_in_for(usable_in_where(items)))
+        else replace(clause.where, alias_substitution(usable_in_where(items)))
     )
-    kept = [one.row for one in found if holds(context, where, one.seen)]
+    kept = [projected.row for projected in found if holds(context, where, projected.seen)]
     return Table(names, [{**table.outer, **row} for row in kept], table.outer)
 
 
@@ -94,31 +96,31 @@ def usable_in_where(items: list[ast.Item]) -> list[ast.Item]:
     ]
 
 
-def stand_in_for(items: list[ast.Item]) -> Callable[[ast.Node], ast.Node | None]:
-    """Replaces an expression that was projected by the name under which it was."""
+def alias_substitution(items: list[ast.Item]) -> Callable[[ast.Node], ast.Node | None]:
+    """Return a function that replaces a projected expression with its alias."""
     projected = {shape(item.expression): item.name for item in items}
 
-    def stand_in(node: ast.Node) -> ast.Node | None:
+    def substitute(node: ast.Node) -> ast.Node | None:
         name = projected.get(shape(node)) if isinstance(node, ast.Expr) else None
         return None if name is None else ast.Variable(0, 0, name)
 
-    return stand_in
+    return substitute
 
 
 def _ordered(
     context: Context, clause: ast.Projection, items: list[ast.Item], found: list[Projected]
 ) -> list[Projected]:
-    stand_in = stand_in_for(items)
-    # The least important key first: sorting is stable.
+    substitute = alias_substitution(items)
+    # Least significant key first, because the sort is stable.
     for item in reversed(clause.order):
-        expression = replace(item.expression, stand_in)
-        keys = [evaluate(context, expression, one.seen) for one in found]
-        order = _sorted_places(keys, descending=item.descending)
-        found = [found[place] for place in order]
+        expression = replace(item.expression, substitute)
+        keys = [evaluate(context, expression, projected.seen) for projected in found]
+        order = _sorted_indexes(keys, descending=item.descending)
+        found = [found[position] for position in order]
     return found
 
 
-def _sorted_places(keys: list[Any], *, descending: bool) -> list[int]:
+def _sorted_indexes(keys: list[Any], *, descending: bool) -> list[int]:
     sign = -1 if descending else 1
     by = functools.cmp_to_key(lambda a, b: sign * compare(keys[a], keys[b]))
     return sorted(range(len(keys)), key=by)

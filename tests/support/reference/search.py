@@ -28,7 +28,7 @@ _OPERATORS: dict[str, Callable[[Any, Any], bool | None]] = {
     "lte": less_or_equal,
     "gt": lambda value, operand: less(operand, value),
     "gte": lambda value, operand: less_or_equal(operand, value),
-    "in": lambda value, operand: any(equals(value, one) for one in operand or ()),
+    "in": lambda value, operand: any(equals(value, item) for item in operand or ()),
     "isNull": lambda value, operand: (value is None) == operand,
 }
 
@@ -38,11 +38,11 @@ def match_with_search(
 ) -> list[Env]:
     scores = _nearest(context, search, row)
     found = [
-        {**one, **({search.score: scores[one[search.variable]]} if search.score else {})}
-        for one in match_paths(context, clause.paths, None, row)
-        if one[search.variable] in scores
+        {**match, **({search.score: scores[match[search.variable]]} if search.score else {})}
+        for match in match_paths(context, clause.paths, None, row)
+        if match[search.variable] in scores
     ]
-    return [one for one in found if holds(context, clause.where, one)]
+    return [match for match in found if holds(context, clause.where, match)]
 
 
 def _nearest(context: Context, search: ast.Search, row: Env) -> dict[Node | Relationship, float]:
@@ -51,16 +51,18 @@ def _nearest(context: Context, search: ast.Search, row: Env) -> dict[Node | Rela
     covered: list[Node | Relationship] = (
         [node for node in graph.nodes.values() if index.name in node.labels]
         if search.is_node
-        else [one for one in graph.relationships.values() if one.type == index.name]
+        else [entity for entity in graph.relationships.values() if entity.type == index.name]
     )
     for condition in search.conditions:
         operand, test = evaluate(context, condition.operand, row), _OPERATORS[condition.operator]
-        covered = [one for one in covered if test(one.properties.get(condition.key), operand)]
+        covered = [
+            entity for entity in covered if test(entity.properties.get(condition.key), operand)
+        ]
     similarity = FUNCTIONS[f"vector.similarity.{index.similarity}"]
     scores = {
-        one: similarity(one.properties[index.key], vector)
-        for one in covered
-        if vector is not None and index.key in one.properties
+        entity: similarity(entity.properties[index.key], vector)
+        for entity in covered
+        if vector is not None and index.key in entity.properties
     }
     best = sorted(scores.items(), key=lambda scored: -scored[1])
     return dict(best[: evaluate(context, search.limit, row)])

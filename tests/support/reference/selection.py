@@ -1,8 +1,9 @@
-"""Which paths of all that match: shortestPath(), allShortestPaths(), ANY, ALL SHORTEST, SHORTEST k [GROUPS]
-(Neo4j Cypher manual, "Shortest paths"; GQL's path search prefixes).
+"""Path selectors: shortestPath(), allShortestPaths(), ANY, ALL SHORTEST, SHORTEST k [GROUPS] (Neo4j Cypher manual,
+"Shortest paths"; GQL's path search prefixes).
 
-Paths are told apart by their two ends; within such a part the shortest are taken. Predicates of shortestPath()'s clause
-come before the choice. For the selectors, what stands inside the pattern does, and the clause's WHERE comes after it.
+Paths are partitioned by their endpoints, and the shortest in each partition are selected. For shortestPath(), the
+clause's predicates apply before selection. For selectors, inline predicates apply before it and the clause's WHERE
+after it.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ def select_paths(context: Context, paths: list[ast.PathPattern], rows: list[Env]
 
 
 def _own_names(path: ast.PathPattern) -> set[str]:
-    """Variables that the choice decides: of the path, and of what lies between its ends."""
+    """Return the variables that depend on the selection: the path and its interior elements."""
     names = {path.variable}
     for step in path.relationships:
         names.add(step.variable)
@@ -70,5 +71,5 @@ def _choose(
         fail("ArgumentError", "InvalidArgumentValue", f"{count} paths")
     if not path.selector.groups:
         return part[:count]
-    wanted = set(sorted(set(lengths))[:count])
-    return [row for row, length in zip(part, lengths, strict=True) if length in wanted]
+    expected = set(sorted(set(lengths))[:count])
+    return [row for row, length in zip(part, lengths, strict=True) if length in expected]

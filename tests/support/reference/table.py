@@ -1,4 +1,4 @@
-"""What flows between clauses: names in scope, and rows of values (openCypher 9, section 2.2, "driving table")."""
+"""The variables and rows passed between clauses (openCypher 9, section 2.2, "driving table")."""
 
 from __future__ import annotations
 
@@ -14,20 +14,20 @@ __all__ = ["Table", "distinct"]
 
 @dataclass
 class Table:
-    """``outer``: variables of the row around a subquery, which no WITH inside can drop."""
+    """``outer`` holds the enclosing query's variables, which a WITH in the subquery cannot drop."""
 
     names: list[str]
     rows: list[Env]
     outer: Env = field(default_factory=dict)
 
     def extended(self, names: list[str], rows: list[Env]) -> Table:
-        """With more names, and other rows."""
+        """Return a table with additional names and new rows."""
         new = [name for name in names if name not in self.names]
         return Table([*self.names, *new], rows, self.outer)
 
-    def flat_map(self, names: list[str], grow: Callable[[Env], list[Env]]) -> Table:
-        """Each row replaced by the rows that it grows into."""
-        return self.extended(names, [after for row in self.rows for after in grow(row)])
+    def flat_map(self, names: list[str], expand: Callable[[Env], list[Env]]) -> Table:
+        """Replace each row with the rows that it expands to."""
+        return self.extended(names, [after for row in self.rows for after in expand(row)])
 
 
 def row_key(names: list[str], row: Env) -> tuple[Any, ...]:

@@ -1,4 +1,4 @@
-"""The syntax tree as a tree: its children, the variables it names, its shape, copies with parts replaced."""
+"""Generic traversal, comparison and rewriting of syntax trees."""
 
 from __future__ import annotations
 
@@ -24,14 +24,16 @@ AGGREGATES = frozenset(
         "stdevp",
     ]
 )
-_PLACES = ("start", "end", "auto")
+_POSITION_FIELDS = ("start", "end", "auto")
 _FIELDS: dict[type, tuple[str, ...]] = {}
 
 
 def _fields(node: Any) -> tuple[str, ...]:
     kind = type(node)
     if kind not in _FIELDS:
-        _FIELDS[kind] = tuple(f.name for f in dataclasses.fields(node) if f.name not in _PLACES)
+        _FIELDS[kind] = tuple(
+            f.name for f in dataclasses.fields(node) if f.name not in _POSITION_FIELDS
+        )
     return _FIELDS[kind]
 
 
@@ -49,7 +51,7 @@ def children(node: ast.Node) -> Iterator[ast.Node]:
 
 
 def walk(node: ast.Node) -> Iterator[ast.Node]:
-    """The node and all below it."""
+    """Yield the node and its descendants."""
     yield node
     for child in children(node):
         yield from walk(child)
@@ -67,23 +69,23 @@ def names_in(node: ast.Node) -> set[str]:
 
 
 def shape(value: Any) -> Any:
-    """Equal for trees that are equal but for the places they were read from."""
+    """Return a key that compares trees while ignoring source positions."""
     if dataclasses.is_dataclass(value):
         return (type(value).__name__, *(shape(getattr(value, name)) for name in _fields(value)))
     if isinstance(value, list | tuple):
         return tuple(shape(item) for item in value)
-    # 1, 1.0 and true are equal to Python.
+    # 1, 1.0 and true are equal in Python.
     return (type(value).__name__, repr(value))
 
 
-def replace(value: Any, by: Callable[[ast.Node], ast.Node | None]) -> Any:
-    """A copy in which each outermost node that ``by`` has an answer for is that answer."""
+def replace(value: Any, substitute: Callable[[ast.Node], ast.Node | None]) -> Any:
+    """Return a copy, replacing each outermost node for which ``substitute`` returns a value."""
     if isinstance(value, ast.Node):
-        found = by(value)
+        found = substitute(value)
         if found is not None:
             return found
         changed = {
-            name: replace(getattr(value, name), by)
+            name: replace(getattr(value, name), substitute)
             for name in _fields(value)
             if name not in ("is_return",)
         }
@@ -92,9 +94,9 @@ def replace(value: Any, by: Callable[[ast.Node], ast.Node | None]) -> Any:
             setattr(copied, name, part)
         return copied
     if isinstance(value, list):
-        return [replace(item, by) for item in value]
+        return [replace(item, substitute) for item in value]
     if isinstance(value, tuple):
-        return tuple(replace(item, by) for item in value)
+        return tuple(replace(item, substitute) for item in value)
     return value
 
 
@@ -103,7 +105,7 @@ def is_aggregate(node: ast.Node) -> bool:
 
 
 def aggregates_in(node: ast.Node) -> list[ast.Call]:
-    """Outermost aggregates of an expression; those inside subqueries are not its own."""
+    """Return the outermost aggregates of an expression, excluding those in subqueries."""
     if isinstance(node, ast.Subquery):
         return []
     if isinstance(node, ast.Call) and is_aggregate(node):

@@ -22,10 +22,10 @@ Truth = bool | None
 
 
 def truth(value: Any) -> Truth:
-    """A value where a predicate stands."""
+    """Coerce a value that is used as a predicate."""
     if value is None or isinstance(value, bool):
         return value
-    # Neo4j 5, where the type shows only when the query runs: an empty list is false, any other and every map is true.
+    # Neo4j 5, when the type is known only at run time: an empty list is false; other lists and all maps are true.
     if isinstance(value, list):
         return bool(value)
     if isinstance(value, dict):
@@ -50,7 +50,7 @@ def exclusive(left: Truth, right: Truth) -> Truth:
 
 
 def all_of(values: Iterable[Truth]) -> Truth:
-    """False if one is false, else unknown if one is unknown."""
+    """False if any value is false, otherwise unknown if any is unknown."""
     unknown = False
     for value in values:
         if value is False:
@@ -60,7 +60,7 @@ def all_of(values: Iterable[Truth]) -> Truth:
 
 
 def any_of(values: Iterable[Truth]) -> Truth:
-    """True if one is true, else unknown if one is unknown."""
+    """True if any value is true, otherwise unknown if any is unknown."""
     unknown = False
     for value in values:
         if value is True:

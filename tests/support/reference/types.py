@@ -28,14 +28,14 @@ _NAMES = {
     "list": "LIST",
     "path": "PATH",
 }
-#: The order in which the types of a union stand.
+#: The canonical order of types in a union.
 _ORDER = list(_NAMES.values())
 _STORABLE = {"boolean", "string", "integer", "float", "date", "localtime", "time"}
 _STORABLE |= {"localdatetime", "datetime", "duration", "point"}
 
 
 def value_type(value: Any) -> str:
-    """The most exact type."""
+    """Return the most specific type."""
     if value is None:
         return "NULL"
     if not isinstance(value, list):
@@ -45,11 +45,11 @@ def value_type(value: Any) -> str:
     inner = {value_type(item) for item in value if item is not None}
     if len(inner) < len({value_type(item) for item in value}):
         inner = {name.removesuffix(" NOT NULL") for name in inner} or {"NULL"}
-    return f"LIST<{' | '.join(sorted(inner, key=_place))}> NOT NULL"
+    return f"LIST<{' | '.join(sorted(inner, key=_rank))}> NOT NULL"
 
 
-def _place(name: str) -> tuple[list[int], str]:
-    """Lists among each other stand in the order of their elements."""
+def _rank(name: str) -> tuple[list[int], str]:
+    """List types are ordered by their element types."""
     *lists, first = name.split("LIST<")
     head = re.split(r" NOT NULL|[>|]", first)[0].strip()
     last = _ORDER.index(head) if head in _ORDER else len(_ORDER)
@@ -60,16 +60,16 @@ Test = Callable[[Any], bool]
 
 
 def is_of_type(value: Any, text: str) -> bool:
-    """``text``: a type in the parser's one spelling, such as ``LIST<INTEGER NOT NULL> | STRING``."""
+    """``text``: a type in the parser's canonical spelling, such as ``LIST<INTEGER NOT NULL> | STRING``."""
     test, rest = _union(text)
     assert not rest, f"the type ends before {rest!r}"
     return test(value)
 
 
 def _union(text: str) -> tuple[Test, str]:
-    test, rest = _one(text)
+    test, rest = _single_type(text)
     while rest.startswith(" | "):
-        other, rest = _one(rest[3:])
+        other, rest = _single_type(rest[3:])
         test = _either(test, other)
     return test, rest
 
@@ -78,7 +78,7 @@ def _either(a: Test, b: Test) -> Test:
     return lambda value: a(value) or b(value)
 
 
-def _one(text: str) -> tuple[Test, str]:
+def _single_type(text: str) -> tuple[Test, str]:
     if text.startswith("LIST<"):
         inner, rest = _union(text[5:])
         assert rest.startswith(">"), "the list type is closed"
@@ -86,7 +86,7 @@ def _one(text: str) -> tuple[Test, str]:
         test: Test = lambda value: isinstance(value, list) and all(map(inner, value))  # noqa: E731
     else:
         found = re.match(r"[A-Z]+(?: (?!NOT NULL)[A-Z]+)*", text)
-        assert found is not None, f"a type stands at {text!r}"
+        assert found is not None, f"expected a type at {text!r}"
         test, rest = _named(found[0]), text[found.end() :]
     if rest.startswith(" NOT NULL"):
         return test, rest[len(" NOT NULL") :]
@@ -105,7 +105,7 @@ def _named(name: str) -> Test:
 
 
 def is_storable(value: Any) -> bool:
-    """May it be a property? A list has elements of one simple type, or numbers."""
+    """Return whether a value can be a property. A list must hold a single simple type, or numbers."""
     if isinstance(value, list):
         kinds = {kind(item) for item in value}
         return (len(kinds) <= 1 or kinds == {"integer", "float"}) and kinds <= _STORABLE

@@ -1,9 +1,8 @@
 """CREATE, SET, REMOVE, DELETE, FOREACH (openCypher 9, chapter 5; CIP2015-10-27 "Visibility"; TCK clauses/create, set,
 remove, delete).
 
-A clause takes its rows one after the other, and items from left to right; each sees what those before it did. Only
-neighbours of the form ``n.key = value`` with the same ``n`` are one step: their values see what was there before it, as
-Neo4j 5 answers.
+A clause processes rows in order and items from left to right, and each sees the earlier effects. As in Neo4j 5,
+adjacent ``n.key = value`` items with the same ``n`` form one step, whose values are evaluated first.
 """
 
 from __future__ import annotations
@@ -28,7 +27,7 @@ __all__ = ["check_no_dangling", "create", "delete", "set_items", "storable"]
 
 
 def storable(properties: Mapping[str, Any]) -> dict[str, Any]:
-    """Without nulls; anything that cannot be a property is refused."""
+    """Drop nulls, and reject values that cannot be stored."""
     kept = {key: value for key, value in properties.items() if value is not None}
     for key, value in kept.items():
         if not is_storable(value):
@@ -51,13 +50,13 @@ def _properties(context: Context, node: ast.Expr | None, env: Env) -> dict[str, 
 
 
 def create(context: Context, paths: list[ast.PathPattern], env: Env) -> Env:
-    """The row with what was created."""
+    """Return the row with the new entities bound."""
     env = dict(env)
     for path in paths:
         nodes = [_node(context, pattern, env) for pattern in path.nodes]
         relationships = []
         for at, pattern in enumerate(path.relationships):
-            assert isinstance(pattern, ast.RelationshipPattern), "the static checks saw to it"
+            assert isinstance(pattern, ast.RelationshipPattern), "ensured by the static checks"
             left, right = nodes[at], nodes[at + 1]
             start, end = (right, left) if pattern.direction == "in" else (left, right)
             relationships.append(_relationship(context, pattern, start, end, env))
@@ -71,7 +70,7 @@ def _node(context: Context, pattern: ast.NodePattern, env: Env) -> Node:
         node = env[pattern.variable]
         if node is None:
             fail("SemanticError", "InvalidArgumentValue", f"`{pattern.variable}` is null")
-        assert isinstance(node, Node), "the static checks saw to it"
+        assert isinstance(node, Node), "ensured by the static checks"
         return node
     properties = _properties(context, pattern.properties, env)
     names = labels.names_of(pattern.labels, lambda value: evaluate(context, value, env))
@@ -104,7 +103,7 @@ def _relationship(
 
 
 def _step_of(item: ast.Node) -> Any:
-    """Equal for neighbours that are done in one step."""
+    """Return a key that is equal for adjacent items of the same step."""
     return signature(item.entity) if isinstance(item, ast.SetProperty) else id(item)
 
 
@@ -135,7 +134,7 @@ def _set_step(context: Context, items: list[ast.Node], env: Env) -> None:
 
 
 def _entity(context: Context, node: ast.Expr, env: Env) -> Node | Relationship | None:
-    """What is to be changed; on null nothing happens."""
+    """Return the entity to update. Updating null is a no-op."""
     value = evaluate(context, node, env)
     if value is None:
         return None
@@ -145,7 +144,7 @@ def _entity(context: Context, node: ast.Expr, env: Env) -> Node | Relationship |
 
 
 def _set(context: Context, entity: Node | Relationship | None, changes: dict[str, Any]) -> None:
-    """Null removes."""
+    """Setting null removes the property."""
     if entity is None:
         return
     for key, value in {**changes, **storable(changes)}.items():
@@ -223,7 +222,7 @@ def _delete(context: Context, value: Any, *, detach: bool) -> None:
 
 
 def check_no_dangling(context: Context) -> None:
-    """At the end of the statement no relationship may have lost an end."""
+    """Check at the end of the statement that every relationship still has both endpoints."""
     for relationship in context.graph.relationships.values():
         if relationship.start.deleted or relationship.end.deleted:
             fail("ConstraintVerificationFailed", "DeleteConnectedNode", repr(relationship))

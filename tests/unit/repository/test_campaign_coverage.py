@@ -83,5 +83,5 @@ def test_every_kind_of_statement() -> None:
 
 
 def test_every_setting() -> None:
-    used = {*settings.DRAWN, *settings.FILES}
+    used = {*settings.RANDOMIZED, *settings.FILES}
     assert_covered("Settings", set(settings.schema()), used, exempt.SETTINGS)

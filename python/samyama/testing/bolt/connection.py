@@ -379,8 +379,8 @@ class BoltConnection:
     def _handshake(self, version: tuple[int, int]) -> None:
         major, minor = version
         self.send_raw(MAGIC + bytes((0, 0, minor, major)) + bytes(12))
-        answer = self.receive_raw(4)
-        if answer != bytes((0, 0, minor, major)):
+        response = self.receive_raw(4)
+        if response != bytes((0, 0, minor, major)):
             raise ConnectionLost(
                 f"{self.address}: does not support Bolt {major}.{minor}", in_flight=False
             )

@@ -14,7 +14,7 @@ from pathlib import Path
 from tests.long.libraries.packages import CACHE, environment
 from tests.support.paths import ROOT
 
-#: GraphFrames needs typing-extensions on Python 3.11, and does not say so.
+#: GraphFrames needs typing-extensions on Python 3.11, and does not declare it.
 ENGINES = (
     "pyspark==4.3.0",
     "graphframes-py==0.12.3",
@@ -28,10 +28,12 @@ SHARED = ("pytest", "pytest-timeout", "psutil", "numpy", "pandas", "pyarrow")
 
 def main() -> int:
     groups = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["dependency-groups"]
-    shared = [one for one in groups["test"] if one.partition("==")[0] in SHARED]
-    place = CACHE / "spark"
-    print(f"Installing {', '.join(ENGINES)} into {place}, unless they are there", flush=True)
-    python = str(environment(place, [*ENGINES, *shared, *groups["demo"]], None) / "python")
+    shared = [
+        requirement for requirement in groups["test"] if requirement.partition("==")[0] in SHARED
+    ]
+    directory = CACHE / "spark"
+    print(f"Installing {', '.join(ENGINES)} into {directory}, unless they are there", flush=True)
+    python = str(environment(directory, [*ENGINES, *shared, *groups["demo"]], None) / "python")
     # The package comes from this clone, and the command `samyama` from the environment of the caller.
     paths = [str(ROOT / "python"), str(ROOT)]
     variables = os.environ | {"PYTHONPATH": os.pathsep.join(paths), "PYSPARK_PYTHON": python}

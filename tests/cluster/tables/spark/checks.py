@@ -18,7 +18,7 @@ from pyspark import TaskContext
 from pyspark.sql import SparkSession
 from pyspark.sql.datasource import DataSource, DataSourceReader
 from tests.cluster.docs.documents import Page
-from tests.cluster.docs.test_documents import Reader
+from tests.cluster.docs.test_documents import PageRunner
 from tests.cluster.drivers.installed import jars
 from tests.support.paths import ROOT
 
@@ -106,7 +106,7 @@ def save(frame: Any, cluster: Cluster, label: str) -> None:
 
 
 @contextmanager
-def others_writing(cluster: Cluster) -> Iterator[list[int]]:
+def concurrent_writers(cluster: Cluster) -> Iterator[list[int]]:
     """Change, delete and create items until the block ends. The list gets an entry for each commit."""
     is_over, commits = threading.Event(), []
 
@@ -139,7 +139,7 @@ def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_kille
         remotes = {node.id: connect(node.bolt_uri) for node in cluster}
 
         def is_due() -> bool:
-            busy = {id for id, one in remotes.items() if one.session().run(reading).values()}
+            busy = {id for id, remote in remotes.items() if remote.session().run(reading).values()}
             served.update(busy)
             return len(served) == 3 and leader.id in busy
 
@@ -148,8 +148,8 @@ def test_16_partitions_equal_one_read_while_others_write_and_the_leader_is_kille
         for remote in remotes.values():
             remote.close()
 
-    with others_writing(cluster) as commits, ThreadPoolExecutor(1) as thread:
-        wait_until("a write of the others", lambda: commits, 600)
+    with concurrent_writers(cluster) as commits, ThreadPoolExecutor(1) as thread:
+        wait_until("a concurrent write", lambda: commits, 600)
         [[as_of]] = run(cluster, "CALL samyama.history.range() YIELD latest", "READ")
         frame = load(spark, cluster, label="Item", partitions=16, as_of=as_of)
         leader, before, started = cluster.leader(), len(commits), time.monotonic()
@@ -207,20 +207,20 @@ def test_a_write_with_killed_tasks_and_a_killed_leader_has_no_row_twice(
     print(f"\n{WRITTEN_ROWS:,} rows in {took_s:.1f} s; 4 tasks were killed after {before} rows")
 
 
-def test_filters_that_are_pushed_down_give_what_spark_gives(spark: Any, cluster: Cluster) -> None:
+def test_pushed_down_filters_match_spark(spark: Any, cluster: Cluster) -> None:
     run(cluster, ODD_VALUES)
     own = load(spark, cluster, label="Odd")
     for condition in CONDITIONS:
         frame = load(spark, cluster, label="Odd", push_filters=True)
-        pushed, expected = (one.filter(condition).select("n").collect() for one in (frame, own))
+        pushed, expected = (df.filter(condition).select("n").collect() for df in (frame, own))
         assert sorted(pushed) == sorted(expected) != [], condition
     plan = frame.filter("i = 1")._jdf.queryExecution().executedPlan().toString()
-    assert "Filter (" not in plan, "Spark has left the filter to the members"
+    assert "Filter (" not in plan, "Spark pushed the filter down"
     assert own.count() == 420
 
 
 def test_spark_still_keeps_the_filters_of_an_earlier_action(spark: Any) -> None:
-    """This fault of Spark is why ``push_filters`` is off by default. When this test fails, it can be on."""
+    """This Spark bug is why ``push_filters`` is off by default. When this test fails, it can be on."""
 
     class TwoRows(DataSourceReader):
         rows = ((1,), (2,))
@@ -238,10 +238,10 @@ def test_spark_still_keeps_the_filters_of_an_earlier_action(spark: Any) -> None:
 
     spark.dataSource.register(Source)
     frame = spark.read.format("Source").schema("i long").load()
-    assert [one.count() for one in (frame, frame.filter("i = 1"), frame)] == [2, 1, 1]
+    assert [df.count() for df in (frame, frame.filter("i = 1"), frame)] == [2, 1, 1]
 
 
-def test_values_come_back_as_they_were_written(spark: Any, cluster: Cluster) -> None:
+def test_values_round_trip(spark: Any, cluster: Cluster) -> None:
     moment = dt.datetime(2020, 1, 2, 3, 4, 5, 6)
     row = (b"\xff", moment.date(), 0.5, 1 << 60, ["a"], moment, "ü", moment.replace(tzinfo=dt.UTC))
     schema = "b binary, d date, f double, i long, l array<string>, n timestamp_ntz, s string, t timestamp"
@@ -252,7 +252,7 @@ def test_values_come_back_as_they_were_written(spark: Any, cluster: Cluster) -> 
     assert load(spark, cluster, label="Value", columns='["s"]').collect() == [("ü",)]
 
 
-def test_wrong_options_are_refused(spark: Any, cluster: Cluster) -> None:
+def test_invalid_options_are_rejected(spark: Any, cluster: Cluster) -> None:
     for options, words in [
         ({"labels": "A"}, "unsupported option `labels`"),
         ({"label": "A", "partitions": "many"}, "expected an integer"),
@@ -266,8 +266,8 @@ def test_wrong_options_are_refused(spark: Any, cluster: Cluster) -> None:
 
 
 @pytest.mark.usefixtures("spark")
-def test_what_the_page_says_is_so(cluster: Cluster) -> None:
+def test_page_examples_work(cluster: Cluster) -> None:
     page = Page.read(ROOT / "docs/howto/spark.md")
-    with closing(Reader(page, Path.cwd(), {"127.0.0.1:7687": cluster.node(1).bolt})) as reader:
+    with closing(PageRunner(page, Path.cwd(), {"127.0.0.1:7687": cluster.node(1).bolt})) as runner:
         for block in page.blocks:
-            reader.do(block)
+            runner.run_block(block)

@@ -1,6 +1,6 @@
-"""Users, roles and privileges. In a run with these operations, clients must log on.
+"""Users, roles and privileges. In a run with these operations, clients must log in.
 
-The model is changed after each single command, because a drawn limit may end an operation at the next one.
+The model is updated after each command, because a randomized limit may abort the operation at the next one.
 """
 
 from __future__ import annotations
@@ -10,11 +10,11 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Any
 
+from tests.long.campaign.access import attempt, check_access, expect_rejection, held_open, pull
 from tests.long.campaign.drawing import draw_batch, draw_write, new_batch
 from tests.long.campaign.model import Database, Privilege, User
 from tests.long.campaign.operations.network import partition
 from tests.long.campaign.registry import operation
-from tests.long.campaign.rights import attempt, check_rights, expect_refusal, held_open, pull
 from tests.long.campaign.run import Finding, Run, Skip
 
 from samyama.testing.bolt.connection import RUN, BoltConnection
@@ -39,13 +39,17 @@ def _password(run: Run) -> str:
 
 
 def _user(run: Run, other_than: User | None = None) -> User:
-    """Return a user who is not suspended, and is created if there is none."""
-    users = [one for one in run.model.users if not one.is_suspended and one is not other_than]
+    """Return an active user, creating one if necessary."""
+    users = [
+        account
+        for account in run.model.users
+        if not account.is_suspended and account is not other_than
+    ]
     return run.pick(users) if users else create_user(run)
 
 
 def _role(run: Run, user: User) -> str:
-    """Return a role of the user, which is created if there is none."""
+    """Return one of the user's roles, creating one if necessary."""
     if not user.roles:
         _assign(run, user, _create_role(run))
     return run.pick(sorted(user.roles))
@@ -76,16 +80,18 @@ def _set(run: Run, role: str, privilege: Privilege, *, is_held: bool = True) -> 
     words = words.replace("$target", "*") if privilege.target == "*" else words
     query = f"{words} TO $role" if is_held else f"REVOKE {words} FROM $role"
     _command(run, query, role=role, target=privilege.target_name)
-    others = [one for one in run.model.roles[role] if one != privilege]
+    others = [item for item in run.model.roles[role] if item != privilege]
     run.model.roles[role] = others + [privilege] * is_held
 
 
 @contextmanager
 def _changing(run: Run) -> Iterator[tuple[User, Database]]:
-    """Yield a user who is at work in a database. Afterwards check the old connections and password, and new ones."""
+    """Yield a user with open connections in a database. Afterwards check the old connections and password, and new
+    ones.
+    """
     model, user = run.model, _user(run)
     _role(run, user)
-    usable = [one for one in model.writable() if model.may_write(user, one)]
+    usable = [db for db in model.writable() if model.may_write(user, db)]
     database, before = run.pick(usable * 5 + model.writable()), replace(user)
     is_cut = run.random.random() < 0.3 and run.cluster.has_links and not run.has_fault
     with held_open(run, user, database, expects_fault=is_cut):
@@ -93,12 +99,14 @@ def _changing(run: Run) -> Iterator[tuple[User, Database]]:
             with suppress(Skip):
                 partition(run)
         yield user, database
-    valid = [(one.name, one.password) for one in model.users if not one.is_suspended]
+    valid = [
+        (account.name, account.password) for account in model.users if not account.is_suspended
+    ]
     if (before.name, before.password) not in valid:
-        expect_refusal(run, before, "log on as before", lambda _: None)
-    for one in model.users:
-        if one.name == user.name and not one.is_suspended:
-            check_rights(run, one, database)
+        expect_rejection(run, before, "log in as before", lambda _: None)
+    for account in model.users:
+        if account.name == user.name and not account.is_suspended:
+            check_access(run, account, database)
 
 
 # -------------------------------------------------------------------------------------------------- users
@@ -107,8 +115,8 @@ def _changing(run: Run) -> Iterator[tuple[User, Database]]:
 @operation()
 def create_user(run: Run, name: str = "") -> User:
     """Some names differ from another one only in their case."""
-    names = [one.name for one in run.model.users]
-    similar = [one.upper() for one in names if one.upper() not in names]
+    names = [account.name for account in run.model.users]
+    similar = [candidate.upper() for candidate in names if candidate.upper() not in names]
     user = User(name or run.pick([f"user{run.model.number()}", *similar]), _password(run))
     role = run.pick([None, *run.model.roles]) or _create_role(run)
     query = "CREATE USER $name IF NOT EXISTS SET PASSWORD $password CHANGE NOT REQUIRED"
@@ -155,36 +163,36 @@ def rename_user(run: Run) -> None:
 
 @operation()
 def suspend_user(run: Run) -> None:
-    """Those who are suspended may be activated again, also at once."""
+    """A suspended user may be reactivated, possibly immediately."""
     with _changing(run) as (user, _):
         _command(run, "ALTER USER $name SET STATUS SUSPENDED", name=user.name)
         user.is_suspended = True
         user.generation += 1
-        for one in run.model.users:
-            if one.is_suspended and run.pick([False, True]):
-                _command(run, "ALTER USER $name SET STATUS ACTIVE", name=one.name)
-                one.is_suspended = False
+        for account in run.model.users:
+            if account.is_suspended and run.pick([False, True]):
+                _command(run, "ALTER USER $name SET STATUS ACTIVE", name=account.name)
+                account.is_suspended = False
 
 
 @operation()
 def change_password(run: Run) -> None:
-    """The user does it, or else the administrator."""
+    """Either the user or the administrator changes it."""
     with _changing(run) as (user, _):
-        new, told = _password(run), "rejected"
+        new, status = _password(run), "rejected"
         if run.pick([False, True]) and not run.has_fault:
             query = "ALTER CURRENT USER SET PASSWORD FROM $old TO $new"
             action = run.statement(query, {"old": user.password, "new": new}, db="system")
-            told = run.send(action, user=user).told
+            status = run.send(action, user=user).status
             run.wait_caught_up()
-        if told != "acknowledged":
+        if status != "acknowledged":
             query = "ALTER USER $name SET PASSWORD $new CHANGE NOT REQUIRED"
-            _command(run, query, may_be_done=told == "unknown", name=user.name, new=new)
+            _command(run, query, may_be_done=status == "unknown", name=user.name, new=new)
         user.password = new
 
 
 @operation()
 def change_home(run: Run) -> None:
-    """A write that follows the command at once, on another connection, goes to the new home."""
+    """A write that immediately follows the command, on another connection, goes to the new home."""
     user = _user(run)
     home = run.pick(
         [*run.model.databases, *(name for name in run.model.aliases if "." not in name)]
@@ -192,7 +200,7 @@ def change_home(run: Run) -> None:
     query, database = "ALTER USER $name SET HOME DATABASE $home", run.model.resolve(home)
     # The operator's node must not be one that is down.
     run.recover()
-    told = "rejected"
+    status = "rejected"
     if database in run.model.writable() and run.model.may_write(user, database):
         write = new_batch(run, database, draw_batch(run, database), ("", {}))
         node = run.pick(run.cluster.nodes)
@@ -204,8 +212,8 @@ def change_home(run: Run) -> None:
                 user.home = home
                 connection.run(write.query, write.parameters)
 
-        write.note(told := run.send(action, user=user).told)
-    run.administer(query, may_be_done=told == "unknown", name=user.name, home=home)
+        write.record(status := run.send(action, user=user).status)
+    run.administer(query, may_be_done=status == "unknown", name=user.name, home=home)
     user.home = home
 
 
@@ -219,7 +227,12 @@ def change_privileges(run: Run) -> None:
         target = run.pick(["*", database, database, *run.model.databases.values()])
         if verb == "REVOKE":
             held = run.model.privileges([role])
-            _set(run, role, run.pick([one for one in held if one.is_denied] or held), is_held=False)
+            _set(
+                run,
+                role,
+                run.pick([privilege for privilege in held if privilege.is_denied] or held),
+                is_held=False,
+            )
         else:
             for action in ON_DATABASES if verb == "GRANT" else [run.pick(ON_DATABASES)]:
                 _set(run, role, Privilege(action, target, is_denied=verb == "DENY"))
@@ -245,13 +258,13 @@ def drop_role(run: Run) -> None:
         run.model.roles[copy] = run.model.privileges([role])
         _command(run, "DROP ROLE $role IF EXISTS", role=role)
         del run.model.roles[role]
-        for one in run.model.users:
-            one.roles.discard(role)
+        for account in run.model.users:
+            account.roles.discard(role)
 
 
 @operation(0.5)
 def reuse_the_name_of_a_database(run: Run) -> None:
-    """Neither a GRANT nor a DENY for the old database holds for the new one."""
+    """Neither a GRANT nor a DENY for the old database applies to the new one."""
     model, user = run.model, _user(run)
     name = run.pick(name for name in model.databases if name not in model.aliases.values())
     _set(run, _role(run, user), Privilege("access", model.databases[name], run.pick([False, True])))
@@ -261,7 +274,7 @@ def reuse_the_name_of_a_database(run: Run) -> None:
         del model.databases[name]
     run.administer("CREATE OR REPLACE DATABASE $name WAIT", name=name)
     model.databases[name] = Database(name)
-    check_rights(run, user, model.databases[name])
+    check_access(run, user, model.databases[name])
 
 
 # ------------------------------------------------------------------------------------------ what users do
@@ -271,7 +284,7 @@ def reuse_the_name_of_a_database(run: Run) -> None:
 def work_as_a_user(run: Run) -> None:
     user = run.pick(run.model.users)
     for database in run.model.writable():
-        check_rights(run, user, database)
+        check_access(run, user, database)
 
 
 @operation()
@@ -289,30 +302,30 @@ def write_as_a_user(run: Run) -> None:
 
 @operation(1.5)
 def impersonate(run: Run) -> None:
-    """The privileges of the impersonated user count, and not those of the one who has logged on."""
+    """The privileges of the impersonated user apply, not those of the authenticated user."""
     actor = _user(run)
     name = _user(run, other_than=actor).name
     target = run.pick(["*", name, name, name.swapcase(), name.swapcase()])
     _set(run, _role(run, actor), Privilege("impersonate", target, run.random.random() < 0.2))
     for user in run.model.users:
         if user is not actor and not user.is_suspended:
-            check_rights(run, user, run.pick(run.model.writable()), actor)
+            check_access(run, user, run.pick(run.model.writable()), actor)
 
 
 @operation()
-def give_a_command_as_a_user(run: Run) -> None:
-    """It needs its privilege, and is refused under impersonation."""
+def run_a_command_as_a_user(run: Run) -> None:
+    """It needs its privilege, and is rejected under impersonation."""
     run.recover()
     user, role = _user(run), f"role{run.model.number()}"
     query, actor = "CREATE ROLE $role IF NOT EXISTS", _user(run, other_than=user)
     _set(run, _role(run, user), Privilege("create_role"), is_held=run.pick([False, True, True]))
     _set(run, _role(run, actor), Privilege("impersonate", user.name))
     action = run.statement(query, {"role": role}, db="system", imp_user=user.name)
-    expect_refusal(run, actor, "give a command under impersonation", action)
+    expect_rejection(run, actor, "give a command under impersonation", action)
     action = run.statement(query, {"role": role}, db="system")
     if not run.model.may(user, "create_role"):
-        expect_refusal(run, user, "create a role", action)
-    elif run.send(action, user=user).told != "rejected":
+        expect_rejection(run, user, "create a role", action)
+    elif run.send(action, user=user).status != "rejected":
         _command(run, query, may_be_done=True, role=role)
         run.model.roles[role] = []
 
@@ -332,5 +345,5 @@ def drop_user_during_a_command(run: Run) -> None:
             _drop(run, user)
             pull(connection)
 
-    if attempt(run, node, request).told == "acknowledged":
-        raise Finding("not ended", f"{user.name} has created {role} after DROP USER")
+    if attempt(run, node, request).status == "acknowledged":
+        raise Finding("not ended", f"{user.name} created {role} after DROP USER")

@@ -15,15 +15,15 @@ from tests.long.campaign.run import LINEARIZABLE, Finding, Run, Skip
 
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
-#: A call whose answer was lost may have made its projection, so each attempt makes its own.
+#: A call whose response was lost may have created its projection, so each attempt uses a new one.
 PROJECT = """
     MATCH (n:Item {batch: $batch})-[:OF]->(m) WITH collect([n, m]) AS all WITH all, randomUUID() AS name
     UNWIND all AS one WITH name, one[0] AS n, one[1] AS m, {next: one[0].version + 1} AS own
     RETURN gds.graph.project(name, n, m, {sourceNodeProperties: own, targetNodeProperties: own}).graphName"""
 DROP = "CALL gds.graph.drop($name) YIELD nodeCount"
-#: A new leader has no projection, and a call whose answer was lost may have added its property.
+#: A new leader has no projection, and a call whose response was lost may have added its property.
 ALLOWED_FAILURES = ("does not exist on database", "already exists")
-#: The mode `write` commits at least this many values at once. The model allows no batch that is written in part.
+#: The `write` mode commits at least this many values per transaction. The model forbids partial batches.
 WRITTEN_NODES_MAX = 1_000
 
 
@@ -33,7 +33,7 @@ def _project(run: Run, database: Database, number: int) -> str:
 
 
 def _call(run: Run, query: str, name: str, **extra: Any) -> Any:
-    """Return the rows of a statement about a projection. Raises: Skip: it has failed in a way that is allowed."""
+    """Return the rows of a statement about a projection. Raises: Skip: an allowed failure."""
     statement = run.statement(query, {"name": name}, **extra)
 
     def action(connection: BoltConnection) -> Any:
@@ -46,7 +46,7 @@ def _call(run: Run, query: str, name: str, **extra: Any) -> Any:
             raise
 
     outcome = run.send(action)
-    if outcome.told != "acknowledged":
+    if outcome.status != "acknowledged":
         raise Skip
     return outcome.value
 
@@ -89,7 +89,7 @@ def write_a_result(run: Run) -> None:
     """The id of a component is its seed, and that is the next version. So the model sees an ordinary update."""
     database = run.pick(run.model.writable())
     number, batch = run.pick(
-        one for one in database.certain().items() if one[1].nodes <= WRITTEN_NODES_MAX
+        batch for batch in database.certain().items() if batch[1].nodes <= WRITTEN_NODES_MAX
     )
     name, after = _project(run, database, number), replace(batch, version=batch.version + 1)
     query = "CALL gds.wcc.write($name, {seedProperty: 'next', writeProperty: 'version'}) YIELD nodePropertiesWritten"
@@ -97,7 +97,7 @@ def write_a_result(run: Run) -> None:
     write = Write(database, number, batch, after, query, {"name": name}, {"db": database.name})
     if (found := _call(run, query, name, **write.extra)) != [[batch.nodes]]:
         raise Finding("wrong algorithm", f"{query} gives {found} for {batch}")
-    write.note("acknowledged")
+    write.record("acknowledged")
     _expect_node_count(run, database, name, batch, DROP)
 
 

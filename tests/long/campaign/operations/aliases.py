@@ -31,7 +31,7 @@ def create_alias(run: Run) -> None:
 
 @operation()
 def move_alias(run: Run) -> None:
-    """A node that is behind may still use the old target, so all nodes catch up before the next step."""
+    """A lagging node may still use the old target, so all nodes catch up before the next step."""
     name, target = run.pick(run.model.aliases), run.pick(run.model.databases)
     run.administer("ALTER ALIAS $name SET DATABASE TARGET $to", name=name, to=target)
     run.model.aliases[name] = target
@@ -40,7 +40,7 @@ def move_alias(run: Run) -> None:
 
 @operation()
 def move_alias_during_a_write(run: Run) -> None:
-    """The write takes effect once, in the database for which the alias stood when the node admitted it."""
+    """The write takes effect once, in the database that the alias pointed to when the node admitted it."""
     database, target = run.pick(run.model.writable()), run.pick(run.model.databases)
     name, is_explicit = f"alias{run.model.number()}", run.random.random() < 0.7
     write = draw_write(run, database, draw_use(run, name))
@@ -63,7 +63,7 @@ def move_alias_during_a_write(run: Run) -> None:
 
     # During a fault, nodes would miss the changes of the alias.
     run.recover()
-    write.note(run.send(action).told)
+    write.record(run.send(action).status)
     run.recover()
 
 
@@ -119,7 +119,7 @@ def write_and_read_a_part(run: Run) -> None:
         f" CALL () {{ USE {name} MATCH (n:Item {{batch: $batch}}) RETURN count(n) AS nodes }} RETURN nodes"
     )
     outcome = run.write(write)
-    if outcome.told == "acknowledged" and outcome.value != [
+    if outcome.status == "acknowledged" and outcome.value != [
         [write.after.nodes if write.after else 0]
     ]:
         raise Finding("wrong content", f"{name} shows {outcome.value} after {write.after}")

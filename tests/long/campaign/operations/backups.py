@@ -1,4 +1,4 @@
-"""Backups of the whole cluster, which are taken during faults too, and what is restored from them."""
+"""Cluster backups, also taken during faults, and restores from them."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from samyama.testing import Cluster
 
 
 def _back_up(run: Run) -> tuple[str, dict[Database, Database]]:
-    """Return the directory of a new backup, and what it must have of each database.
+    """Return the directory of a new backup, and the expected state of each database.
 
-    It has all writes that were acknowledged before it began, and may have those that were under way.
+    It has all writes that were acknowledged before it began, and may have those that were in progress.
     """
     name, uri = f"backup{run.model.number()}", run.pick(run.cluster).neo4j_uri
     before = {database: database.batches.copy() for database in run.model.databases.values()}
@@ -34,7 +34,7 @@ def _back_up(run: Run) -> tuple[str, dict[Database, Database]]:
 
 
 @operation(2)
-def restore_beside(run: Run) -> None:
+def restore_under_a_new_name(run: Run) -> None:
     source = run.pick(run.model.databases.values())
     directory, saved = _back_up(run)
     copy = replace(saved[source], name=f"db{run.model.number()}", is_stopped=False)
@@ -48,7 +48,7 @@ def restore_beside(run: Run) -> None:
     run.model.databases[copy.name] = copy
     for held in run.model.roles.values():
         held += [
-            replace(one, target=copy) for one in held if one.is_denied and one.target is source
+            replace(item, target=copy) for item in held if item.is_denied and item.target is source
         ]
     run.wait_caught_up()
 
@@ -64,8 +64,10 @@ def restore_a_new_cluster(run: Run) -> None:
         users=run.model.users,
         roles={
             role: [
-                replace(one, target=saved[one.target]) if isinstance(one.target, Database) else one
-                for one in run.model.privileges([role])
+                replace(privilege, target=saved[privilege.target])
+                if isinstance(privilege.target, Database)
+                else privilege
+                for privilege in run.model.privileges([role])
             ]
             for role in run.model.roles
         },

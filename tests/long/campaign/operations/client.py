@@ -31,6 +31,6 @@ def write_with_the_client(run: Run) -> None:
                     samyama.Query(write.query, metadata), write.parameters, database_=database.name
                 )
             except TransientError:
-                write.note("rejected")
+                write.record("rejected")
                 raise
-            write.note("acknowledged")
+            write.record("acknowledged")

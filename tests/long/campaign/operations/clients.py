@@ -1,4 +1,4 @@
-"""Statements that fail, and clients that leave. Neither may change anything, or leave anything behind in a node."""
+"""Failing statements and disconnecting clients. Neither may change data or leak resources."""
 
 from __future__ import annotations
 
@@ -40,12 +40,12 @@ def fail_in_a_transaction(run: Run) -> None:
         connection.commit()
 
     run.expect_failure(FAILING[query], transaction)
-    write.note("rejected")
+    write.record("rejected")
 
 
 @operation()
-def leave_before_the_answer(run: Run) -> None:
-    """The write may take effect or not, but only as a whole."""
+def leave_before_the_response(run: Run) -> None:
+    """The write may or may not take effect, but must be atomic."""
     write = draw_write(run, is_large=run.pick([False, True]))
     run.trace(f"{write.query} {write.batch} {write.extra}")
     run.send(lambda c: c.send((RUN, write.query, write.parameters, write.extra), (PULL, {"n": -1})))
@@ -60,7 +60,7 @@ def leave_a_transaction(run: Run) -> None:
         run.statement(write.query, write.parameters)(connection)
 
     run.send(begin)
-    write.note("rejected")
+    write.record("rejected")
 
 
 @operation()
@@ -78,7 +78,7 @@ def leave_a_large_result(run: Run) -> None:
 
 
 def _is_executed(connection: BoltConnection) -> bool:
-    """Read the answer to one request. Return false if it is IGNORED. Raises: BoltFailure."""
+    """Read the response to one request. Return false if it is IGNORED. Raises: BoltFailure."""
     while (message := connection.receive()).tag == RECORD:
         pass
     if message.tag == FAILURE:
@@ -87,8 +87,8 @@ def _is_executed(connection: BoltConnection) -> bool:
 
 
 @operation()
-def reset_behind_pipelined_writes(run: Run) -> None:
-    """RESET arrives while the writes run. Those that are answered IGNORED must have done nothing."""
+def reset_after_pipelined_writes(run: Run) -> None:
+    """RESET arrives while the writes run. An IGNORED write must have no effect."""
     waiting = [draw_write(run) for _ in range(run.magnitude(2, 10))]
 
     def send_and_reset(connection: BoltConnection) -> None:
@@ -98,17 +98,17 @@ def reset_behind_pipelined_writes(run: Run) -> None:
         connection.summary()
         connection.send((RESET,))
         while _is_executed(connection):
-            waiting.pop(0).note("acknowledged")
+            waiting.pop(0).record("acknowledged")
             if not waiting or not _is_executed(connection):
                 break
 
-    told = run.send(send_and_reset).told
+    status = run.send(send_and_reset).status
     for write in waiting:
-        write.note("rejected" if told == "acknowledged" else told)
+        write.record("rejected" if status == "acknowledged" else status)
 
 
 def _terminate(run: Run, mark: int) -> None:
-    """End the transaction with this mark in its metadata. Only the node that has it can do that, so all are asked."""
+    """Terminate the transaction with this metadata marker. Only its own node can, so try all nodes."""
     find = "SHOW TRANSACTIONS YIELD transactionId, metaData WHERE metaData.mark = $mark RETURN transactionId"
 
     def terminate(operator: BoltConnection) -> None:
@@ -121,7 +121,7 @@ def _terminate(run: Run, mark: int) -> None:
 
 @operation()
 def terminate_a_write(run: Run) -> None:
-    """An administrator ends an auto-commit write while it runs, is replicated, or its rows wait to be read."""
+    """An administrator terminates an auto-commit write while it runs, is replicated, or its rows wait to be read."""
     database, mark = run.pick(run.model.writable()), run.model.number()
     batch = draw_batch(run, database, is_large=run.pick([False, True]))
     write = new_batch(run, database, batch, draw_address(run, database))
@@ -137,7 +137,7 @@ def terminate_a_write(run: Run) -> None:
             connection.summary([])
 
     run.trace(f"{write.query} {write.batch} {extra}")
-    write.note(run.send(send_and_terminate, expected="Terminated").told)
+    write.record(run.send(send_and_terminate, expected="Terminated").status)
 
 
 @operation()
@@ -150,4 +150,4 @@ def terminate_a_transaction(run: Run) -> None:
         _terminate(run, mark)
         connection.commit()
 
-    write.note(run.send(transaction, expected="Terminated").told)
+    write.record(run.send(transaction, expected="Terminated").status)

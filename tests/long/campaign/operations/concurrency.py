@@ -42,7 +42,7 @@ def interleave_disjoint_transactions(run: Run) -> None:
                 raise Finding("needless abort", str(error)) from None
             raise
 
-    own.note(run.send(transaction).told)
+    own.record(run.send(transaction).status)
 
 
 @operation(0.5)

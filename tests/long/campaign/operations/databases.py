@@ -29,13 +29,13 @@ def _draw_topology(run: Run) -> dict[str, int]:
 
 
 def _wait(run: Run) -> str:
-    """Return the end of a command. Without WAIT, the next steps meet a database that is still changing."""
+    """Return the command's suffix. Without WAIT, the next steps run while the database is still changing."""
     return run.pick(["", "" if run.has_fault else " WAIT"])
 
 
 @operation()
 def create_database(run: Run) -> None:
-    """The default name is used again once it is free. No write to the database that had it may be under way."""
+    """The default name is used again once it is free. No write to the database that had it may be in progress."""
     database = Database(f"db{run.model.number()}" if run.model.resolve(DEFAULT) else DEFAULT)
     if database.name == DEFAULT:
         run.recover()
@@ -51,7 +51,7 @@ def create_database(run: Run) -> None:
 
 @operation(0.3)
 def replace_database(run: Run) -> None:
-    """The name now stands for an empty database. No write to the old one may be under way."""
+    """The name now refers to an empty database. No write to the old one may be in progress."""
     name = run.pick(name for name in run.model.databases if name not in run.model.aliases.values())
     run.recover()
     run.administer("CREATE OR REPLACE DATABASE $name WAIT", name=name)
@@ -109,12 +109,12 @@ def stop_database_during_a_write(run: Run) -> None:
         return "acknowledged"
 
     run.recover()
-    write.note(run.send(action).value or "rejected")
+    write.record(run.send(action).value or "rejected")
 
 
 @operation(5)
 def change_topology(run: Run) -> None:
-    """The next steps meet copies that are still moving, or the move is completed first."""
+    """The next steps run either during or after the replica moves."""
     database, topology = _pick(run, run.model.databases.values()), _draw_topology(run)
     query = "ALTER DATABASE $name SET TOPOLOGY $primaries PRIMARIES $secondaries SECONDARIES"
     run.administer(query + _wait(run), name=database.name, **topology)
@@ -148,15 +148,13 @@ def change_access(run: Run) -> None:
 
 
 @operation()
-def write_where_it_is_refused(run: Run) -> None:
-    database = run.pick(
-        one for one in run.model.databases.values() if one not in run.model.writable()
-    )
+def write_where_it_is_rejected(run: Run) -> None:
+    database = run.pick(db for db in run.model.databases.values() if db not in run.model.writable())
     run.recover()
     write = draw_write(run, database)
     error = "DatabaseUnavailable" if database.is_stopped else "WriteOnReadOnlyAccessDatabase"
     run.expect_failure(error, run.statement(write.query, write.parameters, **write.extra))
-    write.note("rejected")
+    write.record("rejected")
 
 
 @operation()

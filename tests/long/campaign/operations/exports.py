@@ -13,7 +13,7 @@ from tests.long.campaign.run import Run
 NODES_MAX = 5_000
 CHARACTERS_MAX = 4 << 20
 BATCH = "MATCH (n:Item {batch: $batch})-[r:OF]->()"
-#: The formats do not keep the types of these properties. The import of JSON makes several of a point.
+#: These formats do not preserve the types of these properties. The JSON import splits a point into several.
 TIDY = """YIELD nodes MATCH (n:Item {batch: $batch})
     SET n.at = point({x: $batch, y: n.number}) REMOVE n.key, n.embedding, n.`at.crs`, n.`at.x`, n.`at.y`, n.`at.z`"""
 IMPORTS = {

@@ -1,4 +1,4 @@
-"""Faults of processes and disks. Each lasts for the next few steps, and there is one at a time."""
+"""Process and disk faults. One is active at a time, for a few steps."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from samyama.testing.faults.disk import FailingDisk, SmallDisk, can_mount, has_c
 DISK_MEGABYTES = 1_024
 
 
-def last_for_a_while(run: Run, undo: Callable[[], None]) -> None:
-    """Note that a fault has begun. When its time is over, ``undo`` is called, and all nodes must come back."""
+def hold_fault(run: Run, undo: Callable[[], None]) -> None:
+    """Record an active fault. When it expires, ``undo`` is called and all nodes must recover."""
 
     def end() -> None:
         run.trace("the fault ends")
@@ -29,11 +29,11 @@ def last_for_a_while(run: Run, undo: Callable[[], None]) -> None:
         run.has_fault = False
 
     run.has_fault = True
-    run.go_on(end)
+    run.keep_active(end)
 
 
-def disturb(run: Run, fault: Fault) -> None:
-    """Begin one of the faults of ``samyama.testing``. Its leader and followers are those of a drawn database."""
+def inject(run: Run, fault: Fault) -> None:
+    """Inject a fault from ``samyama.testing``. Leader and followers refer to a random database."""
     if len(run.cluster.nodes) == 1 and "follower" in fault.name:
         raise Skip
     if run.has_fault:
@@ -44,18 +44,18 @@ def disturb(run: Run, fault: Fault) -> None:
     with patch.object(run.cluster, "leader", return_value=leader):
         fault.begin(run.cluster, run.random)
     run.may_be_down |= {node.id for node in getattr(fault, "nodes", ()) if not node.alive}
-    last_for_a_while(run, fault.end)
+    hold_fault(run, fault.end)
 
 
 @contextmanager
 def stopped(run: Run, node: Node | None = None) -> Iterator[Node]:
-    """Stop a node in order, by default any one, and start it again after the block."""
+    """Stop a node gracefully (a random one by default), and restart it after the block."""
     run.recover()
     node = node or run.pick(run.cluster)
     run.trace(f"node {node.id} is stopped")
     run.may_be_down.add(node.id)
     if code := node.stop(run.timeout_s):
-        raise Finding("a node has ended", f"node {node.id}, exit code {code} after SIGTERM")
+        raise Finding("node exited", f"node {node.id}, exit code {code} after SIGTERM")
     yield node
     node.start()
     run.may_be_down.clear()
@@ -64,17 +64,17 @@ def stopped(run: Run, node: Node | None = None) -> Iterator[Node]:
 
 @operation(3)
 def kill_or_stop(run: Run) -> None:
-    disturb(run, run.pick(FAULT_FACTORIES["kills"])())
+    inject(run, run.pick(FAULT_FACTORIES["kills"])())
 
 
 @operation(2)
 def pause(run: Run) -> None:
-    disturb(run, run.pick(FAULT_FACTORIES["pauses"])())
+    inject(run, run.pick(FAULT_FACTORIES["pauses"])())
 
 
 @operation()
 def break_a_disk(run: Run) -> None:
-    """The node may end, and must come back with a disk that works."""
+    """The node may exit, and must recover once the disk works again."""
     if not has_compiler():
         raise Skip
     with stopped(run) as node:
@@ -87,12 +87,12 @@ def break_a_disk(run: Run) -> None:
         node.kill()
         node.start()
 
-    last_for_a_while(run, repair)
+    hold_fault(run, repair)
 
 
 @operation()
 def fill_a_disk(run: Run) -> None:
-    """The node moves to a small disk, which is then full for a while. It must not end."""
+    """The node moves to a small disk, which is then full for a while. It must not exit."""
     segment_bytes = run.settings.get("storage.segment_bytes", 0)
     is_moved = any((node.directory / "data").is_mount() for node in run.cluster)
     if is_moved or segment_bytes > (DISK_MEGABYTES << 20) // 16 or not can_mount():
@@ -102,4 +102,4 @@ def fill_a_disk(run: Run) -> None:
         disk = run.cleanup.enter_context(SmallDisk(node, DISK_MEGABYTES))
         shutil.copytree(old, disk.directory, dirs_exist_ok=True)
     disk.fill(run.pick([0, run.magnitude(4_096, 1 << 24)]))
-    last_for_a_while(run, disk.free)
+    hold_fault(run, disk.free)

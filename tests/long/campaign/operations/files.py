@@ -1,4 +1,4 @@
-"""Commands that take databases into files and out of them, and those that read the files of a node."""
+"""Commands that export and import databases, or inspect a node's files."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def keep_or_drop(run: Run, database: Database, is_complete: bool) -> None:
 def _copy(
     run: Run, save: Callable[..., bool], load: Callable[..., bool], *, creates_target: bool = True
 ) -> None:
-    """Copy a database through a file. The copy may have or lack what is written in the meantime."""
+    """Copy a database through a file. The copy may or may not include concurrent writes."""
     source = run.pick(filter(_is_small, run.model.started()))
     copy, before = Database(f"db{run.model.number()}"), source.batches.copy()
     if run.has_fault:
@@ -84,11 +84,11 @@ def _import(run: Run, database: Database, *, is_large: bool) -> bool:
     (run.directory / "n.csv").write_text(f"{header}\n{rows}")
     (run.directory / "r.csv").write_text(":START_ID,:END_ID\n" + "".join(f"{i},{i}\n" for i in ids))
     files = ["--nodes", "Item=n.csv", "--relationships", "OF=r.csv"]
-    # A row of CSV may have 4 MiB.
+    # A CSV row is limited to 4 MiB.
     return run.command(
         "import",
         *[*files, "--to", run.cluster.uri, "--database", database.name],
-        may_refuse=batch.characters > 4_000_000,
+        may_reject=batch.characters > 4_000_000,
     )
 
 
@@ -105,7 +105,7 @@ def migrate(run: Run) -> None:
     uri, is_done = run.cluster.uri, _import(run, source, is_large=False)
     origin = [uri, "--source-database", source.name]
     sides = [*origin, "--to", uri, "--database", copy.name]
-    # An election changes the bookmark, which the command takes for a write.
+    # An election changes the bookmark, which the command mistakes for a write.
     is_done = (
         is_done
         and run.command("migrate check", *origin, "--skip-roles")

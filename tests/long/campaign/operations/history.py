@@ -1,4 +1,4 @@
-"""Reads of the past, an archiver and copies from the change feed, between all other operations."""
+"""Time-travel reads, archiving and change feed mirrors, interleaved with all other operations."""
 
 from __future__ import annotations
 
@@ -31,19 +31,19 @@ LIMITS = {"history.bytes_max", "history.retention_ms", "limits.memory_bytes_max"
 
 
 @dataclass
-class Moment:
+class Checkpoint:
     database: Database
     number: int
     graph: Any
-    #: As a member has reported it at that transaction, if one has.
+    #: The fingerprint at that transaction, if a member reported one.
     fingerprint: str | None
-    #: What the archive calls the database, if it had begun for it.
+    #: The database's name in the archive, if archiving had started.
     archived: layout.Database | None
 
 
 @dataclass
 class State:
-    moments: list[Moment] = field(default_factory=list)
+    checkpoints: list[Checkpoint] = field(default_factory=list)
     #: For each database whose feed is read: the copy, the position, and the last transaction in the copy.
     copies: dict[Database, tuple[Mirror, str, int]] = field(default_factory=dict)
     archiver: ExitStack = field(default_factory=ExitStack)
@@ -52,13 +52,13 @@ class State:
 
 def _state(run: Run) -> State:
     """The first operation of this kind starts an archiver, which runs to the end."""
-    if "history" not in run.kept:
-        run.kept["history"] = state = State()
+    if "history" not in run.state:
+        run.state["history"] = state = State()
         run.cleanup.enter_context(state.archiver)
         run.last_checks.append(lambda: _check_everything(run))
         _archive_everything(run)
         _start_archiver(run, state)
-    return run.kept["history"]
+    return run.state["history"]
 
 
 def _start_archiver(run: Run, state: State) -> None:
@@ -85,49 +85,57 @@ def _archive_everything(run: Run) -> None:
         raise Skip
 
 
-def _may_be_gone(run: Run) -> bool:
+def _may_be_evicted(run: Run) -> bool:
     return bool(LIMITS & run.settings.keys())
 
 
-def _existing(run: Run) -> list[Moment]:
-    return [one for one in _state(run).moments if one.database in run.model.databases.values()]
+def _existing(run: Run) -> list[Checkpoint]:
+    return [
+        checkpoint
+        for checkpoint in _state(run).checkpoints
+        if checkpoint.database in run.model.databases.values()
+    ]
 
 
 def _store(run: Run) -> Store:
     return open_store(str(run.directory / ARCHIVE))
 
 
-def _restorable(run: Run) -> list[Moment]:
-    """Return the moments that the archive must have, now that it is up to date.
+def _restorable(run: Run) -> list[Checkpoint]:
+    """Return the checkpoints that the archive must have, now that it is up to date.
 
     The last writes of a dropped database can be lost with the archiver or a node, so it must have what ``STATUS`` says.
     A transaction number means the newest database with a name.
     """
     status = layout.read_status(_store(run))
-    newest = {one.name: one for one in sorted({*status, *layout.list_timelines(_store(run))})}
-    promised = {one: done.last for one, done in status.items() if one in newest.values()}
+    newest = {
+        timeline.name: timeline
+        for timeline in sorted({*status, *layout.list_timelines(_store(run))})
+    }
+    promised = {entry: done.last for entry, done in status.items() if entry in newest.values()}
     return [
-        one
-        for one in _state(run).moments
-        if one.archived
+        checkpoint
+        for checkpoint in _state(run).checkpoints
+        if checkpoint.archived
         and (
-            one.database in run.model.databases.values()
-            or one.number <= promised.get(one.archived, -1)
+            checkpoint.database in run.model.databases.values()
+            or checkpoint.number <= promised.get(checkpoint.archived, -1)
         )
     ]
 
 
 @operation(5)
-def note_a_moment(run: Run) -> None:
+def record_a_checkpoint(run: Run) -> None:
     state, database = _state(run), run.pick(run.model.started())
     progress: dict[layout.Database, layout.Progress] = {}
     with suppress(SamyamaError, OSError):
         groups = {
-            one.name: one.group for one in run.pick(run.cluster).status(database="system").listed
+            replica.name: replica.group
+            for replica in run.pick(run.cluster).status(database="system").listed
         }
         own = (database.name, groups.get(database.name))
         progress = {
-            one: done for one, done in layout.read_status(_store(run)).items() if one == own
+            entry: done for entry, done in layout.read_status(_store(run)).items() if entry == own
         }
 
     def read(connection: BoltConnection) -> Any:
@@ -136,7 +144,7 @@ def note_a_moment(run: Run) -> None:
             0
         ], connection.run(GRAPH).rows
 
-    if (outcome := run.send(read)).told != "acknowledged":
+    if (outcome := run.send(read)).status != "acknowledged":
         raise Skip
     (number, rows), fingerprint = outcome.value, None
     with suppress(SamyamaError):
@@ -144,8 +152,8 @@ def note_a_moment(run: Run) -> None:
         fingerprint = (
             copy.fingerprint if copy.transaction_number == number and not run.has_fault else None
         )
-    archived = next((one for one, done in progress.items() if done.last <= number), None)
-    state.moments.append(Moment(database, number, entities(rows), fingerprint, archived))
+    archived = next((entry for entry, done in progress.items() if done.last <= number), None)
+    state.checkpoints.append(Checkpoint(database, number, entities(rows), fingerprint, archived))
 
 
 def _graph_at(run: Run, name: str, number: int) -> Any:
@@ -156,8 +164,8 @@ def _graph_at(run: Run, name: str, number: int) -> Any:
         tx_metadata={"samyama.read": "linearizable", "samyama.as_of": number},
     )
     if (
-        outcome := run.send(read, expected="HistoryNotKept" if _may_be_gone(run) else None)
-    ).told != "acknowledged":
+        outcome := run.send(read, expected="HistoryNotKept" if _may_be_evicted(run) else None)
+    ).status != "acknowledged":
         raise Skip
     return entities(outcome.value)
 
@@ -191,37 +199,41 @@ def _compare(found: Any, expected: Any, what: str) -> None:
 
 
 @operation(4)
-def read_the_past(run: Run) -> None:
-    moment = run.pick(one for one in _existing(run) if not one.database.is_stopped)
+def read_a_checkpoint(run: Run) -> None:
+    checkpoint = run.pick(
+        checkpoint for checkpoint in _existing(run) if not checkpoint.database.is_stopped
+    )
     _compare(
-        _graph_at(run, moment.database.name, moment.number),
-        moment.graph,
-        f"the past at {moment.number}",
+        _graph_at(run, checkpoint.database.name, checkpoint.number),
+        checkpoint.graph,
+        f"time travel to {checkpoint.number}",
     )
 
 
-def _check_and_drop(run: Run, name: str, moment: Moment) -> None:
+def _check_and_drop(run: Run, name: str, checkpoint: Checkpoint) -> None:
     try:
         _compare(
             entities(run.read(GRAPH, db=name)),
-            moment.graph,
-            f"the copy of transaction {moment.number}",
+            checkpoint.graph,
+            f"the copy of transaction {checkpoint.number}",
         )
     finally:
         run.administer("DROP DATABASE $name IF EXISTS", name=name)
 
 
 @operation()
-def copy_a_moment(run: Run) -> None:
-    moment = run.pick(
-        one for one in _existing(run) if not one.database.is_stopped and not one.database.topology
+def copy_a_checkpoint(run: Run) -> None:
+    checkpoint = run.pick(
+        checkpoint
+        for checkpoint in _existing(run)
+        if not checkpoint.database.is_stopped and not checkpoint.database.topology
     )
     run.recover()
-    _graph_at(run, moment.database.name, moment.number)
+    _graph_at(run, checkpoint.database.name, checkpoint.number)
     parameters = {
         "name": f"past{run.model.number()}",
-        "source": moment.database.name,
-        "number": moment.number,
+        "source": checkpoint.database.name,
+        "number": checkpoint.number,
     }
     create = run.statement(
         "CREATE DATABASE $name OPTIONS {copyOf: $source, asOf: $number} WAIT",
@@ -229,27 +241,27 @@ def copy_a_moment(run: Run) -> None:
         db="system",
     )
     if (
-        run.send(create, expected="HistoryNotKept" if _may_be_gone(run) else None).told
+        run.send(create, expected="HistoryNotKept" if _may_be_evicted(run) else None).status
         != "acknowledged"
     ):
         run.administer("DROP DATABASE $name IF EXISTS", name=parameters["name"])
         raise Skip
-    _check_and_drop(run, str(parameters["name"]), moment)
+    _check_and_drop(run, str(parameters["name"]), checkpoint)
 
 
 @operation(2)
-def restore_a_moment(run: Run) -> None:
-    run.pick(one for one in _state(run).moments if one.archived)
+def restore_a_checkpoint(run: Run) -> None:
+    run.pick(checkpoint for checkpoint in _state(run).checkpoints if checkpoint.archived)
     _archive_everything(run)
-    moment, name = run.pick(_restorable(run)), f"past{run.model.number()}"
-    run.command("history", ARCHIVE, "--database", moment.database.name)
+    checkpoint, name = run.pick(_restorable(run)), f"past{run.model.number()}"
+    run.command("history", ARCHIVE, "--database", checkpoint.database.name)
     arguments = (
         "--to",
         run.cluster.uri,
         "--database",
-        moment.database.name,
+        checkpoint.database.name,
         "--until",
-        moment.number + 1,
+        checkpoint.number + 1,
         "--as",
         name,
     )
@@ -259,11 +271,11 @@ def restore_a_moment(run: Run) -> None:
         *arguments,
         "--timeout-s",
         int(run.timeout_s),
-        may_refuse=_may_be_gone(run),
+        may_reject=_may_be_evicted(run),
     ):
         run.administer("DROP DATABASE $name IF EXISTS", name=name)
         raise Skip
-    _check_and_drop(run, name, moment)
+    _check_and_drop(run, name, checkpoint)
 
 
 @operation()
@@ -271,11 +283,13 @@ def kill_the_archiver(run: Run) -> None:
     state = _state(run)
     state.archiver.close()
     state.process = None
-    run.go_on(lambda: run.last_checks and state.process is None and _start_archiver(run, state))
+    run.keep_active(
+        lambda: run.last_checks and state.process is None and _start_archiver(run, state)
+    )
 
 
 class _AnyMember:
-    """Each session is with another member."""
+    """Opens each session on a different member."""
 
     def __init__(self, run: Run, stack: ExitStack) -> None:
         self._uris, self._stack = [f"bolt://{node.bolt}" for node in run.cluster], stack
@@ -308,12 +322,12 @@ def _follow(run: Run, database: Database) -> None:
         except (SamyamaError, OSError) as error:
             run.trace(f"the feed of {database.name}: {error}")
             word = getattr(error, "code", "").rpartition(".")[2]
-            if word in ("ScanFailure", "HistoryNotKept") and _may_be_gone(run):
+            if word in ("ScanFailure", "HistoryNotKept") and _may_be_evicted(run):
                 copies.pop(database, None)
             elif word in ("ScanFailure", "InvalidIdentifier") or not (
-                run.has_fault or word in run.refusals()
+                run.has_fault or word in run.allowed_rejections()
             ):
-                raise Finding("the feed has failed", f"{database.name}: {word} {error}") from None
+                raise Finding("feed failed", f"{database.name}: {word} {error}") from None
             elif position != "snapshot":
                 copies.setdefault(database, (mirror, position, number))
             raise Skip from None
@@ -352,7 +366,7 @@ def follow_changes(run: Run) -> None:
 
 @operation()
 def print_changes(run: Run) -> None:
-    database = run.pick(one for one in _state(run).copies if one in run.model.started())
+    database = run.pick(db for db in _state(run).copies if db in run.model.started())
     run.recover()
     arguments = (
         "--database",
@@ -364,36 +378,35 @@ def print_changes(run: Run) -> None:
         json.dumps({"select": "r"}),
     )
     run.command(
-        "changes", run.pick(run.cluster).neo4j_uri, *arguments, may_refuse=_may_be_gone(run)
+        "changes", run.pick(run.cluster).neo4j_uri, *arguments, may_reject=_may_be_evicted(run)
     )
 
 
 def _check_everything(run: Run) -> None:
-    """The archive has the fingerprint of every moment, and every copy from the feed is up to date."""
+    """The archive has the fingerprint of every checkpoint, and every copy from the feed is up to date."""
     state = _state(run)
     if state.process is not None and state.process.poll() == 70:
-        raise Finding(
-            "the archiver has ended", (run.directory / "archiver.log").read_text()[-2_000:]
-        )
+        raise Finding("archiver exited", (run.directory / "archiver.log").read_text()[-2_000:])
     state.archiver.close()
     run.last_checks = []
     _archive_everything(run)
-    run.command("backup verify", ARCHIVE, may_refuse=_may_be_gone(run))
+    run.command("backup verify", ARCHIVE, may_reject=_may_be_evicted(run))
     archive = Archive(_store(run), lambda _: None)
-    for moment in (one for one in _restorable(run) if one.fingerprint):
+    for checkpoint in (checkpoint for checkpoint in _restorable(run) if checkpoint.fingerprint):
         with tempfile.TemporaryDirectory() as directory:
             try:
                 saved = archive.as_backup(
-                    Path(directory), Until(moment.number + 1), moment.database.name
+                    Path(directory), Until(checkpoint.number + 1), checkpoint.database.name
                 )
             except (BackupDamaged, Rejected) as error:
-                if _may_be_gone(run):
+                if _may_be_evicted(run):
                     continue
-                raise Finding("a moment is not in the archive", str(error)) from None
-            if saved.graphs[moment.database.name].fingerprint != moment.fingerprint:
+                raise Finding("checkpoint missing from the archive", str(error)) from None
+            if saved.graphs[checkpoint.database.name].fingerprint != checkpoint.fingerprint:
                 raise Finding(
-                    "wrong content", f"{moment.database.name} at {moment.number} in the archive"
+                    "wrong content",
+                    f"{checkpoint.database.name} at {checkpoint.number} in the archive",
                 )
-    for database in [one for one in state.copies if one in run.model.started()]:
+    for database in [db for db in state.copies if db in run.model.started()]:
         with suppress(Skip):
             _follow(run, database)

@@ -10,7 +10,7 @@ from tests.long.campaign.run import Run, Skip
 
 from samyama.testing.bolt import BoltConnection
 
-#: A key is kept for 60 s. The rest is left for the way to the leader.
+#: A key is retained for 60 s. The margin allows for forwarding to the leader.
 REPEAT_WITHIN_S = 40
 FULL = "NoThreadsAvailable"
 
@@ -26,35 +26,38 @@ def write_with_a_key(run: Run) -> None:
     write = draw_write(run, database, ("", {"db": database.name}), is_large=run.magnitude(1, 9) > 6)
     write.extra["tx_metadata"] = _key(run)
     began = time.monotonic()
-    told = run.write(write, expected=FULL).told
-    if told == "unknown":
+    status = run.write(write, expected=FULL).status
+    if status == "unknown":
         run.recover()
         is_in_time = time.monotonic() - began < REPEAT_WITHIN_S
-        told = run.write(write, expected=FULL).told if is_in_time else told
-        write.note(told if told == "acknowledged" else "unknown")
-    if told == "acknowledged":
+        status = run.write(write, expected=FULL).status if is_in_time else status
+        write.record(status if status == "acknowledged" else "unknown")
+    if status == "acknowledged":
         run.model.keyed.append((write, began))
 
 
 @operation(3)
 def repeat_a_key(run: Run) -> None:
     """Nothing changes, whatever has happened since the key was used."""
-    young = [w for w, began in run.model.keyed if time.monotonic() - began < REPEAT_WITHIN_S]
-    write = run.pick(one for one in young if one.database in run.model.writable())
+    recent = [w for w, began in run.model.keyed if time.monotonic() - began < REPEAT_WITHIN_S]
+    write = run.pick(entry for entry in recent if entry.database in run.model.writable())
     action = run.statement(write.query, write.parameters, **write.extra)
-    if run.send(action).told != "acknowledged":
+    if run.send(action).status != "acknowledged":
         raise Skip
 
 
 @operation(0.3)
 def use_many_keys(run: Run) -> None:
-    """Their answers are so large that the space for keys may run out. Then new keys must be refused."""
+    """Their results are large enough to fill the key table. New keys must then be rejected."""
     name = run.pick(run.model.writable()).name
-    answer, keys = "x" * run.pick([100, 60_000]), [_key(run) for _ in range(run.pick([50, 1_300]))]
+    response, keys = (
+        "x" * run.pick([100, 60_000]),
+        [_key(run) for _ in range(run.pick([50, 1_300]))],
+    )
 
     def use_all(connection: BoltConnection) -> None:
         query = "CREATE (n:Passing) DELETE n RETURN $answer"
         while keys:
-            connection.run(query, {"answer": answer}, db=name, tx_metadata=keys.pop())
+            connection.run(query, {"answer": response}, db=name, tx_metadata=keys.pop())
 
     run.send(use_all, expected=FULL)

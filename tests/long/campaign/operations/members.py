@@ -1,4 +1,4 @@
-"""The commands with which an operator looks at the members of a cluster, and changes them."""
+"""Commands that inspect and change cluster membership."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ def _options(run: Run) -> list[object]:
 
 
 def _has_stopped(run: Run) -> bool:
-    """A stopped database cannot leave a node, so the removal of that node is refused."""
+    """A stopped database cannot leave a node, so the removal of that node is rejected."""
     return bool(run.model.stopped())
 
 
-def _note_members(run: Run) -> None:
+def _refresh_members(run: Run) -> None:
     """Stop the process of a node that was removed or not added, as an operator would."""
     before = list(run.cluster)
     run.cluster.refresh_members()
@@ -47,17 +47,17 @@ def _note_members(run: Run) -> None:
 def add_member(run: Run) -> None:
     new = _start_spare(run)
     run.command("cluster add", new.http, *_options(run))
-    _note_members(run)
+    _refresh_members(run)
 
 
 @operation()
 def replace_member(run: Run) -> None:
     new, old = _start_spare(run), run.pick(run.cluster)
     arguments = [old.id, new.http, *_options(run)]
-    if not run.command("cluster replace", *arguments, may_refuse=_has_stopped(run)):
+    if not run.command("cluster replace", *arguments, may_reject=_has_stopped(run)):
         # The new node runs by now, so it is added, and the old one stays.
         run.command("cluster add", new.http, *_options(run))
-    _note_members(run)
+    _refresh_members(run)
 
 
 def _can_be_lost(run: Run, node: Node) -> bool:
@@ -72,7 +72,7 @@ def _can_be_lost(run: Run, node: Node) -> bool:
 
 @operation()
 def wipe_member(run: Run) -> None:
-    """The node is started under its old id on an empty disk. It must be refused, and is then replaced."""
+    """The node is started under its old id on an empty disk. It must be rejected, and is then replaced."""
     check_everything(run)
     old = run.pick(run.cluster)
     data = old.directory / "data"
@@ -84,13 +84,18 @@ def wipe_member(run: Run) -> None:
     old.kill()
     shutil.rmtree(data)
     old.start()
-    refusals = (f"node {old.id} previously connected with a different disk", "ids cannot be reused")
+    rejections = (
+        f"node {old.id} previously connected with a different disk",
+        "ids cannot be reused",
+    )
     run.wait(
-        "a wiped node is not refused",
-        lambda: None if any(one in old.log_text() for one in refusals) else old.log_tail(),
+        "wiped node not rejected",
+        lambda: (
+            None if any(message in old.log_text() for message in rejections) else old.log_tail()
+        ),
     )
     run.command("cluster replace", old.id, new.http, *_options(run))
-    _note_members(run)
+    _refresh_members(run)
     run.may_be_down.clear()
 
 
@@ -101,23 +106,23 @@ def remove_member(run: Run) -> None:
     if run.has_fault:
         run.recover()
     old = run.pick(run.cluster)
-    run.command("cluster remove", old.id, *_options(run), may_refuse=_has_stopped(run))
-    _note_members(run)
+    run.command("cluster remove", old.id, *_options(run), may_reject=_has_stopped(run))
+    _refresh_members(run)
 
 
 @operation()
 def transfer_leader(run: Run) -> None:
-    """It is refused if the member leads already, or an election comes in between."""
+    """Rejected if the member already leads, or an election intervenes."""
     node, which = run.pick(run.cluster), run.pick([[], ["--database", run.pick_group()]])
-    run.command("cluster transfer-leader", node.id, *which, *_addresses(run), may_refuse=True)
+    run.command("cluster transfer-leader", node.id, *which, *_addresses(run), may_reject=True)
 
 
 @operation()
 def restart_if_it_can_stop(run: Run) -> None:
-    """After the answer yes, every database goes on without the node."""
+    """If the command says that it is safe, every database stays available without the node."""
     run.recover()
     node = run.pick(run.cluster)
-    if run.command("cluster can-stop", node.id, *_addresses(run), may_refuse=True):
+    if run.command("cluster can-stop", node.id, *_addresses(run), may_reject=True):
         with stopped(run, node):
             for database in run.model.started():
                 run.send(
@@ -126,24 +131,24 @@ def restart_if_it_can_stop(run: Run) -> None:
 
 
 @operation(0.3)
-def rebuild_a_healthy_copy(run: Run) -> None:
-    """Only a quarantined copy may be given up, and nothing in the campaign is a reason for a quarantine."""
+def rebuild_a_healthy_replica(run: Run) -> None:
+    """Only a quarantined replica may be discarded, and nothing in the campaign causes a quarantine."""
     name, node = run.pick(["system", *run.model.databases]), run.pick(run.cluster)
-    if run.command("cluster rebuild", name, node.id, *_addresses(run), may_refuse=True):
-        raise Finding("no error", f"the copy of {name} on node {node.id} was rebuilt")
+    if run.command("cluster rebuild", name, node.id, *_addresses(run), may_reject=True):
+        raise Finding("no error", f"the replica of {name} on node {node.id} was rebuilt")
 
 
 @operation()
-def ask_for_verdicts(run: Run) -> None:
-    """A cluster that the campaign finds in order is in order for the commands, too, if the machine lets it answer."""
+def check_health_commands(run: Run) -> None:
+    """The commands must agree with the campaign that a cluster is healthy, unless the machine is too slow."""
     check_everything(run)
     nodes = _addresses(run)
     verdict = run.pick(
         [
-            lambda: run.command("cluster wait", *nodes, may_refuse=True),
-            lambda: run.command("cluster status", *nodes, may_refuse=True),
-            lambda: run.command("cluster verify", *nodes, may_refuse=True),
-            lambda: run.command("cluster members", *nodes, may_refuse=True),
+            lambda: run.command("cluster wait", *nodes, may_reject=True),
+            lambda: run.command("cluster status", *nodes, may_reject=True),
+            lambda: run.command("cluster verify", *nodes, may_reject=True),
+            lambda: run.command("cluster members", *nodes, may_reject=True),
         ]
     )
-    run.wait("wrong verdict", lambda: None if verdict() else "the trace has the answers")
+    run.wait("wrong verdict", lambda: None if verdict() else "see the trace")

@@ -30,15 +30,15 @@ def _raise(run: Run, query: str) -> Write:
 @operation(2)
 def write_in_python(run: Run) -> None:
     write = _raise(run, run.pick(RAISES))
-    run.pick([run.write, lambda one: run.write_pipelined([one])])(write)
+    run.pick([run.write, lambda candidate: run.write_pipelined([candidate])])(write)
 
 
 @operation()
 def crash_a_worker(run: Run) -> None:
-    """The statement fails after its procedure has written, so nothing of it may stay."""
+    """The statement fails after its procedure has written, so the write must be rolled back."""
     write = _raise(run, f"{RAISES[0]} RETURN campaign.crash()")
-    if run.write(write, expected="ProcedureCallFailed").told == "acknowledged":
-        raise Finding("no error", "a statement has succeeded although its worker has ended")
+    if run.write(write, expected="ProcedureCallFailed").status == "acknowledged":
+        raise Finding("no error", "a statement succeeded although its worker exited")
 
 
 @operation()
@@ -65,7 +65,7 @@ def discard_one_of_two_python_results(run: Run) -> None:
 
     run.trace(f"two open results on {database.name}: {query}")
     outcome = run.send(read_the_second)
-    if outcome.told != "acknowledged":
+    if outcome.status != "acknowledged":
         raise Skip
     if outcome.value != list(range(1, row_count + 1)):
         raise Finding("wrong rows", f"the second result has {len(outcome.value)} rows")
@@ -82,7 +82,7 @@ def read_a_projection_in_python(run: Run) -> None:
     # A new leader has no projection.
     action = run.statement(query, {"batch": number}, db=database.name, **LINEARIZABLE)
     outcome = run.send(action, expected="ProcedureCallFailed")
-    if outcome.told != "acknowledged":
+    if outcome.status != "acknowledged":
         raise Skip
     if outcome.value != [[batch.nodes]]:
         raise Finding("wrong algorithm", f"batch {number} has {outcome.value} loops: {batch}")
@@ -96,7 +96,7 @@ def read_as_arrow(run: Run) -> None:
         lambda connection: connection.arrow(CONTENT, database.name),
         kind=QueryConnection,
     )
-    if outcome.told != "acknowledged":
+    if outcome.status != "acknowledged":
         raise Skip
     batches = {n: states | before.get(n, {None}) for n, states in database.batches.copy().items()}
     rows = [list(row.values()) for row in outcome.value.to_pylist()]

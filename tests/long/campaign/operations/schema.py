@@ -22,8 +22,8 @@ CONSTRAINTS = {
     "versioned": "CREATE CONSTRAINT versioned IF NOT EXISTS FOR (n:Item) REQUIRE n.version IS NOT NULL",
 }
 WORDS = "CALL db.index.fulltext.queryNodes('words', $text) YIELD node RETURN count(node)"
-#: The signs of the syntax of searches, alone and with a word.
-PIECES = [*'()[]{}+-!"*?~/\\', "NOT ", "a AND ", "a OR ", "a:", "^2"]
+#: Search syntax characters, alone and with a word.
+SEARCH_FRAGMENTS = [*'()[]{}+-!"*?~/\\', "NOT ", "a AND ", "a OR ", "a:", "^2"]
 
 
 def _create(run: Run, name: str, database: Database | None = None) -> Database:
@@ -33,7 +33,7 @@ def _create(run: Run, name: str, database: Database | None = None) -> Database:
     return database
 
 
-def _having(run: Run, index: str) -> Database:
+def _database_with_index(run: Run, index: str) -> Database:
     """Return a database with this index, which is created if none has it."""
     having = [database for database in run.model.started() if index in database.schema]
     return run.pick(having) if having else _create(run, index)
@@ -74,7 +74,7 @@ def build_beside_writes(run: Run) -> None:
 
 @operation()
 def drop_from_schema(run: Run) -> None:
-    database, name = run.pick((one, name) for one in run.model.writable() for name in one.schema)
+    database, name = run.pick((db, name) for db in run.model.writable() for name in db.schema)
     if database.schema[name] == "index":
         run.administer("DROP INDEX $name IF EXISTS", db=database.name, name=name)
     else:
@@ -84,7 +84,7 @@ def drop_from_schema(run: Run) -> None:
 
 def _search_batch(run: Run, index: str, query: str) -> None:
     """The query counts all nodes of a batch."""
-    database = _having(run, index)
+    database = _database_with_index(run, index)
     number, batch = run.pick(database.certain().items())
     use, extra = draw_address(run, database)
     rows = run.read(use + query, {"text": f"batch{number}", "batch": number}, **extra)
@@ -115,10 +115,12 @@ def search_paths(run: Run) -> None:
 
 @operation()
 def search_anything(run: Run) -> None:
-    """A visitor types what they like into a search box. The answer is rows or an error."""
-    name = _having(run, "words").name
-    for piece in PIECES:
-        text = (piece + run.pick(["", "", run.pick(PIECES)])) * run.pick([1, 30, 1_000, 20_000])
+    """Arbitrary search input must return rows or an error."""
+    name = _database_with_index(run, "words").name
+    for piece in SEARCH_FRAGMENTS:
+        text = (piece + run.pick(["", "", run.pick(SEARCH_FRAGMENTS)])) * run.pick(
+            [1, 30, 1_000, 20_000]
+        )
         action = run.statement(WORDS, {"text": text + "a"}, db=name, **LINEARIZABLE)
         if run.send(action, expected="ProcedureCallFailed").error in ("fault", "ConnectionLost"):
             return  # Each further search would wait for its timeout, too.
@@ -127,7 +129,7 @@ def search_anything(run: Run) -> None:
 @operation()
 def search_vectors(run: Run) -> None:
     """The vector index finds no node that was deleted."""
-    database = _having(run, "near")
+    database = _database_with_index(run, "near")
     gone = {number for number, states in database.batches.copy().items() if states == {None}}
     query = "CALL db.index.vector.queryNodes('near', 50, [1.0, 2.0]) YIELD node RETURN node.batch"
     found = {number for [number] in run.read(query, db=database.name)}

@@ -25,7 +25,7 @@ WAIT_MS_MAX = 10_000
 
 @contextmanager
 def server_for(run: Run, database: Database) -> Iterator[Server]:
-    """Give the address of a database. An error in the block is a finding, unless a fault or a limit explains it."""
+    """Yield the address of a database. An error in the block is a finding, unless a fault or a limit explains it."""
     if not any(node.alive for node in run.cluster):
         raise Skip
     # This client waits as long as the node does, and a fault does not end before the step.
@@ -37,7 +37,7 @@ def server_for(run: Run, database: Database) -> Iterator[Server]:
     except (SamyamaError, OSError, ValueError) as error:
         run.trace(repr(error))
         word = getattr(error, "code", "").rpartition(".")[2]
-        if run.has_fault or word in ("HistoryNotKept", *run.refusals()):
+        if run.has_fault or word in ("HistoryNotKept", *run.allowed_rejections()):
             raise Skip from None
         raise Finding(f"unexpected {word or type(error).__name__}", str(error)) from None
 
@@ -96,14 +96,14 @@ def write_a_partition_twice(run: Run) -> None:
         new_batch(run, database, draw_batch(run, database), ("", {}))
         for _ in range(run.magnitude(1, 12))
     ]
-    rows = [pa.RecordBatch.from_pylist([one.parameters]) for one in writes]
+    rows = [pa.RecordBatch.from_pylist([write.parameters]) for write in writes]
     statement = f"UNWIND $rows AS row {CREATE.replace('$', 'row.')}"
     batch_rows, stop = run.magnitude(1, 4), run.random.randint(0, len(rows))
-    run.trace(f"batches {[one.batch for one in writes]} into {database.name}, as a partition")
+    run.trace(f"batches {[write.batch for write in writes]} into {database.name}, as a partition")
 
     with server_for(run, database) as server:
         writer = TableWriter(server, statement, batch_rows=batch_rows)
         writer.write(0, rows[:stop])
         writer.write(0, rows)
-    for one in writes:
-        one.note("acknowledged")
+    for write in writes:
+        write.record("acknowledged")

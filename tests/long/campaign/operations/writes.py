@@ -51,23 +51,23 @@ def write_in_a_transaction(run: Run) -> None:
 
     def transaction(connection: BoltConnection) -> None:
         connection.begin(**address[1], tx_metadata=isolation)
-        for one in writes:
-            run.statement(one.query, one.parameters)(connection)
+        for pending in writes:
+            run.statement(pending.query, pending.parameters)(connection)
         connection.commit() if commits else connection.rollback()
 
     outcome = run.send(
         transaction, kind=run.pick([BoltConnection, BoltConnection, QueryConnection])
     )
-    for one in writes:
-        one.note(outcome.told if commits else "rejected")
+    for pending in writes:
+        pending.record(outcome.status if commits else "rejected")
 
 
 @operation(0.5)
 def write_after_a_statement_for_another_database(run: Run) -> None:
-    """A write without USE is refused, or it takes effect in the database that BEGIN has named."""
+    """A write without USE is rejected, or it takes effect in the database that BEGIN has named."""
     database = run.pick(run.model.writable())
-    # USE needs a node that keeps both databases.
-    other = run.pick(one for one in run.model.writable() if one is database or not one.topology)
+    # USE needs a node that hosts both databases.
+    other = run.pick(db for db in run.model.writable() if db is database or not db.topology)
     write = draw_write(run, database, ("", {"db": database.name}))
     first = run.pick(
         [f"USE {other.name} RETURN 1", "DROP ROLE nobody IF EXISTS", "USE system SHOW USERS"]
@@ -80,12 +80,12 @@ def write_after_a_statement_for_another_database(run: Run) -> None:
         run.statement(write.query, write.parameters)(connection)
         connection.commit()
 
-    write.note(run.send(transaction, expected="AccessMode").told)
+    write.record(run.send(transaction, expected="AccessMode").status)
 
 
 @operation()
 def write_in_batches(run: Run) -> None:
-    """Each batch is a transaction of its own, so any of them may be there after an error."""
+    """Each batch is a separate transaction, so any of them may be committed after an error."""
     database = run.pick(run.model.writable())
     batch, address = draw_batch(run, database), ("", {"db": database.name})
     writes = [new_batch(run, database, batch, address) for _ in range(run.magnitude(2, 10))]
@@ -101,10 +101,10 @@ def write_in_batches(run: Run) -> None:
             f"WITH $batches[0] AS batch {write} {rest} {batched}",
         ]
     )
-    parameters = writes[0].parameters | {"batches": [one.batch for one in writes]}
-    if run.send(run.statement(query, parameters, db=database.name)).told == "acknowledged":
-        for one in writes:
-            one.note("acknowledged")
+    parameters = writes[0].parameters | {"batches": [pending.batch for pending in writes]}
+    if run.send(run.statement(query, parameters, db=database.name)).status == "acknowledged":
+        for pending in writes:
+            pending.record("acknowledged")
 
 
 @operation(0.5)
@@ -120,12 +120,12 @@ def iterate(run: Run) -> None:
     parameters = {
         "action": "WITH batch WHERE NOT EXISTS { (:Item {batch: batch}) } "
         + CREATE.replace("$batch", "batch"),
-        "params": writes[0].parameters | {"batches": [one.batch for one in writes]},
+        "params": writes[0].parameters | {"batches": [pending.batch for pending in writes]},
     }
-    answer = run.send(run.statement(query, parameters, db=database.name))
-    if answer.told == "acknowledged" and answer.value[0][0] == 0:
-        for one in writes:
-            one.note("acknowledged")
+    response = run.send(run.statement(query, parameters, db=database.name))
+    if response.status == "acknowledged" and response.value[0][0] == 0:
+        for pending in writes:
+            pending.record("acknowledged")
 
 
 @operation(0.5)
@@ -154,26 +154,26 @@ def write_over_http(run: Run) -> None:
 
 @operation()
 def write_with_the_driver(run: Run) -> None:
-    """Neo4j's driver finds the nodes of the database by their routing tables, and repeats what was refused."""
+    """Neo4j's driver uses routing tables and retries rejected writes."""
     if run.has_fault:
         raise Skip  # The driver would wait for a paused node for minutes.
     database = run.pick(run.model.writable())
-    one = draw_write(run, database, ("", {}))
+    pending = draw_write(run, database, ("", {}))
     options = {"auth": (ADMIN.name, ADMIN.password), "max_transaction_retry_time": 5}
     with run.cluster.driver(**options) as driver:
         try:
-            driver.execute_query(one.query, one.parameters, database_=database.name)
-            one.note("acknowledged")
+            driver.execute_query(pending.query, pending.parameters, database_=database.name)
+            pending.record("acknowledged")
         except (DriverError, Neo4jError) as error:
             run.trace(repr(error))
-            one.note(classify_error(error)[0])
+            pending.record(classify_error(error)[0])
 
 
 @operation()
 def write_in_the_background(run: Run) -> None:
-    """Another client creates batches while the next steps are taken, whatever these do to its database."""
+    """Another client creates batches during the next steps, whatever they do to its database."""
     database, is_over = run.pick(run.model.writable()), threading.Event()
-    # Any error is allowed for this client, as during a fault, and it does not mind nodes that end.
+    # As during a fault, this client tolerates any error and nodes that exit.
     other = replace(run, has_fault=True, may_be_down=set(range(100)), trace=lambda _: None)
 
     def keep_writing() -> None:
@@ -183,7 +183,7 @@ def write_in_the_background(run: Run) -> None:
     thread = run.cleanup.enter_context(ThreadPoolExecutor(1))
     run.cleanup.callback(is_over.set)
     writing = thread.submit(keep_writing)
-    run.go_on(lambda: (is_over.set(), writing.result()))
+    run.keep_active(lambda: (is_over.set(), writing.result()))
 
 
 @operation()

@@ -110,7 +110,7 @@ public final class UseJdbc {
         step("whether it only reads", data::isReadOnly);
         step("the limit of connections", () -> data.getMaxConnections() >= 0);
         step("whether all procedures are callable", data::allProceduresAreCallable);
-        // The driver reads SHOW DATABASES, which has a row for each copy of a database in a cluster.
+        // The driver reads SHOW DATABASES, which has a row for each replica of a database in a cluster.
         step("catalogs", () -> rows(data.getCatalogs()).stream().distinct().toList());
         step("schemas", () -> rows(data.getSchemas()));
         step("a procedure", () -> rows(data.getProcedures(null, null, "db.labels"), "PROCEDURE_NAME", "PROCEDURE_TYPE"));

@@ -11,11 +11,11 @@ from pathlib import Path
 
 @contextmanager
 def step(name: str) -> Iterator[Callable[[object], None]]:
-    """Yield a function that takes an answer. An exception fails the step, and the script goes on."""
-    answers: list[object] = []
+    """Yield a function that records a result. An exception fails the step, and the script continues."""
+    responses: list[object] = []
     try:
-        yield answers.append
-        line = json.dumps({"step": name, "answer": answers}, default=str)
+        yield responses.append
+        line = json.dumps({"step": name, "answer": responses}, default=str)
     except Exception as error:
         traceback.print_exc()
         line = json.dumps({"step": name, "error": f"{type(error).__name__}: {error}"})
@@ -24,9 +24,9 @@ def step(name: str) -> Iterator[Callable[[object], None]]:
 
 
 def unordered(value: object) -> object:
-    """The value with all its lists sorted, for answers whose order the statement leaves open."""
+    """Sort all lists in a value, for results whose order is unspecified."""
     if isinstance(value, dict):
-        return {key: unordered(one) for key, one in value.items()}
+        return {key: unordered(item) for key, item in value.items()}
     if isinstance(value, list | tuple):
         return sorted(
             map(unordered, value), key=lambda v: json.dumps(v, sort_keys=True, default=str)

@@ -1,4 +1,4 @@
-"""Graphiti with fake models: episodes, each recipe of search, communities, and the removal of an episode."""
+"""Graphiti with fake models: episodes, each search recipe, communities, and the removal of an episode."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from graphiti_core.utils.maintenance.graph_data_operations import clear_data
 from steps import embed, step
 
 GROUP = "people"
-#: Each group of three is a triangle, because Graphiti's search for communities does not end on every graph.
+#: Each group of three is a triangle, because Graphiti's community detection does not terminate on every graph.
 EPISODES = (
     "Alice knows Bob. Bob trains Carol.",
     "Carol admires Alice. Alice knows Bob.",
@@ -42,7 +42,7 @@ class FakeModel(LLMClient):
         facts = re.findall(r"([A-Z]\w+) (knows|trains|admires) ([A-Z]\w+)\.", "".join(current))
         names = sorted({name for source, _, target in facts for name in (source, target)})
         summary = " ".join(word for word in WORDS[:6] if word in prompt.lower())
-        answers = {
+        responses = {
             "extracted_entities": [{"name": name, "entity_type_id": 0} for name in names],
             "edges": [
                 {
@@ -59,7 +59,7 @@ class FakeModel(LLMClient):
             "valid_at": None,
             "invalid_at": None,
         }
-        return {field: answers.get(field, []) for field in response_model.model_fields}
+        return {field: responses.get(field, []) for field in response_model.model_fields}
 
 
 class FakeEmbedder(EmbedderClient):
@@ -72,7 +72,7 @@ class FakeEmbedder(EmbedderClient):
 
 class FakeRanker(CrossEncoderClient):
     async def rank(self, query: str, passages: list[str]) -> list[tuple[str, float]]:
-        return [(one, float(query.split()[0] in one)) for one in sorted(passages)]
+        return [(passage, float(query.split()[0] in passage)) for passage in sorted(passages)]
 
 
 def day(number: int) -> datetime:
@@ -80,7 +80,7 @@ def day(number: int) -> datetime:
 
 
 def found(results: Any) -> dict[str, list[str]]:
-    """What a search has found. The order is left out, because ties are broken by random identifiers."""
+    """Return the search results. The order is left out, because ties are broken by random identifiers."""
     return {
         "edges": sorted(edge.fact for edge in results.edges),
         "nodes": sorted(node.name for node in results.nodes),
@@ -97,28 +97,28 @@ async def contents(graphiti: Graphiti) -> list[str]:
 
 
 async def add(graphiti: Graphiti) -> None:
-    with step("build the indexes") as answer:
+    with step("build the indexes") as report:
         await graphiti.build_indices_and_constraints()
         await graphiti.driver.execute_query("CALL db.awaitIndexes()")
         records, _, _ = await graphiti.driver.execute_query("SHOW INDEXES WHERE type <> 'LOOKUP'")
-        answer(sorted((one["name"], one["type"], one["properties"]) for one in records))
+        report(sorted((record["name"], record["type"], record["properties"]) for record in records))
     for number, text in enumerate(EPISODES[:2]):
-        with step(f"add episode {number}") as answer:
+        with step(f"add episode {number}") as report:
             await graphiti.add_episode(
                 f"episode {number}", text, "chat", day(number), group_id=GROUP, saga="story"
             )
-            answer(await contents(graphiti))
-    with step("add episodes in bulk") as answer:
+            report(await contents(graphiti))
+    with step("add episodes in bulk") as report:
         common = {"source_description": "chat", "source": EpisodeType.message}
         episodes = [
             RawEpisode(name=f"episode {i}", content=EPISODES[i], reference_time=day(i), **common)
             for i in (2, 3)
         ]
         await graphiti.add_episode_bulk(episodes, group_id=GROUP)
-        answer(await contents(graphiti))
-    with step("build communities") as answer:
+        report(await contents(graphiti))
+    with step("build communities") as report:
         communities, members = await graphiti.build_communities([GROUP])
-        answer([sorted(one.name for one in communities), len(members)])
+        report([sorted(community.name for community in communities), len(members)])
 
 
 async def search(graphiti: Graphiti) -> None:
@@ -126,28 +126,28 @@ async def search(graphiti: Graphiti) -> None:
     alice = next(node.uuid for node in nodes if node.name == "Alice")
     for name, recipe in vars(search_config_recipes).items():
         if "_HYBRID_SEARCH_" in name:
-            with step(f"search by {name}") as answer:
-                answer(
+            with step(f"search by {name}") as report:
+                report(
                     found(await graphiti.search_("Alice knows", recipe, [GROUP], alice, [alice]))
                 )
     for operator in (ComparisonOperator.less_than, ComparisonOperator.greater_than):
-        with step(f"search for facts that became valid {operator.value} 2024") as answer:
+        with step(f"search for facts that became valid {operator.value} 2024") as report:
             dates = [[DateFilter(date=day(0), comparison_operator=operator)]]
             only = SearchFilters(valid_at=dates, edge_types=["KNOWS"], node_labels=["Entity"])
             edges = await graphiti.search("knows", group_ids=[GROUP], search_filter=only)
-            answer(sorted(edge.fact for edge in edges))
+            report(sorted(edge.fact for edge in edges))
 
 
 async def remove(graphiti: Graphiti) -> None:
-    with step("retrieve and remove an episode") as answer:
+    with step("retrieve and remove an episode") as report:
         episodes = await graphiti.retrieve_episodes(day(2), last_n=2, group_ids=[GROUP])
-        answer([(episode.name, episode.valid_at) for episode in episodes])
+        report([(episode.name, episode.valid_at) for episode in episodes])
         await graphiti.remove_episode(episodes[-1].uuid)
         edges = await EntityEdge.get_by_group_ids(graphiti.driver, [GROUP])
-        answer(sorted(edge.fact for edge in edges))
-    with step("clear the group") as answer:
+        report(sorted(edge.fact for edge in edges))
+    with step("clear the group") as report:
         await clear_data(graphiti.driver, [GROUP])
-        answer(await contents(graphiti))
+        report(await contents(graphiti))
 
 
 async def main() -> None:

@@ -25,7 +25,7 @@ from steps import step, unordered
 TOKEN = "06438eb2-8019-4776-878c-0941b1f1d1ec"
 PROGRAMS = Path(sys.executable).parent
 START_TIMEOUT_S = 1200
-#: These are no plain lists of statements, but use ``CALL { } IN TRANSACTIONS``.
+#: These are not plain lists of statements, but use ``CALL { } IN TRANSACTIONS``.
 BATCHED_MIGRATIONS = ("m041", "m049", "m050", "m052", "m053", "m054")
 TAGS = "{ BuiltinTag { count edges { node { name { value } description { value } } } } }"
 QUERIES = {
@@ -62,7 +62,7 @@ def listening(port: int, *command: str) -> Iterator[None]:
     try:
         deadline = time.monotonic() + START_TIMEOUT_S
         while True:
-            assert process.poll() is None, f"{command[0]} has ended; output.txt says why"
+            assert process.poll() is None, f"{command[0]} exited; see output.txt"
             assert time.monotonic() < deadline, f"{command[0]} does not listen"
             with socket.socket() as probe:
                 if probe.connect_ex(("127.0.0.1", port)) == 0:
@@ -70,7 +70,7 @@ def listening(port: int, *command: str) -> Iterator[None]:
             time.sleep(0.2)
         yield
     finally:
-        # After this signal the API server also ends the server of Prefect that it has started.
+        # After this signal the API server also stops the Prefect server that it started.
         process.send_signal(signal.SIGINT)
         process.wait(START_TIMEOUT_S)
 
@@ -86,13 +86,13 @@ def api_server(port: int) -> Iterator[httpx.Client]:
         yield client
 
 
-def ask(client: httpx.Client, query: str, branch: str = "main") -> object:
-    answer = client.post(f"/graphql/{branch}", json={"query": query}).raise_for_status().json()
-    assert not answer.get("errors"), answer["errors"]
-    return unordered(answer["data"])
+def graphql(client: httpx.Client, query: str, branch: str = "main") -> object:
+    report = client.post(f"/graphql/{branch}", json={"query": query}).raise_for_status().json()
+    assert not report.get("errors"), report["errors"]
+    return unordered(report["data"])
 
 
-def census() -> list[Any]:
+def count_entities() -> list[Any]:
     """The numbers of nodes by labels and of relationships by type, and the indexes."""
     queries = (
         "MATCH (n) UNWIND labels(n) AS label RETURN label, count(*) ORDER BY label",
@@ -106,18 +106,18 @@ def census() -> list[Any]:
 
 def first_start(port: int) -> None:
     with api_server(port) as client:
-        with step("the graph after the first start") as answer:
-            answer(census())
-        with step("the core schema") as answer:
+        with step("the graph after the first start") as report:
+            report(count_entities())
+        with step("the core schema") as report:
             summary = client.get("/api/schema/summary").raise_for_status().json()
-            answer([sorted(summary["nodes"]), sorted(summary["generics"])])
+            report([sorted(summary["nodes"]), sorted(summary["generics"])])
         for name, query in QUERIES.items():
-            with step(f"read the {name}") as answer:
-                answer(ask(client, query))
+            with step(f"read the {name}") as report:
+                report(graphql(client, query))
         for name, branch, mutation in CHANGES:
-            with step(name) as answer:
-                answer(ask(client, f"mutation {{ {mutation} {{ ok }} }}", branch))
-                answer(ask(client, TAGS, branch))
+            with step(name) as report:
+                report(graphql(client, f"mutation {{ {mutation} {{ ok }} }}", branch))
+                report(graphql(client, TAGS, branch))
 
 
 async def migrate() -> None:
@@ -166,11 +166,11 @@ def main() -> None:
         listening(broker, "nats-server", "-a", "127.0.0.1", "-p", str(broker), "-js", "-sd", "."),
     ):
         first_start(api)
-        with step("the second start") as answer, api_server(api) as client:
-            answer(ask(client, TAGS))
+        with step("the second start") as report, api_server(api) as client:
+            report(graphql(client, TAGS))
         asyncio.run(migrate())
-        with step("the graph after the migrations") as answer:
-            answer(census())
+        with step("the graph after the migrations") as report:
+            report(count_entities())
 
 
 if __name__ == "__main__":

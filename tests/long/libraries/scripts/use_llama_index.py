@@ -57,7 +57,9 @@ class FakeModel(CustomLLM):
         elif "KEYWORDS" in prompt:
             text = "turing^babbage"
         else:
-            text = "\n".join(f"({', '.join(one[:-1].split())})" for one in TEXTS if one in prompt)
+            text = "\n".join(
+                f"({', '.join(text[:-1].split())})" for text in TEXTS if text in prompt
+            )
         return CompletionResponse(text=text)
 
     def stream_complete(self, prompt: str, *_: Any, **__: Any) -> Any:
@@ -88,85 +90,87 @@ def triples(found: list[Any]) -> list[tuple[str, str, str]]:
 
 
 def build_and_retrieve(store: Neo4jPropertyGraphStore) -> None:
-    with step("property graph: build from documents") as answer:
+    with step("property graph: build from documents") as report:
         extractors = [SimpleLLMPathExtractor(num_workers=1), ImplicitPathExtractor()]
         index = PropertyGraphIndex.from_documents(
             documents(), property_graph_store=store, kg_extractors=extractors
         )
         store.structured_query("CALL db.awaitIndexes()")
-        answer(triples(store.get_triplets()))
+        report(triples(store.get_triplets()))
     for kind in (LLMSynonymRetriever, VectorContextRetriever, TextToCypherRetriever):
-        with step(f"property graph: {kind.__name__}") as answer:
+        with step(f"property graph: {kind.__name__}") as report:
             nodes = index.as_retriever(sub_retrievers=[kind(store)]).retrieve("Who is Turing?")
-            answer(sorted(sorted(node.text.splitlines()) for node in nodes))
+            report(sorted(sorted(node.text.splitlines()) for node in nodes))
     for name, filters in (("all", None), ("filtered", RECENT)):
-        with step(f"property graph: nearest of {name} entities") as answer:
+        with step(f"property graph: nearest of {name} entities") as report:
             query = VectorStoreQuery(embed("turing engine", WORDS), 2, filters=filters)
             nodes, scores = store.vector_query(query)
-            answer([[node.id for node in nodes], [round(score, 3) for score in scores]])
+            report([[node.id for node in nodes], [round(score, 3) for score in scores]])
 
 
 def change_and_describe(store: Neo4jPropertyGraphStore) -> None:
-    with step("property graph: upsert and get") as answer:
+    with step("property graph: upsert and get") as report:
         properties = {"people": 9, "area": 1.5, "rivers": ["Thames"], "capital": True}
         store.upsert_nodes([EntityNode(name="London", label="CITY", properties=properties)])
         lives = Relation(
             label="IN", source_id="Ada", target_id="London", properties={"since": 1815}
         )
         store.upsert_relations([lives])
-        answer([(one.label, one.properties) for one in store.get(properties={"people": 9})])
-        answer(triples(store.get_triplets(relation_names=["IN"])))
-    with step("property graph: paths") as answer:
-        answer(triples(store.get_rel_map(store.get(ids=["London"]), depth=2)))
+        report([(node.label, node.properties) for node in store.get(properties={"people": 9})])
+        report(triples(store.get_triplets(relation_names=["IN"])))
+    with step("property graph: paths") as report:
+        report(triples(store.get_rel_map(store.get(ids=["London"]), depth=2)))
     for enhanced in (False, True):
-        with step(f"property graph: schema, enhanced={enhanced}") as answer:
+        with step(f"property graph: schema, enhanced={enhanced}") as report:
             with Neo4jPropertyGraphStore(**LOGIN, enhanced_schema=enhanced) as other:
                 schema = other.get_schema()
             metadata = schema.pop("metadata")
-            answer(unordered(schema))
+            report(unordered(schema))
             # The sizes are left out, because Neo4j samples them in the background.
-            answer(sorted((one["label"], one["properties"]) for one in metadata["index"]))
-            answer(sorted((one["type"], one["labelsOrTypes"]) for one in metadata["constraint"]))
-    with step("property graph: delete") as answer:
+            report(sorted((entry["label"], entry["properties"]) for entry in metadata["index"]))
+            report(
+                sorted((entry["type"], entry["labelsOrTypes"]) for entry in metadata["constraint"])
+            )
+    with step("property graph: delete") as report:
         store.delete(entity_names=["Turing"], relation_names=["IN"])
         store.delete(properties={"people": 9})
-        answer(triples(store.get_triplets()))
+        report(triples(store.get_triplets()))
 
 
 def use_vector_store(hybrid: bool) -> None:
     name = "hybrid" if hybrid else "plain"
     options = {"index_name": name, "node_label": name.title(), "hybrid_search": hybrid}
-    with step(f"{name} vector store: build and retrieve") as answer:
+    with step(f"{name} vector store: build and retrieve") as report:
         store = Neo4jVectorStore(**LOGIN, embedding_dimension=len(WORDS), **options)
         context = StorageContext.from_defaults(vector_store=store)
         index = VectorStoreIndex.from_documents(documents(), storage_context=context)
         store.database_query("CALL db.awaitIndexes()")
         nodes = index.as_retriever(similarity_top_k=2).retrieve("Turing read about Babbage")
         # The scores are left out, because Neo4j's index quantises its vectors.
-        answer([(node.text, node.metadata) for node in nodes])
+        report([(node.text, node.metadata) for node in nodes])
     if not hybrid:
-        with step(f"{name} vector store: filter") as answer:
+        with step(f"{name} vector store: filter") as report:
             nodes = index.as_retriever(filters=RECENT).retrieve("Ada")
-            answer([(node.text, round(node.score, 3)) for node in nodes])
-    with step(f"{name} vector store: open again and delete") as answer:
+            report([(node.text, round(node.score, 3)) for node in nodes])
+    with step(f"{name} vector store: open again and delete") as report:
         store = Neo4jVectorStore(**LOGIN, embedding_dimension=len(WORDS), **options)
         store.delete("text 3")
         retriever = VectorStoreIndex.from_vector_store(store).as_retriever(similarity_top_k=9)
-        answer(sorted(node.text for node in retriever.retrieve("Turing")))
+        report(sorted(node.text for node in retriever.retrieve("Turing")))
 
 
 def use_triple_store() -> None:
-    with step("triples: upsert and get") as answer:
+    with step("triples: upsert and get") as report:
         store = Neo4jGraphStore(**LOGIN)
         for text in TEXTS:
             store.upsert_triplet(*text[:-1].split())
-        answer(sorted(store.get("Ada")))
-        answer({key: sorted(paths) for key, paths in store.get_rel_map(["Turing"]).items()})
-    with step("triples: delete, and the schema") as answer:
+        report(sorted(store.get("Ada")))
+        report({key: sorted(paths) for key, paths in store.get_rel_map(["Turing"]).items()})
+    with step("triples: delete, and the schema") as report:
         store.delete("Turing", "read", "Ada")
-        answer(store.get("Turing"))
+        report(store.get("Turing"))
         store.refresh_schema()
-        answer(unordered(store.structured_schema))
+        report(unordered(store.structured_schema))
 
 
 if __name__ == "__main__":

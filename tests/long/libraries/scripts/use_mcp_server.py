@@ -29,7 +29,7 @@ READS = (
     "SHOW INDEXES YIELD name, type WHERE type = 'RANGE' RETURN name ORDER BY name",
     "CALL db.labels() YIELD label RETURN label ORDER BY label",
 )
-#: The tool for reading tells these from reads by the type of their plans.
+#: The read tool distinguishes these from reads by their plan type.
 NOT_READS = (
     "CREATE (:Intruder)",
     "MATCH (p:Person) SET p.name = p.name + '!' RETURN p.name",
@@ -58,35 +58,35 @@ async def tools_of(session: ClientSession) -> list[str]:
     return sorted(name for name in names if name != "list-gds-procedures")
 
 
-async def call(session: ClientSession, tool: str, query: str = "", refused: bool = False) -> str:
+async def call(session: ClientSession, tool: str, query: str = "", rejected: bool = False) -> str:
     arguments = {"query": query, "params": {"name": "Keanu"}} if query else {}
     result = await session.call_tool(tool, arguments)
     text: str = result.content[0].text
-    assert bool(result.is_error) == refused, text
+    assert bool(result.is_error) == rejected, text
     return text
 
 
 async def main() -> None:
     async with connect(read_only=False) as session:
-        with step("the tools") as answer:
-            answer(await tools_of(session))
-        with step("the schema of an empty graph") as answer:
-            answer(await call(session, "get-schema"))
+        with step("the tools") as report:
+            report(await tools_of(session))
+        with step("the schema of an empty graph") as report:
+            report(await call(session, "get-schema"))
         for tool, queries in (("write-cypher", WRITES), ("read-cypher", READS)):
             for query in queries:
-                with step(f"{tool}: {query}") as answer:
-                    answer(json.loads(await call(session, tool, query)))
+                with step(f"{tool}: {query}") as report:
+                    report(json.loads(await call(session, tool, query)))
         for query in NOT_READS:
-            with step(f"read-cypher refuses: {query}") as answer:
-                answer(await call(session, "read-cypher", query, refused=True))
-        with step("a constraint is violated") as answer:
+            with step(f"read-cypher refuses: {query}") as report:
+                report(await call(session, "read-cypher", query, rejected=True))
+        with step("a constraint is violated") as report:
             text = await call(session, "write-cypher", "CREATE (:Person {name: $name})", True)
-            answer("ConstraintValidationFailed" in text)
+            report("ConstraintValidationFailed" in text)
     async with connect(read_only=True) as session:
-        with step("the tools of a server that only reads") as answer:
-            answer(await tools_of(session))
-        with step("the schema") as answer:
-            answer(unordered(json.loads(await call(session, "get-schema"))))
+        with step("the tools of a server that only reads") as report:
+            report(await tools_of(session))
+        with step("the schema") as report:
+            report(unordered(json.loads(await call(session, "get-schema"))))
 
 
 if __name__ == "__main__":

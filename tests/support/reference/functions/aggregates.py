@@ -93,12 +93,12 @@ def percentile_cont(values: list[Any], percentile: Any) -> Any:
     if not ordered:
         return None
     fraction = _fraction(percentile)
-    place = fraction * (len(ordered) - 1)
-    low = math.floor(place)
-    high = math.ceil(place)
+    position = fraction * (len(ordered) - 1)
+    low = math.floor(position)
+    high = math.ceil(position)
     if low == high:
         return ordered[low]
-    return ordered[low] * (high - place) + ordered[high] * (place - low)
+    return ordered[low] * (high - position) + ordered[high] * (position - low)
 
 
 def _deviation(values: list[Any], less: int, name: str) -> float | None:

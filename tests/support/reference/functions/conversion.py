@@ -9,7 +9,8 @@ from fractions import Fraction
 from typing import Any, NoReturn
 
 from tests.support.reference.errors import CypherFailure, fail
-from tests.support.reference.kinds import cut, is_integer, is_number, kind
+from tests.support.reference.formatting import format_float
+from tests.support.reference.kinds import is_integer, is_number, kind, truncate_float
 from tests.support.reference.points import NAMES, Point
 from tests.support.reference.temporal.format import format_temporal
 from tests.support.reference.temporal.values import (
@@ -20,7 +21,6 @@ from tests.support.reference.temporal.values import (
     LocalTime,
     Time,
 )
-from tests.support.reference.texts import format_float
 
 __all__ = ["FUNCTIONS", "to_string"]
 
@@ -48,7 +48,7 @@ def to_integer(value: Any) -> int | None:
     if isinstance(value, int):
         return value
     if isinstance(value, float):
-        return int(cut(value))
+        return int(truncate_float(value))
     if isinstance(value, str):
         if _INTEGER.fullmatch(value) is None:
             return None

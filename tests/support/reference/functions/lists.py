@@ -10,7 +10,7 @@ from typing import Any, NoReturn
 from tests.support.reference.equality import equals
 from tests.support.reference.errors import fail
 from tests.support.reference.graph import Node, Path, Relationship
-from tests.support.reference.kinds import cut, is_integer, is_number, kind
+from tests.support.reference.kinds import is_integer, is_number, kind, truncate_float
 from tests.support.reference.types import value_type
 
 __all__ = ["FUNCTIONS", "NULL_AWARE", "require_live", "as_list"]
@@ -82,7 +82,7 @@ def is_empty(value: Any) -> bool:
 
 
 def range_of(start: Any, end: Any, step: Any = 1) -> list[int]:
-    return range_of_integers(cut(start), cut(end), cut(step))
+    return range_of_integers(truncate_float(start), truncate_float(end), truncate_float(step))
 
 
 def range_of_integers(start: Any, end: Any, step: Any = 1) -> list[int]:

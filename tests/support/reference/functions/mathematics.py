@@ -10,7 +10,7 @@ from typing import Any
 
 from tests.support.reference.arithmetic import checked
 from tests.support.reference.errors import fail
-from tests.support.reference.kinds import cut, is_number, kind
+from tests.support.reference.kinds import is_number, kind, truncate_float
 
 __all__ = ["FUNCTIONS"]
 
@@ -71,7 +71,7 @@ def round_number(value: Any, precision: Any = ..., mode: Any = ...) -> float:
     found = float(number("round", value))
     if not math.isfinite(found):
         return found
-    digits = 0 if precision is ... else int(cut(number("round", precision)))
+    digits = 0 if precision is ... else int(truncate_float(number("round", precision)))
     if mode is ... and digits == 0:
         return math.copysign(float(math.floor(Decimal(found) + Decimal("0.5"))), found)
     rounding = _MODES.get("HALF_UP" if mode is ... else str(mode).upper())

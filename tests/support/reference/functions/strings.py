@@ -1,4 +1,4 @@
-"""Functions of texts (Neo4j Cypher manual, "String functions"; TCK expressions/string). Places count code points."""
+"""String functions (Neo4j Cypher manual, "String functions"; TCK expressions/string). Indexes count code points."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import unicodedata
 from typing import Any, NoReturn
 
 from tests.support.reference.errors import fail
-from tests.support.reference.kinds import cut, is_integer, kind
+from tests.support.reference.kinds import is_integer, kind, truncate_float
 
 __all__ = ["FUNCTIONS"]
 
@@ -16,18 +16,18 @@ _WHITE_SPACE = "".join(
 )
 
 
-def _wrong(name: str, *values: Any) -> NoReturn:
+def _type_error(name: str, *values: Any) -> NoReturn:
     fail("TypeError", "InvalidArgumentValue", f"{name}({', '.join(map(kind, values))})")
 
 
 def _string(name: str, value: Any) -> str:
-    return value if isinstance(value, str) else _wrong(name, value)
+    return value if isinstance(value, str) else _type_error(name, value)
 
 
 def _length(name: str, value: Any) -> int:
-    value = cut(value)
+    value = truncate_float(value)
     if not is_integer(value):
-        _wrong(name, value)
+        _type_error(name, value)
     if value < 0:
         fail("ArgumentError", "NumberOutOfRange", f"{name}() of a negative length")
     return int(value)
@@ -53,19 +53,19 @@ def replace(text: Any, search: Any, by: Any) -> str:
 
 
 def split(text: Any, delimiters: Any) -> list[str] | None:
-    """One delimiter or several; the empty one stands between all characters."""
+    """Accepts one delimiter or a list. An empty delimiter splits between all characters."""
     _string("split", text)
     if not text:
         return [""]
-    wanted = delimiters if isinstance(delimiters, list) else [delimiters]
-    if len([_string("split", delimiter) for delimiter in wanted if delimiter is not None]) < len(
-        wanted
+    expected = delimiters if isinstance(delimiters, list) else [delimiters]
+    if len([_string("split", delimiter) for delimiter in expected if delimiter is not None]) < len(
+        expected
     ):
         return None
     parts, begin, at = [], 0, 0
     while at < len(text):
         found = next(
-            (delimiter for delimiter in wanted if delimiter and text.startswith(delimiter, at)),
+            (delimiter for delimiter in expected if delimiter and text.startswith(delimiter, at)),
             None,
         )
         if found is None:
@@ -74,7 +74,7 @@ def split(text: Any, delimiters: Any) -> list[str] | None:
             parts.append(text[begin:at])
             begin = at = at + len(found)
     parts.append(text[begin:])
-    return list("".join(parts)) if "" in wanted else parts
+    return list("".join(parts)) if "" in expected else parts
 
 
 def _trimmer(name: str, *, front: bool, back: bool) -> Any:
@@ -101,17 +101,17 @@ def _char_length(text: Any) -> int:
     return len(_string("char_length", text))
 
 
-def _normal(text: Any, form: Any = "NFC") -> str:
+def _normalize(text: Any, form: Any = "NFC") -> str:
     if form not in ("NFC", "NFD", "NFKC", "NFKD"):
         fail("ArgumentError", "InvalidArgumentValue", f"normalize(_, {form})")
     return unicodedata.normalize(form, _string("normalize", text))
 
 
-def _is_normal(text: Any, form: Any = "NFC") -> bool | None:
-    return _normal(text, form) == text if isinstance(text, str) else None
+def _is_normalized(text: Any, form: Any = "NFC") -> bool | None:
+    return _normalize(text, form) == text if isinstance(text, str) else None
 
 
-#: All of them give null for null.
+#: All of these propagate null.
 FUNCTIONS = {
     "left": left,
     "right": right,
@@ -126,8 +126,8 @@ FUNCTIONS = {
     "lower": _lower,
     "toupper": _upper,
     "upper": _upper,
-    "normalize": _normal,
-    "is normalized": _is_normal,
+    "normalize": _normalize,
+    "is normalized": _is_normalized,
     "char_length": _char_length,
     "character_length": _char_length,
 }

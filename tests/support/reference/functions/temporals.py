@@ -1,4 +1,4 @@
-"""Temporal functions by name (CIP2015-08-06; TCK expressions/temporal). Clocks stand still within a statement."""
+"""Temporal functions by name (CIP2015-08-06; TCK expressions/temporal). The clock is fixed within a statement."""
 
 from __future__ import annotations
 

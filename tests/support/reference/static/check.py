@@ -1,4 +1,4 @@
-"""What is wrong with a statement before it runs (TCK, errors at compile time): scopes, types, order of clauses."""
+"""Compile-time checks of scopes, types and clause order (TCK, errors at compile time)."""
 
 from __future__ import annotations
 
@@ -46,17 +46,17 @@ class Statement:
         return found[0]
 
     def expression_subquery(self, query: ast.Query, scope: Scope) -> Scope:
-        """EXISTS, COUNT, COLLECT: they read, and see all variables around them."""
-        self._refuse_writes(query)
+        """EXISTS, COUNT and COLLECT are read-only and see all enclosing variables."""
+        self._reject_writes(query)
         return self.query(query, scope, scope, top=False)
 
-    def _refuse_writes(self, query: ast.Query) -> None:
+    def _reject_writes(self, query: ast.Query) -> None:
         for part in query.parts:
             for clause in part.clauses:
                 if isinstance(clause, _WRITES):
                     fail_static("InvalidClauseComposition", "a subquery of an expression reads")
                 if isinstance(clause, ast.CallSubquery):
-                    self._refuse_writes(clause.query)
+                    self._reject_writes(clause.query)
 
     def part(self, part: ast.SingleQuery, scope: Scope, outer: Scope, *, top: bool) -> Scope:
         columns: Scope = {}
@@ -154,9 +154,11 @@ class Statement:
         elif len(clause.arguments) != len(procedure.inputs):
             fail_static("InvalidNumberOfArguments", clause.name)
         for argument, (_, kind) in zip(clause.arguments or (), procedure.inputs, strict=False):
-            wanted = _TYPES[kind.rstrip("?")]
+            expected = _TYPES[kind.rstrip("?")]
             given = check.type_of(argument)
-            takes = (wanted, "integer", "float") if wanted in ("float", "number") else (wanted,)
+            takes = (
+                (expected, "integer", "float") if expected in ("float", "number") else (expected,)
+            )
             if not is_a(given, *takes):
                 fail_static("InvalidArgumentType", f"{clause.name}({given.name})")
         if clause.star and not alone:
@@ -176,8 +178,8 @@ class Statement:
             inner = {name: look_up(scope, name) for name in names}
             columns = self.query(clause.query, inner, inner, top=False)
         else:
-            found = [self._older_part(part, scope) for part in clause.query.parts]
-            if any(list(one) != list(found[0]) for one in found):
+            found = [self._legacy_part(part, scope) for part in clause.query.parts]
+            if any(list(item) != list(found[0]) for item in found):
                 fail_static("DifferentColumnsInUnion")
             columns = found[0]
         scope = dict(scope)
@@ -185,8 +187,8 @@ class Statement:
             declare(scope, name, kind)
         return scope
 
-    def _older_part(self, part: ast.SingleQuery, scope: Scope) -> Scope:
-        """The part of a subquery that imports by a first WITH of plain variables, or nothing."""
+    def _legacy_part(self, part: ast.SingleQuery, scope: Scope) -> Scope:
+        """Check a subquery part that imports variables through a leading WITH, if at all."""
         first = part.clauses[0]
         imports = isinstance(first, ast.Projection) and not first.is_return
         return self.part(part, dict(scope) if imports else {}, {}, top=False)

@@ -1,4 +1,4 @@
-"""The type of an expression, and what is certainly wrong in it (CIP2016-06-14; TCK expressions/*, compile time)."""
+"""Type inference and checking for expressions (CIP2016-06-14; TCK expressions/*, compile time)."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ __all__ = ["Checker", "check_label_value", "check_label_values", "predicate_type
 BOOLEAN, STRING, MAP = Type("boolean"), Type("string"), Type("map")
 INTEGER, FLOAT, NUMBER, NULL = Type("integer"), Type("float"), Type("number"), Type("null")
 _TEMPORAL = ("date", "time", "localtime", "datetime", "localdatetime")
-_HAVE_PARTS = ("node", "relationship", "map", "point", "duration", *_TEMPORAL)
+_HAVE_COMPONENTS = ("node", "relationship", "map", "point", "duration", *_TEMPORAL)
 
 
 @dataclass(frozen=True)
 class Checker:
-    """``aggregates``: may they stand here? ``pattern``: may a bare pattern, as the predicate that it is?"""
+    """``aggregates`` and ``pattern`` say whether aggregates and pattern predicates are allowed here."""
 
     text: str
     scope: Scope
@@ -44,12 +44,12 @@ class Checker:
         return ANY if node is None else type_of(node, self)
 
     def boolean(self, node: ast.Expr | None) -> None:
-        """A predicate; a bare pattern may be one."""
+        """Check a predicate, which may be a bare pattern."""
         if node is not None:
             predicate_type(node, self)
 
     def inner(self, **names: Type) -> Checker:
-        """Within a comprehension, whose variables hide outer ones, and where nothing aggregates."""
+        """Return the checker for a comprehension: its variables shadow outer ones, and aggregates are forbidden."""
         return replace(self, scope={**self.scope, **names}, aggregates=False)
 
 
@@ -78,7 +78,7 @@ def _variable(node: ast.Variable, check: Checker) -> Type:
 
 def _property(node: ast.Property, check: Checker) -> Type:
     entity = _plain(check).type_of(node.entity)
-    if not is_a(entity, *_HAVE_PARTS):
+    if not is_a(entity, *_HAVE_COMPONENTS):
         fail_static(
             "InvalidArgumentType",
             f"{entity.name}.{node.key}",
@@ -153,7 +153,7 @@ _OPERANDS = {
 
 
 def _arithmetic(operator: str, left: Type, right: Type) -> Type:
-    # A list takes any value as a further element.
+    # Any value can be appended to a list.
     if not (operator == "+" and "list" in (left.name, right.name)):
         for kind in (left, right):
             if not is_a(kind, *_OPERANDS[operator]):
@@ -184,7 +184,7 @@ def _has_labels(node: ast.HasLabels, check: Checker) -> Type:
 
 
 def check_label_values(labels: ast.LabelExpr | None, check: Checker) -> None:
-    """What stands in ``$(...)`` is a name or a list of names, as far as one can tell."""
+    """Check that the argument of ``$(...)`` can be a name or a list of names."""
     for node in [] if labels is None else walk(labels):
         if isinstance(node, ast.LabelValue):
             check_label_value(node.value, check)

@@ -1,4 +1,4 @@
-"""What is known of functions before they run: how many arguments they take, what they cannot take, what they give."""
+"""Function signatures: arity, argument types and result type."""
 
 from __future__ import annotations
 
@@ -44,8 +44,8 @@ _RESULTS = {
     "duration": Type("duration"),
     **{name: Type(name) for name in ("date", "time", "localtime", "datetime", "localdatetime")},
 }
-#: What an argument may be, where some types are certainly wrong. Conversions say so only when they run.
-_TAKES = {
+#: Accepted argument types, where they are checked statically. Conversions are checked only at run time.
+_ARGUMENT_TYPES = {
     "properties": ("node", "relationship", "map"),
     "length": ("path",),
     "size": ("list", "string"),
@@ -62,8 +62,8 @@ _TEMPORAL_ARGUMENTS = {
 }
 
 
-def _counts(name: str) -> tuple[int, float]:
-    """Least and most arguments."""
+def _arity(name: str) -> tuple[int, float]:
+    """Return the minimum and maximum number of arguments."""
     if name.startswith("percentile"):
         return 2, 2
     if name in AGGREGATES:
@@ -98,10 +98,10 @@ def result_of(call: ast.Call, arguments: list[Type]) -> Type:
     name = call.name.lower()
     if name not in AGGREGATES and not registry.is_known(name):
         fail_static("UnknownFunction", call.name)
-    least, most = _counts(name)
+    least, most = _arity(name)
     if not call.star and not least <= len(arguments) <= most:
         fail_static("InvalidNumberOfArguments", call.name)
-    if name in _TAKES and not is_a(arguments[0], *_TAKES[name]):
+    if name in _ARGUMENT_TYPES and not is_a(arguments[0], *_ARGUMENT_TYPES[name]):
         fail_static("InvalidArgumentType", f"{call.name}({arguments[0].name})")
     if name == "collect":
         return list_of(arguments[0])

@@ -1,6 +1,6 @@
-"""Patterns before they run: what their variables are, and what may not stand in them (TCK match, create, merge).
+"""Compile-time checks of patterns and their variables (TCK match, create, merge).
 
-A variable of a pattern is a node, a relationship, a list of relationships or a path, all through the query.
+A pattern variable keeps one type throughout the query: node, relationship, relationship list or path.
 """
 
 from __future__ import annotations
@@ -81,7 +81,7 @@ def _read_quantified(step: ast.Quantified, scope: Scope, found: Found) -> None:
 
 
 def _predicates(path: ast.PathPattern, check: Checker, earlier: Scope, *, merges: bool) -> None:
-    """``earlier``: what was bound before the clause, and may be asked for inside a quantified pattern."""
+    """``earlier`` holds the variables bound before the clause, which a quantified pattern may reference."""
     for part in (*path.nodes, *path.relationships):
         if isinstance(part, ast.Quantified):
             inner: Found = {}
@@ -115,7 +115,7 @@ def _is_one_name(expression: ast.LabelExpr | None) -> bool:
 def check_created(
     paths: list[ast.PathPattern], scope: Scope, check: Checker, *, merges: bool
 ) -> Scope:
-    """CREATE and MERGE: what is bound stands bare; a relationship has one type, a direction and no length."""
+    """CREATE and MERGE: bound variables must be bare; a relationship has one type, a direction and no length."""
     scope = dict(scope)
     for path in paths:
         if path.variable is not None and path.variable in scope:

@@ -1,11 +1,11 @@
-"""WITH and RETURN before they run: names, aggregation, what ORDER BY and WHERE may see (TCK clauses/return*, with*)."""
+"""Compile-time checks of WITH and RETURN: names, aggregation and scoping (TCK clauses/return*, with*)."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from tests.support.reference.errors import fail_static
-from tests.support.reference.projection import expand_star, stand_in_for, usable_in_where
+from tests.support.reference.projection import alias_substitution, expand_star, usable_in_where
 from tests.support.reference.static.expressions import Checker
 from tests.support.reference.static.scope import Scope, Type, is_a
 from tests.support.reference.tree import (
@@ -49,7 +49,7 @@ def check_projection(clause: ast.Projection, check: Checker, outer: Scope) -> Sc
     where = (
         None
         if clause.where is None
-        else replace_in(clause.where, stand_in_for(usable_in_where(items)))
+        else replace_in(clause.where, alias_substitution(usable_in_where(items)))
     )
     replace(check, scope=seen, aggregates=False).boolean(where)
     for item in items:
@@ -59,9 +59,9 @@ def check_projection(clause: ast.Projection, check: Checker, outer: Scope) -> Sc
 
 
 def _check_outside(node: ast.Node, keys: list[ast.Item], scope: Scope, constant: set[str]) -> None:
-    """Outside its aggregates an item may name only what the group has one value of.
+    """Outside its aggregates, an item may use only values that are constant within a group.
 
-    Constants and keys that are variables or properties of variables are; a longer expression is not recognised.
+    These are constants, and grouping keys that are variables or their properties. Complex keys are not recognised.
     """
     shapes = {shape(key.expression) for key in keys if _is_simple(key.expression)}
     if is_aggregate(node) or (_is_simple(node) and shape(node) in shapes):
@@ -98,12 +98,12 @@ def _check_order(
         fail_static("InvalidAggregation", "ORDER BY aggregates, and the projection does not")
 
     if aggregates_in(node) and shape(node) not in names:
-        # What repeats a longer projected expression beside an aggregate is not recognised as it.
+        # Next to an aggregate, a complex projected expression is not recognised as a grouping key.
         for part in _outside_aggregates(node):
             is_long = not _is_simple(part) and not isinstance(part, ast.Literal | ast.Parameter)
             if is_long and shape(part) in names and not aggregates_in(part):
                 fail_static("AmbiguousAggregationExpression", "a projected expression in ORDER BY")
-    rest = replace_in(node, stand_in_for(items))
+    rest = replace_in(node, alias_substitution(items))
     replace(check, scope=seen, aggregates=is_grouped).type_of(rest)
     if aggregates_in(rest):
         fail_static("InvalidAggregation", "ORDER BY aggregates what the projection does not")
@@ -116,7 +116,7 @@ def _outside_aggregates(node: ast.Node) -> list[ast.Node]:
 
 
 def _check_count(node: ast.Expr | None, check: Checker) -> None:
-    """SKIP and LIMIT: constant, and a literal is checked at once."""
+    """SKIP and LIMIT must be constant. Literals are checked at compile time."""
     if node is None:
         return
     if any(isinstance(part, ast.Variable) for part in walk(node)):

@@ -1,7 +1,7 @@
 """Static types and scopes (openCypher 9, chapter 2; TCK, errors at compile time).
 
-The types are few, because only what is certain may be refused: ``any`` (parameters, properties, entries of maps, mixed
-lists) never is.
+There are few types, because only definite errors may be rejected. ``any`` (parameters, properties, map entries,
+mixed lists) is always accepted.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ def element_of(kind: Type) -> Type:
 
 
 def is_a(kind: Type, *names: str) -> bool:
-    """May a value of the type be of one of these? Null may be anything."""
+    """Return whether the type is compatible with one of these. Null is compatible with all."""
     if kind.name in ("any", "null"):
         return True
     if kind.name == "number":
@@ -47,7 +47,7 @@ def look_up(scope: Scope, name: str) -> Type:
 
 
 def declare(scope: Scope, name: str, kind: Type) -> None:
-    """A variable that must be new."""
+    """Declare a variable that must not be in scope yet."""
     if name in scope:
         fail_static("VariableAlreadyBound", name)
     scope[name] = kind

@@ -1,4 +1,4 @@
-"""Instants plus durations, durations among each other (CIP2015-08-06, 3.7; TCK Temporal8)."""
+"""Arithmetic on instants and durations (CIP2015-08-06, 3.7; TCK Temporal8)."""
 
 from __future__ import annotations
 
@@ -29,12 +29,12 @@ def add_durations(left: Duration, right: Duration) -> Duration:
 
 
 def _shift(days: int, duration: Duration) -> int:
-    """Months first, cut to the end of the month, then days."""
+    """Add months first, clamping to the end of the month, then days."""
     return add_months(days, duration.months) + duration.days
 
 
 def add(value: Temporal, duration: Duration) -> Temporal:
-    """A date takes whole days of the clock part; a time its rest; a zoned moment counts seconds on the time line."""
+    """Of the seconds, a date adds whole days, a time the remainder, and a zoned datetime all as elapsed time."""
     clock = duration.clock_ns
     match value:
         case Date():

@@ -1,7 +1,7 @@
-"""``duration.between`` and its kin (CIP2015-08-06, 3.8; TCK Temporal10).
+"""``duration.between`` and related functions (CIP2015-08-06, 3.8; TCK Temporal10).
 
-A side without a date borrows the other's date, a side without a zone the other's zone. With zones on both sides the
-second is converted to the zone of the first. Then whole months, whole days and the rest, all of one sign.
+An operand without a date or zone takes it from the other. If both have zones, the second is converted to the zone of
+the first. The result is whole months, whole days and a remainder, all with the same sign.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ def _months_apart(start: int, end: int) -> int:
     return (y2 - y1) * 12 + m2 - m1
 
 
-def _moments(a: Any, b: Any) -> tuple[DateTime, DateTime, Zone]:
+def _align(a: Any, b: Any) -> tuple[DateTime, DateTime, Zone]:
     for side in (a, b):
         if date_of(side) is None and time_of(side) is None:
             fail("TypeError", "InvalidArgumentValue", f"no duration from or to {side!r}")
@@ -38,7 +38,7 @@ def _moments(a: Any, b: Any) -> tuple[DateTime, DateTime, Zone]:
 
 
 def _reached(first: DateTime, second: DateTime) -> int:
-    """Up to here whole days fit: to the second, unless its clock has not reached that of the first."""
+    """Return the last complete day: the second's date, unless its time of day has not reached the first's."""
     (day_a, clock_a), (day_b, clock_b) = divmod(first.ns, DAY_NS), divmod(second.ns, DAY_NS)
     if day_b > day_a:
         return day_b - (clock_b < clock_a)
@@ -46,7 +46,7 @@ def _reached(first: DateTime, second: DateTime) -> int:
 
 
 def _whole_months(start: int, end: int) -> int:
-    """A month is over when its day is reached: from 31 January to 29 February there is none."""
+    """A month is complete when the same day is reached, so 31 January to 29 February is zero months."""
     months, (day_a, day_b) = _months_apart(start, end), (year_month_day(d)[2] for d in (start, end))
     if months > 0 and day_b < day_a:
         return months - 1
@@ -54,7 +54,7 @@ def _whole_months(start: int, end: int) -> int:
 
 
 def _split(first: DateTime, second: DateTime, zone: Zone, group: str) -> Duration:
-    """The walk from first to second: as many months as fit, then days, then the clock."""
+    """Split the interval into whole months, whole days and the remaining time."""
 
     def reach(months: int, days: int) -> DateTime:
         day, clock = divmod(first.ns, DAY_NS)
@@ -78,5 +78,5 @@ def between(a: Any, b: Any, group: str) -> Duration | None:
     """``group``: between, months, days or seconds."""
     if a is None or b is None:
         return None
-    first, second, zone = _moments(a, b)
+    first, second, zone = _align(a, b)
     return _split(first, second, zone, group)

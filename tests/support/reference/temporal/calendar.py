@@ -94,7 +94,7 @@ def week_year_week_day(days: int) -> tuple[int, int, int]:
         first = _monday_of_week_one(candidate)
         if days >= first:
             return candidate, (days - first) // 7 + 1, week_day(days)
-    raise AssertionError("one of three years holds the day")
+    raise AssertionError("unreachable: the day is in one of these three years")
 
 
 def weeks_in_year(week_year: int) -> int:
@@ -122,7 +122,7 @@ def from_quarter(year: int, quarter: int, day: int) -> int:
 
 
 def add_months(days: int, months: int) -> int:
-    """The same day of another month, or the last that the month has."""
+    """Add months, clamping the day to the end of the month."""
     year, month, day = year_month_day(days)
     count = year * 12 + month - 1 + months
     year, month = count // 12, count % 12 + 1

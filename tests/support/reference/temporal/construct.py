@@ -29,20 +29,20 @@ from tests.support.reference.temporal.values import (
 )
 from tests.support.reference.temporal.zones import offset_at_instant, resolve_local
 
-__all__ = ["build_clock", "build_days", "construct", "construct_duration", "given"]
+__all__ = ["build_clock", "build_days", "construct", "construct_duration", "non_null_fields"]
 
 #: An offset in seconds, the name of a zone, or none.
 Zone = int | str | None
 
 
-def _wrong(message: str) -> NoReturn:
+def _invalid(message: str) -> NoReturn:
     fail("ArgumentError", "InvalidArgumentValue", message)
 
 
-def _whole(fields: Mapping[str, Any], name: str, default: int) -> int:
+def _integer(fields: Mapping[str, Any], name: str, default: int) -> int:
     value = fields.get(name, default)
     if isinstance(value, bool) or not isinstance(value, int):
-        _wrong(f"{name} must be an integer")
+        _invalid(f"{name} must be an integer")
     return value
 
 
@@ -52,36 +52,36 @@ _FORMS = (("month", "day"), ("week", "dayOfWeek"), ("quarter", "dayOfQuarter"), 
 def _same_day(days: int, year: int, month: int) -> int:
     """That day of another month, or its last day."""
     if not 1 <= month <= 12:
-        _wrong(f"month {month}")
+        _invalid(f"month {month}")
     first = from_year_month_day(year, month, 1)
     last = from_year_month_day(year + month // 12, month % 12 + 1, 1) - 1
     return min(first + year_month_day(days)[2] - 1, last)
 
 
 def _within(fields: Mapping[str, Any], name: str, default: int, most: int) -> int:
-    value = _whole(fields, name, default)
+    value = _integer(fields, name, default)
     if not 1 <= value <= most:
-        _wrong(f"{name} {value} is not in 1..{most}")
+        _invalid(f"{name} {value} is not in 1..{most}")
     return value
 
 
 def build_days(fields: Mapping[str, Any], base: int | None) -> int:
-    """The date that ``fields`` name, greater parts first; what they do not name comes from ``base`` or is 1.
+    """Build the date from ``fields``, largest unit first. Missing fields come from ``base`` or default to 1.
 
-    A day that the new month has not becomes its last. Weeks and quarters that are too short go on into the next.
+    A day is clamped to the end of the month. Weeks and quarters overflow into the next one.
     """
     named = [form for form in _FORMS if any(part in fields for part in form)]
     if len(named) > 1:
-        _wrong("parts of different forms of a date")
+        _invalid("parts of different forms of a date")
     if base is None:
-        _need(fields, "year", *(named[0] if named else ()))
-    start = from_year_month_day(_whole(fields, "year", 0), 1, 1) if base is None else base
+        _require_larger_fields(fields, "year", *(named[0] if named else ()))
+    start = from_year_month_day(_integer(fields, "year", 0), 1, 1) if base is None else base
     year, month, _ = year_month_day(start)
-    days = _same_day(start, _whole(fields, "year", year), month)
+    days = _same_day(start, _integer(fields, "year", year), month)
     year, month, day = year_month_day(days)
     if "week" in fields:
         week_year, _, week_day = week_year_week_day(start)
-        monday = from_week(_whole(fields, "year", week_year), 1, 1)
+        monday = from_week(_integer(fields, "year", week_year), 1, 1)
         week_day = _within(fields, "dayOfWeek", 1 if base is None else week_day, 7)
         return monday + (_within(fields, "week", 1, 53) - 1) * 7 + week_day - 1
     if "dayOfWeek" in fields:
@@ -94,40 +94,40 @@ def build_days(fields: Mapping[str, Any], base: int | None) -> int:
             from_year_month_day(year, first_month, 1) + _within(fields, "dayOfQuarter", 1, 92) - 1
         )
     if "ordinalDay" in fields:
-        return from_ordinal(year, _whole(fields, "ordinalDay", 1))
-    days = _same_day(days, year, _whole(fields, "month", month))
+        return from_ordinal(year, _integer(fields, "ordinalDay", 1))
+    days = _same_day(days, year, _integer(fields, "month", month))
     year, month, day = year_month_day(days)
-    return from_year_month_day(year, month, _whole(fields, "day", day))
+    return from_year_month_day(year, month, _integer(fields, "day", day))
 
 
 _FRACTIONS = {"millisecond": 10**6, "microsecond": 10**3, "nanosecond": 1}
 _CLOCK_FIELDS = ("hour", "minute", "second", *_FRACTIONS)
 
 
-def _need(fields: Mapping[str, Any], *names: str) -> None:
-    """No gap: whoever names a part names all greater ones."""
-    given = [name in fields for name in names]
-    if not given[0] or given != sorted(given, reverse=True):
-        _wrong(f"{' and '.join(names)} are given from the greatest on, without a gap")
+def _require_larger_fields(fields: Mapping[str, Any], *names: str) -> None:
+    """A field requires all larger fields."""
+    non_null_fields = [name in fields for name in names]
+    if not non_null_fields[0] or non_null_fields != sorted(non_null_fields, reverse=True):
+        _invalid(f"{' and '.join(names)} are given from the greatest on, without a gap")
 
 
 def build_clock(fields: Mapping[str, Any], base: int | None) -> int:
     """Nanoseconds of the day."""
     if base is None and any(name in fields for name in _CLOCK_FIELDS):
-        _need(fields, "hour", "minute", "second")
+        _require_larger_fields(fields, "hour", "minute", "second")
     whole, ns = divmod(base or 0, SECOND_NS)
-    hour = _whole(fields, "hour", whole // 3600)
-    minute = _whole(fields, "minute", whole // 60 % 60)
-    second = _whole(fields, "second", whole % 60)
+    hour = _integer(fields, "hour", whole // 3600)
+    minute = _integer(fields, "minute", whole // 60 % 60)
+    second = _integer(fields, "second", whole % 60)
     for name, value, high in (("hour", hour, 23), ("minute", minute, 59), ("second", second, 59)):
         if not 0 <= value <= high:
-            _wrong(f"{name} {value} is not in 0..{high}")
+            _invalid(f"{name} {value} is not in 0..{high}")
     greater = SECOND_NS
     for name, unit in _FRACTIONS.items():
         if name in fields:
-            part = _whole(fields, name, 0)
+            part = _integer(fields, name, 0)
             if not 0 <= part < greater // unit:
-                _wrong(f"{name} {part} is out of its range")
+                _invalid(f"{name} {part} is out of its range")
             ns = part * unit + (0 if greater == SECOND_NS else ns)
             greater = unit
     return (hour * 3600 + minute * 60 + second) * SECOND_NS + ns
@@ -161,12 +161,12 @@ def _source(fields: Mapping[str, Any], part: str) -> Any:
     """The value that the date or the time is selected from."""
     whole = fields.get("datetime")
     if "epochSeconds" in fields or "epochMillis" in fields:
-        ns = _whole(fields, "epochSeconds", 0) * SECOND_NS
-        whole = DateTime(ns + _whole(fields, "epochMillis", 0) * 10**6, 0)
+        ns = _integer(fields, "epochSeconds", 0) * SECOND_NS
+        whole = DateTime(ns + _integer(fields, "epochMillis", 0) * 10**6, 0)
     if whole is not None and ("date" in fields or "time" in fields):
-        _wrong("a whole moment together with a date or a time")
+        _invalid("a whole moment together with a date or a time")
     if whole is not None and (date_of(whole) is None or time_of(whole) is None):
-        fail("TypeError", "InvalidArgumentValue", "half a moment")
+        fail("TypeError", "InvalidArgumentValue", "expected both a date and a time")
     return fields.get(part, whole)
 
 
@@ -181,12 +181,12 @@ def _days(fields: Mapping[str, Any]) -> int:
 
 
 def _check_whole_day(fields: Mapping[str, Any]) -> None:
-    """A time of day belongs to a day, so the parts of the date are complete."""
+    """A time of day requires a complete date."""
     for greater, lesser in (("week", "dayOfWeek"), ("quarter", "dayOfQuarter")):
         if greater in fields and lesser not in fields:
-            _wrong(f"{lesser} must be specified")
+            _invalid(f"{lesser} must be specified")
     if not {"week", "quarter", "ordinalDay", "day"} & set(fields):
-        _wrong("month and day must be specified")
+        _invalid("month and day must be specified")
 
 
 def _clock(fields: Mapping[str, Any]) -> int:
@@ -197,12 +197,12 @@ def _clock(fields: Mapping[str, Any]) -> int:
     return build_clock(fields, base)
 
 
-def _wanted_zone(fields: Mapping[str, Any]) -> Zone:
+def _requested_zone(fields: Mapping[str, Any]) -> Zone:
     text = fields.get("timezone")
     if text is None:
         return None
     if not isinstance(text, str):
-        _wrong("timezone must be a text")
+        _invalid("timezone must be a text")
     return parse.parse_zone(text)
 
 
@@ -220,28 +220,28 @@ def _local_datetime_from_map(fields: Mapping[str, Any]) -> LocalDateTime:
 
 def _time_from_map(fields: Mapping[str, Any]) -> Time:
     source = _source(fields, "time")
-    held, wanted, clock = zone_of(source), _wanted_zone(fields), _clock(fields)
+    held, expected, clock = zone_of(source), _requested_zone(fields), _clock(fields)
     day = date_of(source) or 0
     if isinstance(source, DateTime):
         value = in_zone(day * DAY_NS + clock, held)
-        value = convert(value, held if wanted is None else wanted)
+        value = convert(value, held if expected is None else expected)
         return Time(value.ns % DAY_NS, value.offset)
     if held is None:
-        offset = in_zone(day * DAY_NS + clock, wanted).offset
+        offset = in_zone(day * DAY_NS + clock, expected).offset
         return Time(clock, offset)
     assert isinstance(held, int), "a time has an offset"
-    offset = held if wanted is None else convert(DateTime(clock, held), wanted).offset
+    offset = held if expected is None else convert(DateTime(clock, held), expected).offset
     return Time((clock + (offset - held) * SECOND_NS) % DAY_NS, offset)
 
 
 def _datetime_from_map(fields: Mapping[str, Any]) -> DateTime:
     local = _days(fields) * DAY_NS + _clock(fields)
     held = zone_of(_source(fields, "time"))
-    wanted = _wanted_zone(fields)
+    expected = _requested_zone(fields)
     if held is None:
-        return in_zone(local, wanted)
+        return in_zone(local, expected)
     value = in_zone(local, held)
-    return value if wanted is None else convert(value, wanted)
+    return value if expected is None else convert(value, expected)
 
 
 _FROM_MAP: dict[str, Callable[[Mapping[str, Any]], Any]] = {
@@ -251,7 +251,7 @@ _FROM_MAP: dict[str, Callable[[Mapping[str, Any]], Any]] = {
     "localdatetime": _local_datetime_from_map,
     "datetime": _datetime_from_map,
 }
-_FROM_TEXT: dict[str, Callable[[str], Any]] = {
+_FROM_STRING: dict[str, Callable[[str], Any]] = {
     "date": parse.parse_date,
     "localtime": parse.parse_local_time,
     "time": parse.parse_time,
@@ -260,12 +260,12 @@ _FROM_TEXT: dict[str, Callable[[str], Any]] = {
 }
 
 
-#: What the parts that are not named come from; it cannot be null.
+#: Fields that supply the base value for unspecified components. They cannot be null.
 _SOURCES = {"date", "time", "datetime", "epochSeconds", "epochMillis", "timezone"}
 
 
-def given(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """Without parts that are null, which have their defaults."""
+def non_null_fields(fields: Mapping[str, Any]) -> dict[str, Any]:
+    """Drop null fields, so that they take their defaults."""
     named = {name: value for name, value in fields.items() if value is not None}
     if null := _SOURCES & (set(fields) - set(named)):
         fail("TypeError", "InvalidArgumentValue", f"{min(null)} is null")
@@ -273,18 +273,20 @@ def given(fields: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _with_defaults(fields: Mapping[str, Any]) -> dict[str, Any]:
-    """A part that is null has its least value, unless another value is selected from."""
+    """A null field takes its minimum, unless there is a base value."""
     if set(fields) & (_SOURCES - {"timezone"}):
-        return given(fields)
+        return non_null_fields(fields)
     least = dict.fromkeys(_CLOCK_FIELDS, 0) | {name: 1 for form in _FORMS for name in form}
-    return given({name: least.get(name) if v is None else v for name, v in fields.items()})
+    return non_null_fields(
+        {name: least.get(name) if v is None else v for name, v in fields.items()}
+    )
 
 
 _DATED = ("date", "localdatetime", "datetime")
 
 
 def _check_names(kind: str, fields: Mapping[str, Any]) -> None:
-    """What a kind has not cannot be set on it."""
+    """Reject fields that the type does not have."""
     allowed = {"timezone"} if kind in ("time", "datetime") else set()
     if kind in _DATED:
         allowed |= {"date", "year", *(name for form in _FORMS for name in form)}
@@ -295,20 +297,20 @@ def _check_names(kind: str, fields: Mapping[str, Any]) -> None:
     if kind == "datetime":
         allowed |= {"epochSeconds", "epochMillis"}
     if unknown := set(fields) - allowed:
-        _wrong(f"a {kind} has no {min(unknown)}")
+        _invalid(f"a {kind} has no {min(unknown)}")
 
 
 def construct(kind: str, argument: Any) -> Any:
-    """``date(...)``, ``time(...)`` and so on, of a text, a map or a temporal value; null of null."""
+    """Evaluate ``date(...)``, ``time(...)`` and so on for a string, map or temporal value. Null gives null."""
     if argument is None:
         return None
     if isinstance(argument, str):
-        return _FROM_TEXT[kind](argument)
+        return _FROM_STRING[kind](argument)
     if isinstance(argument, dict):
         if "year" in argument and argument["year"] is None:
             return None
         if not argument:
-            _wrong(f"a {kind} of nothing")
+            _invalid(f"a {kind} of nothing")
         fields = _with_defaults(argument)
         _check_names(kind, fields)
         return _FROM_MAP[kind](fields)
@@ -346,13 +348,13 @@ def construct_duration(argument: Any) -> Duration | None:
     if not isinstance(argument, dict):
         fail("TypeError", "InvalidArgumentValue", f"a duration of {argument!r}")
     if not argument:
-        _wrong("a duration of nothing")
+        _invalid("a duration of nothing")
     sums: dict[str, int | float] = {"months": 0, "days": 0, "seconds": 0, "ns": 0}
     for name, number in argument.items():
         if isinstance(number, bool) or not isinstance(number, int | float):
             fail("TypeError", "InvalidArgumentValue", f"{name} must be a number")
         if name not in _GROUPS:
-            _wrong(f"a duration has no {name}")
+            _invalid(f"a duration has no {name}")
         group, factor = _GROUPS[name]
         sums[group] += number * factor
     return duration_of(*sums.values())

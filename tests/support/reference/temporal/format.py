@@ -1,4 +1,4 @@
-"""Temporal values as texts (CIP2015-08-06, 4; TCK Temporal6): ISO 8601."""
+"""Formats temporal values (CIP2015-08-06, 4; TCK Temporal6): ISO 8601."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def _date(days: int) -> str:
 
 
 def _clock(ns: int) -> str:
-    """Seconds always; of the fraction the digits that it needs."""
+    """Always include seconds, and only as many fractional digits as needed."""
     seconds, rest = divmod(ns, SECOND_NS)
     text = f"{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}"
     return text + (f".{rest:09}".rstrip("0") if rest else "")

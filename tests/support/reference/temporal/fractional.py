@@ -1,7 +1,7 @@
-"""Fractions of a duration's groups go down to the next (CIP2015-08-06, 3.4; TCK Temporal8).
+"""Carries fractional duration components into smaller units (CIP2015-08-06, 3.4; TCK Temporal8).
 
-A month is 2,629,746 seconds (a 400th of the Gregorian cycle's 4,800 months), a day 86,400. Whole numbers are exact; a
-fraction is computed in floats, in Neo4j's order of steps, because its answers have that order's last digit.
+A month is 2,629,746 seconds (a 400th of the Gregorian cycle's 4,800 months), a day 86,400. Whole numbers are exact;
+a fraction is computed in floats, in Neo4j's order of operations, so that the last digit matches.
 """
 
 from __future__ import annotations
@@ -19,20 +19,22 @@ DAY_NS = 86_400e9
 Number = int | float
 
 
-def _whole(number: float) -> int:
-    """Without its fraction; 0 if it is no number."""
+def _truncate(number: float) -> int:
+    """Drop the fraction. NaN gives 0."""
     if math.isinf(number):
-        fail("ArgumentError", "NumberOutOfRange", "an endless duration")
+        fail("ArgumentError", "NumberOutOfRange", "an infinite duration")
     return 0 if math.isnan(number) else math.trunc(number)
 
 
 def duration_of(months: Number, days: Number, seconds: Number, ns: Number) -> Duration:
     if all(isinstance(part, int) for part in (months, days, seconds, ns)):
         return Duration.of(int(months), int(days), int(seconds) * 10**9 + int(ns))
-    days += (months - _whole(months)) * MONTH_NS / DAY_NS
-    seconds += (days - _whole(days)) * DAY_NS / 1e9
-    ns += (seconds - _whole(seconds)) * 1e9
-    return Duration.of(_whole(months), _whole(days), _whole(seconds) * 10**9 + _whole(ns))
+    days += (months - _truncate(months)) * MONTH_NS / DAY_NS
+    seconds += (days - _truncate(days)) * DAY_NS / 1e9
+    ns += (seconds - _truncate(seconds)) * 1e9
+    return Duration.of(
+        _truncate(months), _truncate(days), _truncate(seconds) * 10**9 + _truncate(ns)
+    )
 
 
 def multiply(value: Duration, factor: Number) -> Duration:
@@ -41,7 +43,7 @@ def multiply(value: Duration, factor: Number) -> Duration:
 
 
 def divide(value: Duration, by: Number) -> Duration:
-    """Of a division by 0.0 nothing is left, as in Neo4j: no part of it is a number."""
+    """Division by 0.0 gives a zero duration, as in Neo4j, because every component is NaN."""
     if by == 0:
         return Duration()
     parts = (value.months, value.days, value.seconds, value.nanoseconds)

@@ -1,4 +1,4 @@
-"""Texts to temporal values (CIP2015-08-06, 3.2; TCK Temporal2): basic and extended ISO 8601."""
+"""Parses temporal values (CIP2015-08-06, 3.2; TCK Temporal2): basic and extended ISO 8601."""
 
 from __future__ import annotations
 
@@ -102,7 +102,7 @@ def _clock(text: str, what: str) -> int:
 def _split_zone(text: str, what: str) -> tuple[str, int | None, str | None]:
     """The text before the zone, the offset, the name."""
     found = re.search(r"(?:Z|z|[+-]\d\d(?::?\d\d(?::?\d\d)?)?)?(?:\[[^\]]+\])?$", text)
-    assert found is not None, "it matches the empty end"
+    assert found is not None, "the pattern matches the empty string"
     zone = _ZONE.fullmatch(found[0])
     if zone is None:
         _bad(what, text)
@@ -181,7 +181,7 @@ def _number(text: str | None) -> int | float:
 
 
 def _seconds(text: str | None) -> tuple[int, int]:
-    """Seconds and nanoseconds: decimals of a second are never computed with."""
+    """Return seconds and nanoseconds, without floating-point rounding."""
     whole, _, fraction = (text or "0").replace(",", ".").partition(".")
     ns = int(fraction.ljust(9, "0"))
     return int(whole), -ns if whole.startswith("-") else ns

@@ -1,4 +1,4 @@
-"""Parts of temporal values, as in ``d.year`` (CIP2015-08-06, 3.5; TCK Temporal5)."""
+"""Components of temporal values, as in ``d.year`` (CIP2015-08-06, 3.5; TCK Temporal5)."""
 
 from __future__ import annotations
 
@@ -86,7 +86,7 @@ def _instant(value: Temporal) -> dict[str, Any]:
 
 
 def _duration(value: Duration) -> dict[str, int]:
-    """Each group in each of its units, and the rest of a unit within the next greater one."""
+    """Return each component group in each unit, and each unit's remainder within the next larger one."""
     months, days, clock = value.months, value.days, value.clock_ns
     seconds = value.seconds
     return {
@@ -101,12 +101,12 @@ def _duration(value: Duration) -> dict[str, int]:
         "milliseconds": clock // 10**6,
         "microseconds": clock // 10**3,
         "nanoseconds": clock,
-        "quartersOfYear": _rest(_quotient(months, 3), 4),
-        "monthsOfQuarter": _rest(months, 3),
-        "monthsOfYear": _rest(months, 12),
-        "daysOfWeek": _rest(days, 7),
-        "minutesOfHour": _rest(_quotient(seconds, 60), 60),
-        "secondsOfMinute": _rest(seconds, 60),
+        "quartersOfYear": _remainder(_quotient(months, 3), 4),
+        "monthsOfQuarter": _remainder(months, 3),
+        "monthsOfYear": _remainder(months, 12),
+        "daysOfWeek": _remainder(days, 7),
+        "minutesOfHour": _remainder(_quotient(seconds, 60), 60),
+        "secondsOfMinute": _remainder(seconds, 60),
         "millisecondsOfSecond": value.nanoseconds // 10**6,
         "microsecondsOfSecond": value.nanoseconds // 10**3,
         "nanosecondsOfSecond": value.nanoseconds,
@@ -114,9 +114,9 @@ def _duration(value: Duration) -> dict[str, int]:
 
 
 def _quotient(number: int, by: int) -> int:
-    """Toward zero."""
+    """Divide, truncating toward zero."""
     return number // by if number >= 0 else -(-number // by)
 
 
-def _rest(number: int, by: int) -> int:
+def _remainder(number: int, by: int) -> int:
     return number - _quotient(number, by) * by

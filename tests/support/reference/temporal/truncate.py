@@ -1,4 +1,4 @@
-"""``date.truncate(unit, value, fields)`` and its kin (CIP2015-08-06, 3.6; TCK Temporal9)."""
+"""``date.truncate(unit, value, fields)`` and related functions (CIP2015-08-06, 3.6; TCK Temporal9)."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ from tests.support.reference.temporal.calendar import (
 from tests.support.reference.temporal.construct import (
     _FRACTIONS,
     _check_names,
-    _wanted_zone,
+    _requested_zone,
     build_clock,
     build_days,
-    given,
     in_zone,
+    non_null_fields,
     zone_of,
 )
 from tests.support.reference.temporal.parts import date_of, time_of
@@ -60,8 +60,8 @@ def _days(unit: str, days: int) -> int:
     return days
 
 
-def _over(fields: Mapping[str, Any], cut: int, step: int) -> int:
-    """Fields over a clock that was cut to ``step``: parts of a second below the step add to it, others replace it."""
+def _override_fields(fields: Mapping[str, Any], cut: int, step: int) -> int:
+    """Apply fields to a time truncated to ``step``. Subsecond fields below the step are added; others replace."""
     above = {name: value for name, value in fields.items() if _FRACTIONS.get(name, step) >= step}
     if any(name in _FRACTIONS for name in above):
         return build_clock(above, cut)
@@ -73,10 +73,10 @@ def _over(fields: Mapping[str, Any], cut: int, step: int) -> int:
 
 
 def truncate(kind: str, unit: Any, value: Any, fields: Mapping[str, Any] | None) -> Any:
-    """The value cut to the unit; then ``fields`` sets what lies below it. A timezone replaces the one there is."""
+    """Truncate to the unit, then set smaller components from ``fields``. A timezone replaces the existing one."""
     if unit is None or value is None:
         fail("TypeError", "InvalidArgumentValue", f"{kind}.truncate of null")
-    fields = given(fields or {})
+    fields = non_null_fields(fields or {})
     _check_names(kind, fields)
     unit = str(unit).lower()
     days, clock = date_of(value), time_of(value)
@@ -92,9 +92,9 @@ def truncate(kind: str, unit: Any, value: Any, fields: Mapping[str, Any] | None)
     if days is None and not (is_clock_unit or unit == "day"):
         fail("ArgumentError", "InvalidArgumentValue", f"{kind}.truncate to {unit} of {value}")
     cut = (clock or 0) // _CLOCKS[unit] * _CLOCKS[unit] if is_clock_unit else 0
-    cut = _over(fields, cut, _CLOCKS.get(unit, DAY_NS))
-    wanted = _wanted_zone(fields)
-    zone = zone_of(value) if wanted is None else wanted
+    cut = _override_fields(fields, cut, _CLOCKS.get(unit, DAY_NS))
+    expected = _requested_zone(fields)
+    zone = zone_of(value) if expected is None else expected
     if kind == "localtime":
         return LocalTime(cut)
     if kind == "time":

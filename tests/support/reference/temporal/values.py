@@ -1,7 +1,7 @@
 """Temporal values (CIP2015-08-06 "Date and Time", section 2).
 
-A moment of a local clock is one number: nanoseconds since 1970-01-01T00:00 on that clock. Zoned values carry the offset
-that holds then, and the name of the zone if there is one. Years run from -999,999,999 to 999,999,999.
+A local datetime is one number: nanoseconds since 1970-01-01T00:00 on that clock. Zoned values carry the offset in
+effect at that time, and the name of the zone if there is one. Years run from -999,999,999 to 999,999,999.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ __all__ = [
 
 SECOND_NS = 1_000_000_000
 DAY_NS = 86_400 * SECOND_NS
-#: First and last day of the years that there are, counted from 1970-01-01.
+#: The first and last supported day, counted from 1970-01-01.
 DAYS_MIN, DAYS_MAX = -365_243_219_162, 365_241_780_471
 
 
@@ -48,7 +48,7 @@ class LocalTime:
 
 @dataclass(frozen=True)
 class Time:
-    """``ns``: of the local day."""
+    """``ns`` counts from local midnight."""
 
     ns: int
     offset: int

@@ -1,8 +1,8 @@
 """Offsets of named zones, from the IANA data of the package ``tzdata`` and never from this machine's files.
 
-The machine's files may be built with other rules for the years before 1970 (Stockholm in 1818), and the answer would
-depend on where the tests run. ``zoneinfo`` knows the years 1 to 9999: before them the first offset holds, behind them
-the rules repeat every 400 years.
+The machine's files may be built with other rules for the years before 1970 (Stockholm in 1818), and the result would
+depend on where the tests run. ``zoneinfo`` covers the years 1 to 9999: before them the first offset holds, after
+them the rules repeat every 400 years.
 """
 
 from __future__ import annotations
@@ -48,10 +48,10 @@ def format_offset(offset: int) -> str:
 def _zone(name: str) -> zoneinfo.ZoneInfo | None:
     if not re.fullmatch(r"[A-Za-z][\w+\-/]*", name):
         return None
-    place = importlib.resources.files("tzdata").joinpath("zoneinfo", *name.split("/"))
-    if not place.is_file():
+    position = importlib.resources.files("tzdata").joinpath("zoneinfo", *name.split("/"))
+    if not position.is_file():
         return None
-    with place.open("rb") as file:
+    with position.open("rb") as file:
         return zoneinfo.ZoneInfo.from_file(file, key=name)
 
 
@@ -62,8 +62,8 @@ def zone_name(text: str) -> str:
     return text
 
 
-def _python_moment(ns: int) -> dt.datetime:
-    """The moment of a local clock, brought into the years that Python knows."""
+def _python_datetime(ns: int) -> dt.datetime:
+    """Convert a local time, shifting it into the range of years that Python supports."""
     days, rest = divmod(ns, DAY_NS)
     year, month, day = year_month_day(days)
     if year < 2:
@@ -76,25 +76,25 @@ def _python_moment(ns: int) -> dt.datetime:
 
 
 def _seconds(delta: dt.timedelta | None) -> int:
-    assert delta is not None, "a zone knows its offset at every moment"
+    assert delta is not None, "a zone always has an offset"
     return delta.days * 86_400 + delta.seconds
 
 
 def offset_at_instant(zone: str, instant_ns: int) -> int:
     info = _zone(zone)
     assert info is not None, "the name was checked"
-    utc = _python_moment(instant_ns).replace(tzinfo=dt.UTC)
+    utc = _python_datetime(instant_ns).replace(tzinfo=dt.UTC)
     return _seconds(utc.astimezone(info).utcoffset())
 
 
 def resolve_local(zone: str, local_ns: int) -> tuple[int, int]:
     """Local nanoseconds and offset of a local clock reading in a zone.
 
-    A reading that the clock shows twice is the earlier one; one that it skips is moved on by the length of the gap.
+    An ambiguous time resolves to the earlier instant. A skipped time moves forward by the length of the gap.
     """
     info = _zone(zone)
     assert info is not None, "the name was checked"
-    before = _seconds(_python_moment(local_ns).replace(tzinfo=info, fold=0).utcoffset())
+    before = _seconds(_python_datetime(local_ns).replace(tzinfo=info, fold=0).utcoffset())
     instant = local_ns - before * SECOND_NS
     offset = offset_at_instant(zone, instant)
     return instant + offset * SECOND_NS, offset

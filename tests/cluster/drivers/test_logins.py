@@ -1,11 +1,11 @@
-"""Users, passwords and TLS with the official drivers, unchanged: every check of ``logons``."""
+"""Users, passwords and TLS with the official drivers, unchanged: every check of ``logins``."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
 import pytest
-from tests.cluster.drivers.scripts import DRIVERS, fetched, judge
+from tests.cluster.drivers.scripts import DRIVERS, check_output, fetch_or_skip
 from tests.cluster.drivers.secured import PASSWORD, secured_cluster
 
 pytestmark = pytest.mark.cluster
@@ -15,13 +15,13 @@ pytestmark = pytest.mark.cluster
 @pytest.mark.parametrize(
     "name", [name for name in DRIVERS if name.startswith(("python-", "javascript-"))]
 )
-def test_a_driver_logs_on_as_it_is_used_to(
+def test_driver_authentication(
     name: str, nodes: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    command = fetched(DRIVERS[name], "logons")
+    command = fetch_or_skip(DRIVERS[name], "logins")
     monkeypatch.setenv("SAMYAMA_PASSWORD", PASSWORD)
     with secured_cluster(nodes, tmp_path) as cluster:
         node = cluster.followers()[0] if nodes > 1 else cluster.nodes[0]
         done = command(node.bolt, PASSWORD, str(tmp_path))
         assert not cluster.panics()
-    judge(name, done)
+    check_output(name, done)

@@ -1,8 +1,7 @@
-"""Histories that are right by construction, for judging the judges: a world in which transactions happen one at a
-time.
+"""Generates histories that are correct by construction, for testing the checkers.
 
-Each operation gets a moment at which it takes effect, and an interval around that moment that a client would have
-seen. Intervals of different clients overlap; a client does one thing after another.
+Each operation gets a linearization point, and an enclosing interval that its client observes. Intervals of different
+clients overlap; each client is sequential.
 """
 
 from __future__ import annotations
@@ -13,17 +12,17 @@ from typing import Any
 
 from samyama.testing.checkers import Operation, Transaction
 
-__all__ = ["SerialWorld"]
+__all__ = ["HistoryGenerator"]
 
 
-class SerialWorld:
-    """Draws histories. ``clients`` of them work at once; a share ``unknown`` of the outcomes is not known."""
+class HistoryGenerator:
+    """Generates histories of ``clients`` concurrent clients. ``unknown`` is the fraction of unknown outcomes."""
 
     def __init__(self, seed: int, *, clients: int = 6, unknown: float = 0.02) -> None:
         self.random = random.Random(seed)
         self.clients, self.unknown = clients, unknown
 
-    def _moments(self, count: int) -> list[tuple[int, float, float, float]]:
+    def _intervals(self, count: int) -> list[tuple[int, float, float, float]]:
         """(client, began, took effect, ended), in the order of effects."""
         moments = []
         for client in range(self.clients):
@@ -39,7 +38,7 @@ class SerialWorld:
         """Reads, writes of unique values, conditional writes."""
         values: dict[int, Any] = defaultdict(int)
         history = []
-        for number, (_, began, _, ended) in enumerate(self._moments(count), 1):
+        for number, (_, began, _, ended) in enumerate(self._intervals(count), 1):
             key = self.random.randrange(keys)
             choice = self.random.random()
             is_unknown = self.random.random() < self.unknown
@@ -63,7 +62,7 @@ class SerialWorld:
 
     def counter(self, count: int) -> list[Operation]:
         total, history = 0, []
-        for _, began, _, ended in self._moments(count):
+        for _, began, _, ended in self._intervals(count):
             if self.random.random() < 0.5:
                 history.append(Operation("n", "read", total, began, ended))
                 continue
@@ -77,10 +76,10 @@ class SerialWorld:
     def transactions(
         self, count: int, keys: int, operations_max: int = 4
     ) -> tuple[list[Transaction], dict[Any, list[int]]]:
-        """List-append transactions, and what every key holds in the end."""
+        """List-append transactions, and the final value of every key."""
         lists: dict[Any, list[int]] = {key: [] for key in range(keys)}
         history, value = [], 0
-        for number, (_, began, _, ended) in enumerate(self._moments(count), 1):
+        for number, (_, began, _, ended) in enumerate(self._intervals(count), 1):
             outcome = self.random.choices(
                 ("committed", "aborted", "unknown"), (0.93 - self.unknown, 0.07, self.unknown)
             )[0]

@@ -1,4 +1,4 @@
-"""Processes with little memory: a control group (cgroup) with a limit, as containers have one."""
+"""Runs processes in a memory-limited cgroup, as in a container."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from uuid import uuid4
 
-__all__ = ["MemoryGroup", "may_limit_memory"]
+__all__ = ["MemoryGroup", "can_limit_memory"]
 
 MOUNTS = {"": Path("/sys/fs/cgroup"), "memory": Path("/sys/fs/cgroup/memory")}
 LIMITS = {"": "memory.max", "memory": "memory.limit_in_bytes"}
@@ -25,7 +25,7 @@ def _own_group() -> tuple[str, Path] | None:
 
 
 class MemoryGroup:
-    """A cgroup below that of this process. Close it when its processes have ended."""
+    """A child of this process's cgroup. Close it after its processes have exited."""
 
     def __init__(self, limit_bytes: int) -> None:
         """Raises: OSError: the kernel does not allow it here."""
@@ -43,7 +43,7 @@ class MemoryGroup:
             raise
 
     def limit(self, limit_bytes: int) -> None:
-        """Set the limit anew."""
+        """Change the limit."""
         self._limit.write_text(str(limit_bytes))
 
     @contextmanager
@@ -59,8 +59,8 @@ class MemoryGroup:
         self._path.rmdir()
 
 
-def may_limit_memory() -> bool:
-    """Return whether this process may make a cgroup with a limit of memory, and put processes into it."""
+def can_limit_memory() -> bool:
+    """Return whether this process can create a memory-limited cgroup and move processes into it."""
     try:
         group = MemoryGroup(1 << 30)
     except OSError:

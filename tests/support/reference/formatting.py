@@ -1,4 +1,4 @@
-"""Values as texts, as toString() and concatenation give them (openCypher 9, "toString"; TCK TypeConversion4)."""
+"""String conversion for toString() and concatenation (openCypher 9, "toString"; TCK TypeConversion4)."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ __all__ = ["format_float"]
 
 
 def format_float(number: float) -> str:
-    """The shortest digits that read back; an exponent from 10^7 on and below 10^-3, as Java writes doubles."""
+    """Use the shortest round-trip digits, with an exponent from 10^7 and below 10^-3, as Java does."""
     if math.isnan(number):
         return "NaN"
     if math.isinf(number):
@@ -18,7 +18,7 @@ def format_float(number: float) -> str:
         return "-0.0" if math.copysign(1, number) < 0 else "0.0"
     if 1e-3 <= abs(number) < 1e7:
         return repr(number)
-    # The shortest digits are those of repr, whatever form it chose.
+    # repr gives the shortest digits in either notation.
     sign, digits, exponent = Decimal(repr(number)).as_tuple()
     text = "".join(map(str, digits)).rstrip("0")
     exponent = len(digits) + int(exponent) - 1

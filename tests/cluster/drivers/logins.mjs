@@ -1,6 +1,6 @@
-// Users, passwords and TLS with the Neo4j JavaScript driver. Run as: node logons.mjs HOST:PORT PASSWORD DIRECTORY
+// Users, passwords and TLS with the Neo4j JavaScript driver. Run as: node logins.mjs HOST:PORT PASSWORD DIRECTORY
 //
-// logons.py says what the arguments are. The expected errors are those of Neo4j 5.26.
+// logins.py says what the arguments are. The expected errors are those of Neo4j 5.26.
 
 import assert from 'node:assert/strict'
 import { randomUUID } from 'node:crypto'
@@ -39,7 +39,7 @@ async function newUser (change = 'NOT REQUIRED') {
   return name
 }
 
-checks.who_does_not_prove_who_they_are_is_refused = async () => {
+checks.invalid_credentials_are_rejected = async () => {
   const name = await newUser()
   for (const auth of [
     undefined,
@@ -64,7 +64,7 @@ checks.every_form_of_the_right_password_is_accepted = async () => {
   ]) assert.equal(await ask(auth), name)
 }
 
-checks.guesses_are_slowed = async () => {
+checks.failed_logins_are_throttled = async () => {
   const guess = neo4j.auth.basic(await newUser(), 'a guess')
   for (let i = 0; i < 3; i++) assert.equal((await raised(() => ask(guess))).code, UNAUTHORIZED)
   assert.equal((await raised(() => ask(guess))).code, 'Neo.ClientError.Security.AuthenticationRateLimit')
@@ -74,7 +74,7 @@ checks.guesses_are_slowed = async () => {
 checks.passwords_can_be_verified_alone = async () => {
   const name = await newUser()
   await withDriver(ADMINISTRATOR, async driver => {
-    // The wrong one first: this driver believes every password on a connection that did nothing since a right one.
+    // The wrong one first: this driver accepts any password on a connection unused since a successful login.
     for (const [tried, isRight] of [['wrong', false], [FIRST, true]]) {
       assert.equal(await driver.verifyAuthentication({ auth: neo4j.auth.basic(name, tried) }), isRight)
     }
@@ -82,7 +82,7 @@ checks.passwords_can_be_verified_alone = async () => {
   })
 }
 
-checks.a_first_password_has_to_be_changed = async () => {
+checks.an_initial_password_must_be_changed = async () => {
   const name = await newUser('REQUIRED')
   await withDriver(neo4j.auth.basic(name, FIRST), async driver => {
     const error = await raised(() => driver.executeQuery('RETURN 1'))
@@ -108,7 +108,7 @@ checks.one_connection_serves_several_users = async () => {
   }, { maxConnectionPoolSize: 1 })
 }
 
-checks.administrators_can_act_as_others = async () => {
+checks.administrators_can_impersonate = async () => {
   const name = await newUser()
   await withDriver(ADMINISTRATOR, async driver => {
     assert.equal(await who(driver, { impersonatedUser: name }), name)
@@ -120,7 +120,7 @@ checks.administrators_can_act_as_others = async () => {
   })
 }
 
-checks.a_changed_password_is_asked_for_again = async () => {
+checks.a_changed_password_triggers_reauthentication = async () => {
   const name = await newUser()
   const given = []
   let known = FIRST
@@ -131,7 +131,7 @@ checks.a_changed_password_is_asked_for_again = async () => {
   await withDriver(neo4j.authTokenManagers.basic({ tokenProvider }), async driver => {
     assert.equal(await who(driver), name)
     const change = `ALTER USER ${name} SET PASSWORD '${SECOND}' CHANGE NOT REQUIRED`
-    // The administrator uses the only connection, so the user has to log on again after that.
+    // The administrator uses the only connection, so the user has to log in again after that.
     // Through the bookmark of the change, the second query waits until this member of a cluster knows it.
     for (const query of [change, WHO]) {
       await driver.executeQuery(query, {}, { auth: ADMINISTRATOR, database: 'system' })
@@ -155,7 +155,7 @@ checks.every_scheme_and_trust = async () => {
     assert.equal(await ask(ADMINISTRATOR, { scheme, ...trusting('authority.pem') }), 'neo4j')
     for (const refused of [
       { scheme, ...trusting('stranger.pem') },
-      // The system does not know the authority.
+      // The system does not trust the CA.
       { scheme: `${scheme}+s` }
     ]) assert.equal((await raised(() => ask(ADMINISTRATOR, refused))).code, 'ServiceUnavailable')
   }

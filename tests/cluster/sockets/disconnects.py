@@ -1,4 +1,4 @@
-"""Clients that read a large result slowly and then go away, each in another way."""
+"""Clients that read a large result slowly and then disconnect in various ways."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from pathlib import Path
 from samyama.testing import Node
 from samyama.testing.bolt import BoltConnection
 
-__all__ = ["BEGIN", "PULL", "RUN", "WAYS", "cpu_s", "memory_bytes", "reading"]
+__all__ = ["BEGIN", "PULL", "RUN", "DISCONNECTS", "cpu_s", "memory_bytes", "start_reading"]
 
 RUN, PULL, BEGIN = 0x10, 0x3F, 0x11
 
-#: A client of its own process: it asks, reads a little at a time, and says so.
+#: A client subprocess that sends a query, reads slowly, and reports its progress.
 READ_SLOWLY = """
 import sys, time
 from samyama.testing.bolt import BoltConnection
@@ -33,8 +33,10 @@ while True:
 """
 
 
-def reading(address: str, *requests: tuple[object, ...], messages: int = 200) -> BoltConnection:
-    """Has asked, and has read the first answers slowly."""
+def start_reading(
+    address: str, *requests: tuple[object, ...], messages: int = 200
+) -> BoltConnection:
+    """Send a query and slowly read the first responses."""
     connection = BoltConnection(address, timeout_s=60.0)
     connection.send(*requests)
     for _ in range(messages):
@@ -44,15 +46,15 @@ def reading(address: str, *requests: tuple[object, ...], messages: int = 200) ->
 
 
 def _all_of(address: str, query: str) -> BoltConnection:
-    return reading(address, (RUN, query, {}, {}), (PULL, {"n": -1}))
+    return start_reading(address, (RUN, query, {}, {}), (PULL, {"n": -1}))
 
 
 def _close(address: str, query: str) -> None:
     _all_of(address, query).close()
 
 
-def _break(address: str, query: str) -> None:
-    """As the system does when a process ends with unread answers."""
+def _abort(address: str, query: str) -> None:
+    """Reset the TCP connection, as the OS does when a process exits with unread data."""
     connection = _all_of(address, query)
     at_once = struct.pack("ii", 1, 0)
     connection._socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, at_once)
@@ -66,7 +68,7 @@ def _finish_sending(address: str, query: str) -> BoltConnection:
 
 
 def _reset(address: str, query: str) -> BoltConnection:
-    """As a driver does that gives up a result, and goes on with the connection."""
+    """Abandon the result but keep the connection, as a driver does."""
     connection = _all_of(address, query)
     connection.reset()
     assert connection.run("RETURN 1").value == 1
@@ -81,10 +83,10 @@ def _kill(address: str, query: str) -> None:
         process.kill()
 
 
-#: By name: reads a while, goes, and gives back a connection that is to stay open meanwhile.
-WAYS: dict[str, Callable[[str, str], BoltConnection | None]] = {
+#: Each reads for a while, abandons the result, and returns any connection that must stay open.
+DISCONNECTS: dict[str, Callable[[str, str], BoltConnection | None]] = {
     "closed": _close,
-    "broken": _break,
+    "broken": _abort,
     "closed for sending": _finish_sending,
     "RESET": _reset,
     "killed": _kill,
@@ -92,11 +94,11 @@ WAYS: dict[str, Callable[[str, str], BoltConnection | None]] = {
 
 
 def cpu_s(node: Node) -> float:
-    """Processor time of a node's process so far: other programs of the machine do not count."""
+    """Return the CPU time of the node's process, which does not depend on other load."""
     fields = Path(f"/proc/{node.pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
 def memory_bytes(node: Node) -> int:
-    """What a node's process has in memory."""
+    """Return the resident memory of the node's process."""
     return int(Path(f"/proc/{node.pid}/statm").read_text().split()[1]) * os.sysconf("SC_PAGE_SIZE")

@@ -1,4 +1,4 @@
-"""Reads of the past, the list of transactions and copies of a moment, in an embedded database."""
+"""Time-travel reads, transaction listing and point-in-time copies in an embedded database."""
 
 from __future__ import annotations
 
@@ -51,20 +51,20 @@ def latest(db: samyama.Database) -> list[Any]:
     return db.execute("CALL samyama.history.range() YIELD latest, latestTime").values()[0]
 
 
-def test_every_moment_reads_as_it_did_also_after_a_snapshot_and_a_restart(tmp_path: Path) -> None:
+def test_every_past_state_is_readable_after_a_snapshot_and_a_restart(tmp_path: Path) -> None:
     settings = samyama.Settings(raft=Raft(snapshot_log_entries=5, snapshot_log_percent=0))
     moments = []
     with samyama.open(tmp_path, settings=settings) as db:
         for write in WRITES:
             db.execute(write)
-            moments.append((*latest(db), [db.execute(one).values() for one in (GRAPH, *STATE)]))
+            moments.append((*latest(db), [db.execute(query).values() for query in (GRAPH, *STATE)]))
         wait_until(
             "a snapshot", lambda: any(tmp_path.glob("groups/1/snapshots/snap-*[0-9a-f]")), 60
         )
     with samyama.open(tmp_path, settings=settings) as db:
-        for number, time, answers in moments:
+        for number, time, responses in moments:
             for moment in (number, time, str(number), time.isoformat()):
-                assert [at(db, moment, one) for one in (GRAPH, *STATE)] == answers, moment
+                assert [at(db, moment, query) for query in (GRAPH, *STATE)] == responses, moment
         assert at(db, 0, GRAPH) == []
         before_all = moments[0][1] - dt.timedelta(microseconds=1)
         assert at(db, before_all, "CALL samyama.history.range() YIELD latest")[0][0] < moments[0][0]
@@ -75,7 +75,7 @@ def test_every_moment_reads_as_it_did_also_after_a_snapshot_and_a_restart(tmp_pa
         assert at(db, moments[3][0], words) == at(db, moments[3][0], nearest) == [["Ada"]]
 
 
-def test_a_constraint_of_today_does_not_change_the_answers_of_the_past(
+def test_a_new_constraint_does_not_change_historical_results(
     db: samyama.Database,
 ) -> None:
     db.execute("CREATE (:P {k: 1}), (:P {k: 1}), (:P)")
@@ -125,7 +125,7 @@ def test_transactions_are_listed_with_their_counts_and_metadata(db: samyama.Data
         (1, "SHOW USERS", "a single standard database"),
     ],
 )
-def test_a_moment_is_obeyed_or_refused(
+def test_a_point_in_time_is_obeyed_or_rejected(
     db: samyama.Database, moment: object, query: str, message: str
 ) -> None:
     db.execute("CREATE ()")
@@ -133,12 +133,12 @@ def test_a_moment_is_obeyed_or_refused(
         at(db, moment, query)
 
 
-def test_a_transaction_that_may_write_cannot_name_a_moment(db: samyama.Database) -> None:
+def test_a_write_transaction_cannot_time_travel(db: samyama.Database) -> None:
     with db.session() as session, pytest.raises(samyama.SamyamaError, match="access mode READ"):
         session.begin_transaction({"samyama.as_of": 0}).run("RETURN 1")
 
 
-def test_the_history_is_bounded_and_an_open_reader_keeps_its_moment() -> None:
+def test_the_history_is_bounded_and_an_open_reader_keeps_its_snapshot() -> None:
     with samyama.open(settings=samyama.Settings(history=History(bytes_max=100_000))) as db:
         db.execute("CREATE (:A {text: 'first'})")
         db.execute("MATCH (a:A) SET a.text = 'second'")
@@ -150,16 +150,16 @@ def test_the_history_is_bounded_and_an_open_reader_keeps_its_moment() -> None:
             assert reader.run("MATCH (a:A) RETURN a.text").value() == ["first"]
         with pytest.raises(
             samyama.SamyamaError, match="history begins after transaction"
-        ) as refused:
+        ) as caught:
             at(db, 2, "RETURN 1")
-        assert refused.value.code == "Neo.ClientError.Transaction.HistoryNotKept"
+        assert caught.value.code == "Neo.ClientError.Transaction.HistoryNotKept"
         db.execute("MATCH (a:A) SET a.text = $text", text="x" * 30_000)
         db.execute("MATCH (a:A) DELETE a")
         with pytest.raises(samyama.SamyamaError, match="too large for the history"):
             at(db, latest(db)[0] - 1, "RETURN 1")
 
 
-def test_an_idle_database_forgets_what_is_too_old() -> None:
+def test_an_idle_database_evicts_expired_history() -> None:
     with samyama.open(settings=samyama.Settings(history=History(retention_ms=1))) as db:
         db.execute("CREATE ({secret: 1})")
         wait_until(
@@ -170,7 +170,7 @@ def test_an_idle_database_forgets_what_is_too_old() -> None:
         assert at(db, 1, "MATCH (n) RETURN n.secret") == [[1]]
 
 
-def test_a_database_begins_as_another_one_was_with_its_denials(db: samyama.Database) -> None:
+def test_a_point_in_time_copy_keeps_the_denials_of_its_source(db: samyama.Database) -> None:
     db.execute(WRITES[0])
     number, graph = latest(db)[0], entities(db.execute(GRAPH).values())
     db.execute("MATCH (n) DETACH DELETE n")

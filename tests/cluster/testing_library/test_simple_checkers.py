@@ -1,4 +1,4 @@
-"""Serials, bookmarks, reads that go back; and the examples in the checkers' own documents."""
+"""The serial, bookmark and monotonic read checkers, and the checkers' doctests."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from samyama.testing.checkers import (
 
 
 @pytest.mark.parametrize("module", [linearizability, list_append, serials, sessions])
-def test_the_examples_in_the_documents_hold(module: object) -> None:
+def test_doctests_pass(module: object) -> None:
     result = doctest.testmod(module)  # type: ignore[arg-type]
     assert result.attempted > 0
     assert result.failed == 0
 
 
-def test_each_broken_promise_about_a_serial_has_its_name() -> None:
+def test_each_serial_violation_is_classified() -> None:
     def check(*found: int) -> dict[str, list[int]]:
         report = check_serials(found, acknowledged=[1, 2], unknown=[3], rejected=[4])
         names = ("lost", "duplicated", "resurrected", "phantom")
@@ -48,16 +48,16 @@ def test_a_serial_used_twice_is_the_writers_fault() -> None:
         check_serials([1], acknowledged=[1], unknown=[1], rejected=[])
 
 
-def test_only_the_same_observer_may_not_see_less() -> None:
-    sights = [
+def test_monotonic_reads_are_checked_per_observer() -> None:
+    observations = [
         Observation("a", 1, 0.0),
         Observation("b", 0, 1.0),
         Observation("a", 1, 2.0),
         Observation("b", 2, 3.0),
     ]
-    assert check_monotonic_reads(sights) == []
-    back = [*sights, Observation("b", 1, 4.0), Observation("b", 1, 5.0)]
-    assert len(check_monotonic_reads(back)) == 2, "the standard is the most that was seen"
+    assert check_monotonic_reads(observations) == []
+    back = [*observations, Observation("b", 1, 4.0), Observation("b", 1, 5.0)]
+    assert len(check_monotonic_reads(back)) == 2, "reads are compared with the highest value seen"
 
 
 def test_a_bookmark_is_a_lower_bound() -> None:

@@ -1,4 +1,4 @@
-"""A leader that has begun to hand over cannot go back, so its group must not become idle under it."""
+"""A leadership transfer cannot be cancelled, so the group must not become idle during one."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from samyama.testing.faults.disk import FailingDisk
 
 pytestmark = [pytest.mark.cluster, pytest.mark.long]
 
-#: A group becomes idle after one second. The target of the handover must be back before a follower's timer expires.
+#: A group becomes idle after one second. The transfer target must be back before a follower's timer expires.
 SETTINGS = {"raft": {"election_timeout_ms_min": 4_000, "election_timeout_ms_max": 4_500}}
 
 
-def test_reads_come_back_if_the_target_of_a_handover_cannot_write_its_vote() -> None:
+def test_reads_resume_if_the_transfer_target_cannot_persist_its_vote() -> None:
     with Cluster(3, settings=SETTINGS) as cluster, ThreadPoolExecutor(1) as thread:
         target = cluster.followers()[0]
         target.stop()
@@ -32,7 +32,7 @@ def test_reads_come_back_if_the_target_of_a_handover_cannot_write_its_vote() -> 
         disk.fail("pwrite")
         command = ["cluster", "transfer-leader", str(target.id), "--database", "neo4j"]
         thread.submit(samyama_command, *command, *(node.http for node in cluster))
-        wait_until("the target to end", lambda: not target.alive, 60)
+        wait_until("the target to exit", lambda: not target.alive, 60)
         disk.remove()
         target.start()
 

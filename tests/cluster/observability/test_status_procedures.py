@@ -1,4 +1,4 @@
-"""What the cluster page of the console asks every member, as procedures over Bolt."""
+"""The status procedures that the console's cluster page calls on every member."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def call(node: Node, procedure: str) -> list[dict[str, Any]]:
     return [row for row in rows if row.get("database") != "system"]
 
 
-def test_every_member_says_how_it_is_and_why_the_leader_changed() -> None:
+def test_every_member_reports_its_state_and_why_the_leader_changed() -> None:
     settings = {"log": {"slow_query_ms": 50}}
     with Cluster(3, settings=settings) as cluster:
         first = cluster.leader()
@@ -44,8 +44,8 @@ def test_every_member_says_how_it_is_and_why_the_leader_changed() -> None:
 
         # On a slow machine, other statements are slow too.
         listed = call(first, "slowStatements")
-        assert all(one["elapsedMillis"] >= 50 for one in listed)
-        (slow,) = (one for one in listed if one["query"] == "CALL apoc.util.sleep(80)")
+        assert all(row["elapsedMillis"] >= 50 for row in listed)
+        (slow,) = (row for row in listed if row["query"] == "CALL apoc.util.sleep(80)")
         assert slow["elapsedMillis"] >= 80
         assert (slow["database"], slow["rows"], slow["error"]) == ("neo4j", 0, None)
 
@@ -56,13 +56,13 @@ def test_every_member_says_how_it_is_and_why_the_leader_changed() -> None:
         assert call(first, "elections")[-1]["leader"] == first.id
         first.kill()
         second = cluster.leader()
-        (*_, last) = wait_until("the new leader to note it", lambda: led_by(second))
+        (*_, last) = wait_until("the new leader to record the election", lambda: led_by(second))
         assert last["reason"] in ("leader process exited", "leader timed out")
         second.kill()
-        # The last of three cannot be elected, and still says how it is.
+        # The last of three cannot be elected, and still reports its state.
         (left,) = [node for node in cluster if node not in (first, second)]
         (*_, last) = wait_until(
-            "nobody to lead",
+            "leadership to be lost",
             lambda: (rows := call(left, "elections"))[-1]["leader"] is None and rows,
         )
         assert call(left, "node")[0]["status"] == "running"

@@ -1,5 +1,4 @@
-"""Clients that work on nodes of their own, in transactions of several statements: whatever others delete, create or
-change elsewhere, none is ever refused, for a refusal costs the driver's user a second."""
+"""Transactions on disjoint nodes never abort, whatever others change. An abort costs a second of driver backoff."""
 
 from __future__ import annotations
 
@@ -19,11 +18,11 @@ CALLS = 40
 
 
 def rewire(transaction: neo4j.ManagedTransaction, key: int, call: int) -> None:
-    """Another neighbour for the old one, which goes; and a value that an index holds."""
+    """Replace a neighbour and update an indexed value."""
     old = transaction.run(
         "MATCH (c:C {key: $key})-[:R]->(d) RETURN d.call AS call", key=key
     ).single(strict=True)
-    assert old["call"] == call - 1, "somebody else was here"
+    assert old["call"] == call - 1, "another client changed this node"
     transaction.run(
         "MATCH (c:C {key: $key})-[r:R]->(d) SET c.call = $call DELETE r, d"
         " CREATE (c)-[:R]->(:D {call: $call, key: $key})",
@@ -34,7 +33,7 @@ def rewire(transaction: neo4j.ManagedTransaction, key: int, call: int) -> None:
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
-def test_who_meets_nobody_is_never_refused(nodes: int) -> None:
+def test_disjoint_transactions_never_abort(nodes: int) -> None:
     with (
         Cluster(nodes, settings=STEADY) as cluster,
         cluster.driver() as driver,

@@ -1,10 +1,10 @@
-"""``samyama log`` and ``samyama snapshot`` as stories: a directory as a node left it, what happens to it, what is said.
+"""Scenario tests for ``samyama log`` and ``samyama snapshot``: corrupt a data directory and check the output.
 
-A story is a Markdown file in ``stories``. Each block ``console`` begins with a directory that is whole again, out of
-``small.zip`` beside it (:mod:`tests.cluster.log.stories_directory`). A line ``$ samyama ...`` is a command; others
-that begin with ``$`` do damage: ``flip FILE OFFSET BIT``, ``clear FILE FROM TO`` (zeros), ``cut FILE LENGTH``,
-``remove FILE``, ``copy FILE TO``. What follows a command is what it says, and ``exit N`` if N is not 0. ``--update``
-writes it anew.
+A scenario is a Markdown file in ``scenarios``. Each ``console`` block starts with a fresh copy of ``small.zip``
+(:mod:`tests.cluster.log.scenario_directory`). A line ``$ samyama ...`` is a command; others that begin with ``$``
+corrupt files: ``flip FILE OFFSET BIT``, ``clear FILE FROM TO`` (zeros), ``cut FILE LENGTH``, ``remove FILE``,
+``copy FILE TO``. A command is followed by its output, and ``exit N`` if N is not 0. ``--update`` regenerates the
+output.
 """
 
 from __future__ import annotations
@@ -24,11 +24,11 @@ from tests.support.markdown import Block
 import samyama
 from samyama._cli.root import main
 
-STORIES = Path(__file__).with_name("stories")
+SCENARIOS = Path(__file__).with_name("scenarios")
 
 
 def damage(directory: Path, words: list[str]) -> None:
-    """Carry out one line that is no command."""
+    """Apply one corruption directive."""
     verb, file, numbers = words[0], directory / words[1], words[2:]
     data = bytearray(file.read_bytes())
     match verb:
@@ -50,8 +50,8 @@ def damage(directory: Path, words: list[str]) -> None:
     file.write_bytes(data)
 
 
-def said(directory: Path, words: list[str]) -> Iterator[str]:
-    """What a command says, line by line, with the directory's name taken out."""
+def command_output(directory: Path, words: list[str]) -> Iterator[str]:
+    """Return a command's output lines, without the directory name."""
     there = [str(directory / word) if word == "data" else word for word in words]
     there = [re.sub(r"^data(?=/)", str(directory / "data"), word) for word in there]
     result = CliRunner().invoke(main, there)
@@ -61,8 +61,8 @@ def said(directory: Path, words: list[str]) -> Iterator[str]:
         yield f"exit {result.exit_code}"
 
 
-def played(block: str, directory: Path) -> str:
-    """A block as it should be. ``directory`` holds ``data``."""
+def run_block(block: str, directory: Path) -> str:
+    """Run a block and return it with its actual output. ``directory`` contains ``data``."""
     lines = []
     for line in block.splitlines():
         if not line.startswith("$ "):
@@ -70,24 +70,24 @@ def played(block: str, directory: Path) -> str:
         lines.append(line)
         words = shlex.split(line[2:])
         if words[0] == "samyama":
-            lines.extend(said(directory, words[1:]))
+            lines.extend(command_output(directory, words[1:]))
         else:
             damage(directory, words)
     return "".join(f"{line}\n" for line in lines)
 
 
-@pytest.mark.parametrize("story", sorted(STORIES.glob("*.md")), ids=lambda file: file.stem)
-def test_story(story: Path, tmp_path: Path, update: bool) -> None:
+@pytest.mark.parametrize("scenario", sorted(SCENARIOS.glob("*.md")), ids=lambda file: file.stem)
+def test_scenario(scenario: Path, tmp_path: Path, update: bool) -> None:
     def replay(block: Block) -> list[Block]:
         directory = tmp_path / str(block.line)
-        with zipfile.ZipFile(STORIES / "small.zip") as kept:
+        with zipfile.ZipFile(SCENARIOS / "small.zip") as kept:
             kept.extractall(directory / "data")
-        return [Block("console", played(block.text, directory))]
+        return [Block("console", run_block(block.text, directory))]
 
-    markdown.compare(story, markdown.with_results(story, [], replay), update)
+    markdown.compare(scenario, markdown.with_results(scenario, [], replay), update)
 
 
-def test_the_log_of_system_is_shown_without_passwords_also_if_there_is_no_neo4j(
+def test_the_log_of_system_is_shown_without_passwords_even_if_there_is_no_neo4j(
     tmp_path: Path,
 ) -> None:
     with samyama.open(tmp_path / "data") as database:
@@ -95,5 +95,5 @@ def test_the_log_of_system_is_shown_without_passwords_also_if_there_is_no_neo4j(
         database.execute_query("ALTER USER alice SET PASSWORD 'the second one'")
         database.execute_query("DROP DATABASE neo4j")
     for options in (["--effects"], ["--json", "--database", "system"]):
-        shown = "".join(said(tmp_path, ["log", "show", "data", *options]))
+        shown = "".join(command_output(tmp_path, ["log", "show", "data", *options]))
         assert ("alice" in shown, shown.count("(hidden)"), "argon2" in shown) == (True, 2, False)

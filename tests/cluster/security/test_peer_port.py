@@ -1,4 +1,4 @@
-"""Strangers who reach the peer port of a node change nothing, and stop nobody."""
+"""Unauthenticated clients on the peer port can neither change state nor disrupt service."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ import time
 from collections.abc import Callable, Iterator
 
 import pytest
-from tests.cluster.security.floods import KINDS, WRITE, Writing, flood, target_of
+from tests.cluster.security.floods import KINDS, WRITE, BackgroundWriter, flood, target_of
 from tests.cluster.security.peer_client import (
     HIGHEST_TERM,
     PeerClient,
-    Refused,
+    Rejected,
     append,
     read_index,
     snapshot,
@@ -23,8 +23,8 @@ from samyama.testing.bolt import BoltConnection
 
 pytestmark = pytest.mark.cluster
 
-#: Long enough that a busy machine causes no election. A change of leader would be the attacker's work then.
-CALM = {
+#: Long enough that a busy machine causes no election. Any leader change is then due to the attacker.
+LONG_TIMEOUTS = {
     "election_timeout_ms_min": 1_500,
     "election_timeout_ms_max": 3_000,
     "heartbeat_interval_ms": 200,
@@ -33,15 +33,15 @@ CALM = {
 
 @pytest.fixture(scope="module", params=[1, 3])
 def cluster(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    with Cluster(request.param, spares=1, settings={"raft": CALM}) as cluster:
+    with Cluster(request.param, spares=1, settings={"raft": LONG_TIMEOUTS}) as cluster:
         yield cluster
 
 
 @pytest.fixture(scope="module")
-def writing(cluster: Cluster) -> Iterator[Writing]:
-    """Writes go on during all attacks. At the end all are there, on all nodes, under the same leader."""
+def writing(cluster: Cluster) -> Iterator[BackgroundWriter]:
+    """Writes continue during all attacks. Afterwards every node has them all, and the leader is unchanged."""
     leader, term = cluster.leader(), cluster.leader().status().term
-    writing = Writing(leader)
+    writing = BackgroundWriter(leader)
     yield writing
     count = writing.stop()
     assert count > 0
@@ -68,25 +68,25 @@ def with_the_secret(peer: PeerClient, secret: bytes) -> None:
 
 
 @pytest.mark.parametrize("hello", [without_proof, without_secret, with_wrong_secret])
-def test_nobody_is_heard_without_the_secret(
-    cluster: Cluster, writing: Writing, hello: Callable[[PeerClient, bytes], None]
+def test_peers_without_the_secret_are_rejected(
+    cluster: Cluster, writing: BackgroundWriter, hello: Callable[[PeerClient, bytes], None]
 ) -> None:
     before = writing.count
     for node in cluster:
-        # As a node of its own, as the next one to be added, and as a member.
+        # Pose as an unknown node, as the next node to be added, and as a member.
         for id in (99, len(cluster.nodes) + 1, node.id % 3 + 1):
             with PeerClient(target_of(node), id) as peer:
-                with pytest.raises(Refused):
+                with pytest.raises(Rejected):
                     hello(peer, b"")
-                assert peer.incarnation_told == 0, "the node has told something about itself"
-                with pytest.raises((Refused, OSError)):
-                    peer.ask(vote(HIGHEST_TERM, id))
+                assert peer.reported_incarnation == 0, "the node leaked information"
+                with pytest.raises((Rejected, OSError)):
+                    peer.request(vote(HIGHEST_TERM, id))
     while writing.count == before:
         time.sleep(0.001)
 
 
-def test_who_has_the_secret_and_is_no_member_decides_nothing(
-    cluster: Cluster, writing: Writing
+def test_a_non_member_with_the_secret_has_no_effect(
+    cluster: Cluster, writing: BackgroundWriter
 ) -> None:
     secret = cluster.secret_file.read_bytes().strip()
     before = writing.count
@@ -100,25 +100,29 @@ def test_who_has_the_secret_and_is_no_member_decides_nothing(
             read_index(),
         ]
         if len(cluster.nodes) == 1:
-            # A node that is alone knows that there are no members but itself.
+            # A single node knows that it is the only member.
             requests += [vote(9, 99), append(9, 99), snapshot(9, 99)]
         with PeerClient(target_of(node), 99) as peer:
             peer.hello(secret)
             for request in requests:
-                assert peer.ask(request)[0] == 0, "not refused"
+                assert peer.request(request)[0] == 0, "not rejected"
     while writing.count == before:
         time.sleep(0.001)
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_writes_go_on_during_a_flood(cluster: Cluster, writing: Writing, kind: str) -> None:
+def test_writes_continue_during_a_flood(
+    cluster: Cluster, writing: BackgroundWriter, kind: str
+) -> None:
     """``python -m tests.cluster.security.floods`` measures what it costs."""
     before = writing.count
     assert flood(cluster, kind, 1.5) > 0
     assert writing.count > before
 
 
-def test_an_id_that_strangers_have_used_is_free(cluster: Cluster, writing: Writing) -> None:
+def test_an_id_used_by_an_attacker_remains_available(
+    cluster: Cluster, writing: BackgroundWriter
+) -> None:
     id, secret = cluster.spares[0].id, cluster.secret_file.read_bytes().strip()
     for node in cluster:
         with PeerClient(target_of(node), id) as peer:
@@ -128,7 +132,7 @@ def test_an_id_that_strangers_have_used_is_free(cluster: Cluster, writing: Writi
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_one_packet_does_not_end_a_cluster_without_a_secret(size: int) -> None:
+def test_one_packet_does_not_break_a_cluster_without_a_secret(size: int) -> None:
     """A vote with the highest term left no term for later elections: no node ever led again."""
     open_to_all = {"secret_file": "", "unproven_peers_allowed": True}
     with Cluster(size, settings={"cluster": open_to_all}) as cluster:
@@ -136,27 +140,27 @@ def test_one_packet_does_not_end_a_cluster_without_a_secret(size: int) -> None:
         for node in cluster:
             with PeerClient(target_of(node), 99) as peer:
                 peer.hello(None)
-                assert peer.ask(vote(HIGHEST_TERM, 99))[0] == 0
+                assert peer.request(vote(HIGHEST_TERM, 99))[0] == 0
             member = next((other for other in cluster if other is not node), None)
             if member is None:
                 continue
-            # The stranger asks a member for its incarnation, and then takes its place.
+            # The attacker obtains a member's incarnation, and then impersonates it.
             with PeerClient(target_of(member), 99) as peer:
                 peer.hello(None)
             with PeerClient(target_of(node), member.id) as impostor:
-                impostor.hello(None, peer.incarnation_told)
-                assert impostor.ask(vote(HIGHEST_TERM, member.id))[0] == 0
+                impostor.hello(None, peer.reported_incarnation)
+                assert impostor.request(vote(HIGHEST_TERM, member.id))[0] == 0
         assert cluster.leader().status().term < 100
         with BoltConnection(leader.bolt, timeout_s=10) as connection:
             connection.run(WRITE)
         assert not cluster.panics()
 
 
-def test_a_node_that_is_told_of_no_others_opens_no_port_for_them() -> None:
+def test_a_node_without_configured_peers_opens_no_peer_port() -> None:
     with Cluster(1, spares=1, settings={"cluster": {"secret_file": ""}}) as cluster:
         alone = cluster.nodes[0]
         with pytest.raises(ConnectionRefusedError):
             target_of(alone).connect()
-        refused = cluster_command("add", cluster.start_spare().http, alone.http)
-        assert refused.returncode == 4
-        assert "restart it with a cluster.secret_file" in refused.stderr
+        rejected = cluster_command("add", cluster.start_spare().http, alone.http)
+        assert rejected.returncode == 4
+        assert "restart it with a cluster.secret_file" in rejected.stderr

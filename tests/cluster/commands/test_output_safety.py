@@ -1,4 +1,4 @@
-"""What commands leave behind: private files, no passwords, and names that cannot act as code."""
+"""Command output is safe: files are private, passwords are hidden, and names are escaped."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def no_umask() -> Iterator[None]:
 
 
 @pytest.mark.usefixtures("no_umask")
-def test_files_with_data_are_for_their_owner_alone(data: Path, tmp_path: Path) -> None:
+def test_data_files_are_accessible_only_to_their_owner(data: Path, tmp_path: Path) -> None:
     nodes, rejects = data.with_name("nodes.csv"), tmp_path / "rejects"
     nodes.write_text(":ID,age:int\n1,1\n2,old\n")
     rejects.write_text("of an earlier import")
@@ -59,7 +59,7 @@ def test_files_with_data_are_for_their_owner_alone(data: Path, tmp_path: Path) -
     run("restore", tmp_path / "backup", "--to", tmp_path / "restored")
     options = ["--bad-tolerance", 1, "--rejects", rejects]
     run("import", "--nodes", nodes, "--to", tmp_path / "imported", *options)
-    modes = {one.name: one.stat().st_mode & 0o077 for one in tmp_path.iterdir()}
+    modes = {path.name: path.stat().st_mode & 0o077 for path in tmp_path.iterdir()}
     assert modes == dict.fromkeys(["backup", "dump", "restored", "imported", "rejects"], 0)
 
 
@@ -71,7 +71,10 @@ def mistyped(text: str) -> Iterator[str]:
 
 
 def test_no_error_shows_a_password() -> None:
-    texts = [*SECRETS["mistyped"], *(one for text in SECRETS["right"] for one in mistyped(text))]
+    texts = [
+        *SECRETS["mistyped"],
+        *(variant for text in SECRETS["right"] for variant in mistyped(text)),
+    ]
     shown = []
     for text in texts:
         try:

@@ -1,4 +1,4 @@
-"""Real clusters: they form, lose their leader, come back, and refuse to write without a majority."""
+"""Cluster lifecycle: bootstrap, leader loss, recovery, and rejecting writes without a quorum."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def test_a_cluster_forms_writes_and_stops() -> None:
         assert cluster.nodes[-1].stop() == 0
 
 
-def test_the_leader_is_killed_and_nothing_acknowledged_is_lost() -> None:
+def test_killing_the_leader_loses_no_acknowledged_write() -> None:
     with Cluster(3) as cluster, cluster.driver() as driver:
         acknowledged: list[int] = []
         for round_number in range(3):
@@ -43,11 +43,11 @@ def test_the_leader_is_killed_and_nothing_acknowledged_is_lost() -> None:
         cluster.wait_converged()
         records, _, _ = driver.execute_query("MATCH (n:N) RETURN n.i AS i")
         found = [record["i"] for record in records]
-        assert len(found) == len(set(found)), "a write was doubled"
-        assert set(acknowledged) <= set(found), "an acknowledged write is gone"
+        assert len(found) == len(set(found)), "a write was duplicated"
+        assert set(acknowledged) <= set(found), "an acknowledged write was lost"
 
 
-def test_a_leader_that_is_cut_off_acknowledges_nothing_and_heals() -> None:
+def test_an_isolated_leader_acknowledges_nothing_and_recovers() -> None:
     import neo4j
 
     with Cluster(3, links=True) as cluster:
@@ -68,7 +68,7 @@ def test_a_leader_that_is_cut_off_acknowledges_nothing_and_heals() -> None:
             assert direct.execute_query("MATCH (k:K) RETURN k.v AS v").records[0]["v"] == 1
 
 
-def test_a_planned_stop_hands_leadership_over() -> None:
+def test_a_graceful_stop_transfers_leadership() -> None:
     with Cluster(3) as cluster:
         leader = cluster.leader()
         assert leader.stop() == 0

@@ -1,11 +1,11 @@
-"""``python -m tests.cluster.transactions.unseen``: random reads of open transactions against random writes of others.
+"""``python -m tests.cluster.transactions.isolation_fuzzer``: fuzzes transaction isolation.
 
-A transaction reads; others write and commit; it reads the same again, writes, commits. It must be given the answer it
-was given before, and where a fresh read is given another one, it must be refused. And two transactions that change what
-the other has read must not both be committed; and what two have written in turn must be as in one order or the other.
-``conflicts.py`` is the first of these by hand, as a picture.
+A transaction reads, others write and commit, and the transaction repeats its read, writes and commits. The read must
+be repeatable, and the transaction must abort if a fresh read would differ. Two transactions that change each other's
+reads must not both commit, and interleaved writes must match a serial order. ``conflicts.py`` is a handwritten
+matrix for the first property.
 
-Exit code: 0 nothing unseen, 1 findings. A finding is printed as a script that shows it again.
+Exits with 1 if there are findings, and prints a reproduction script for each.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass, field
 
 import click
-from tests.cluster.transactions import looks
+from tests.cluster.transactions import templates
 from tests.cluster.transactions.pairs import (
-    BrokenIsolation,
-    IsolationBench,
+    IsolationHarness,
+    IsolationViolation,
     Race,
     Skew,
     StaleReadCase,
@@ -42,32 +42,32 @@ __all__ = ["Campaign", "IsolationFinding"]
 
 PROGRESS_S = 10.0
 READS, WRITES, GRAPHS, SKEWS, RACES = 14, 8, 5, 6, 6
-#: Verdicts that are no verdicts of reads.
+#: Counters that are not read outcomes.
 _NOTES = "("
 
 
 @dataclass(frozen=True)
 class Plans:
-    """Rules that the planner leaves out, and which lies it is told about the graph; 0: none."""
+    """The planner rules to disable, and the seed for fake statistics (0 for none)."""
 
     without: frozenset[str] = frozenset()
     lies: int = 0
     limits: Limits = field(default_factory=Limits)
 
-    def in_force(self) -> AbstractContextManager[None]:
+    def applied(self) -> AbstractContextManager[None]:
         return other_plans(self.without, self.lies) if self.lies else nullcontext()
 
 
 @dataclass
 class IsolationFinding:
-    """``number``: of the round."""
+    """``number`` is the round that found it."""
 
     number: int
     plans: Plans
     schema: list[str]
     graph: GraphSpec
     case: StaleReadCase | Skew | Race
-    broken: BrokenIsolation
+    broken: IsolationViolation
 
     @property
     def script(self) -> str:
@@ -91,7 +91,7 @@ class IsolationFinding:
                 lines += _race_lines(race)
             case case:
                 lines += _case_lines(case)
-        return "\n".join([f"# {self.broken.what}", *self.broken.told, *lines])
+        return "\n".join([f"# {self.broken.what}", *self.broken.details, *lines])
 
 
 def _case_lines(case: StaleReadCase) -> Iterator[str]:
@@ -121,7 +121,7 @@ def _skew_lines(case: Skew) -> Iterator[str]:
 
 
 def _race_lines(case: Race) -> Iterator[str]:
-    yield "    # Statement by statement in turn; one that waits goes on when the other has ended."
+    yield "    # Alternate the statements; a blocked one resumes when the other transaction ends."
     for name, writes in zip(("one", "other"), case.writes, strict=True):
         yield f"    {name} = database.begin()"
         yield from (f"    {name}.run({text!r}).consume()" for text in writes)
@@ -129,7 +129,7 @@ def _race_lines(case: Race) -> Iterator[str]:
 
 
 class Campaign:
-    """Round after round, each from its own number: some reads and writes, on some graphs, each read with each write."""
+    """Runs rounds seeded by their number. Each tests every pair of a few reads and writes on a few graphs."""
 
     def __init__(self, seed: int, on_finding: Callable[[IsolationFinding], None]) -> None:
         self.seed, self.on_finding = seed, on_finding
@@ -148,66 +148,66 @@ class Campaign:
             validation_log_bytes_max=choices.weighted((70, 1 << 20), (30, 0)),
         )
         self._plans = dataclasses.replace(_plans(choices), limits=limits)
-        with self._plans.in_force():
+        with self._plans.applied():
             self._round(number, choices)
 
     def _round(self, number: int, choices: Choices) -> None:
-        bench = IsolationBench(looks.schema(choices), self.counts, self._plans.limits)
+        harness = IsolationHarness(templates.schema(choices), self.counts, self._plans.limits)
         reads = [self._read(choices) for _ in range(READS)]
         writes = [self._writes(choices) for _ in range(WRITES)]
         if choices.chance(15):
-            # Last, because it stays.
-            writes.append((looks.schema_change(choices),))
+            # Last, because its effect persists.
+            writes.append((templates.schema_change(choices),))
         try:
             for graph_number in range(GRAPHS):
                 is_last = graph_number == GRAPHS - 1
-                self._graph(bench, number, choices, reads, writes if is_last else writes[:WRITES])
+                self._graph(harness, number, choices, reads, writes if is_last else writes[:WRITES])
         finally:
-            bench.close()
+            harness.close()
 
     def _read(self, choices: Choices) -> Query:
-        form = choices.weighted((55, looks.read), (35, generate_query), (10, shaped))
+        form = choices.weighted((55, templates.read), (35, generate_query), (10, shaped))
         return form(choices)
 
     def _writes(self, choices: Choices) -> tuple[str, ...]:
         if choices.chance(30):
             return (generate_write(choices).text,)
         count = choices.weighted((70, 1), (20, 2), (10, 3))
-        return tuple(looks.write(choices) for _ in range(count))
+        return tuple(templates.write(choices) for _ in range(count))
 
     def _graph(
         self,
-        bench: IsolationBench,
+        harness: IsolationHarness,
         number: int,
         choices: Choices,
         reads: Sequence[Query],
         writes: Sequence[tuple[str, ...]],
     ) -> None:
-        graph = looks.graph(choices)
+        graph = templates.graph(choices)
         changes: dict[int, set[int]] = {}
         for place, texts in enumerate(writes):
-            if not bench.load(graph):
+            if not harness.load(graph):
                 return
-            # Who commits is the last: what it writes would refuse others.
+            # The reader that commits goes last, because its write would abort the others.
             ending = choices.pick(("again", "again and commit", "commit"))
             cases = [StaleReadCase(read, texts) for read in reads]
             cases[-1] = dataclasses.replace(cases[-1], ending=ending)
             changed: set[int] = set()
-            for case, broken in bench.stale_reads(cases, changed):
-                self._report(bench, number, graph, case, broken)
+            for case, broken in harness.stale_reads(cases, changed):
+                self._report(harness, number, graph, case, broken)
             changes[place] = changed
         for _ in range(SKEWS):
             skew = self._skew(choices, reads, writes[:WRITES], changes)
-            if skew is not None and bench.load(graph):
-                broken = bench.skew(skew)
+            if skew is not None and harness.load(graph):
+                broken = harness.skew(skew)
                 if broken is not None:
-                    self._report(bench, number, graph, skew, broken)
+                    self._report(harness, number, graph, skew, broken)
         for _ in range(RACES):
             first, second, third = (choices.pick(writes[:WRITES]) for _ in range(3))
             race = Race(((*first, *second), third))
-            broken = bench.race(graph, race)
+            broken = harness.race(graph, race)
             if broken is not None:
-                self._report(bench, number, graph, race, broken)
+                self._report(harness, number, graph, race, broken)
 
     def _skew(
         self,
@@ -216,58 +216,58 @@ class Campaign:
         writes: Sequence[tuple[str, ...]],
         changes: dict[int, set[int]],
     ) -> Skew | None:
-        """Two reads and two writes, each of which changes the other's answer."""
+        """Two reads and two writes, each of which changes the other's result."""
         changing = [place for place in range(len(writes)) if changes[place]]
         if not changing:
             return None
-        one, other = choices.pick(changing), choices.pick(changing)
-        first, second = choices.pick(sorted(changes[other])), choices.pick(sorted(changes[one]))
-        return Skew((reads[first], reads[second]), (writes[one], writes[other]))
+        item, other = choices.pick(changing), choices.pick(changing)
+        first, second = choices.pick(sorted(changes[other])), choices.pick(sorted(changes[item]))
+        return Skew((reads[first], reads[second]), (writes[item], writes[other]))
 
     def _report(
         self,
-        bench: IsolationBench,
+        harness: IsolationHarness,
         number: int,
         graph: GraphSpec,
         case: StaleReadCase | Skew | Race,
-        broken: BrokenIsolation,
+        broken: IsolationViolation,
     ) -> None:
         self.findings += 1
-        finding = IsolationFinding(number, self._plans, list(bench.schema), graph, case, broken)
-        self.on_finding(reduced(finding) if self.findings <= 12 else finding)
+        finding = IsolationFinding(number, self._plans, list(harness.schema), graph, case, broken)
+        self.on_finding(minimize(finding) if self.findings <= 12 else finding)
 
 
 def _plans(choices: Choices) -> Plans:
-    """Half of the rounds are planned otherwise, so that every operator is met."""
+    """Half of the rounds use altered plans, to cover every operator."""
     if choices.chance(50):
         return Plans()
     names = sorted(RULES)
     return Plans(frozenset(choices.subset(names, len(names))), 1 + choices.below(1_000))
 
 
-def again(finding: IsolationFinding) -> IsolationFinding | None:
-    """The same case on a database of its own; None if all is well."""
+def reproduce(finding: IsolationFinding) -> IsolationFinding | None:
+    """Rerun the case on a fresh database. Return None if it passes."""
     try:
-        bench = IsolationBench(finding.schema, Counter(), finding.plans.limits)
+        harness = IsolationHarness(finding.schema, Counter(), finding.plans.limits)
     except Exception:
         return None
     try:
-        if not bench.load(finding.graph):
+        if not harness.load(finding.graph):
             return None
         if isinstance(finding.case, Skew):
-            # Without the other, each changes what the other has read: that is not looked at again, so only graph and
-            # schema are made smaller, and both changes are asked for.
+            # Write skew requires that each write changes the other's read. So shrink only the graph and the schema,
+            # and recheck both changes.
             if not all(_changes(finding, at) for at in (0, 1)):
                 return None
-            broken = bench.skew(finding.case)
+            broken = harness.skew(finding.case)
         elif isinstance(finding.case, Race):
-            broken = bench.race(finding.graph, finding.case)
+            broken = harness.race(finding.graph, finding.case)
         else:
-            broken = next((b for _, b in bench.stale_reads([finding.case])), None)
+            broken = next((b for _, b in harness.stale_reads([finding.case])), None)
     except Exception:
         return None
     finally:
-        bench.close()
+        harness.close()
     if broken is None or broken.what != finding.broken.what:
         return None
     return dataclasses.replace(finding, broken=broken)
@@ -275,31 +275,31 @@ def again(finding: IsolationFinding) -> IsolationFinding | None:
 
 def _changes(finding: IsolationFinding, at: int) -> bool:
     assert isinstance(finding.case, Skew)
-    bench = IsolationBench(finding.schema, Counter(), finding.plans.limits)
+    harness = IsolationHarness(finding.schema, Counter(), finding.plans.limits)
     changed: set[int] = set()
     try:
-        bench.load(finding.graph)
-        bench.stale_reads(
+        harness.load(finding.graph)
+        harness.stale_reads(
             [StaleReadCase(finding.case.reads[at], finding.case.writes[1 - at])], changed
         )
     finally:
-        bench.close()
+        harness.close()
     return bool(changed)
 
 
-def reduced(finding: IsolationFinding) -> IsolationFinding:
-    """As small as it can be made and still be the same."""
-    if again(finding) is None:
+def minimize(finding: IsolationFinding) -> IsolationFinding:
+    """Shrink a finding while it still reproduces."""
+    if reproduce(finding) is None:
         return finding
 
     def try_(**parts: object) -> bool:
         nonlocal finding
-        smaller = again(dataclasses.replace(finding, **parts))  # type: ignore[arg-type]
+        smaller = reproduce(dataclasses.replace(finding, **parts))  # type: ignore[arg-type]
         finding = smaller or finding
         return smaller is not None
 
     for statement in list(finding.schema):
-        try_(schema=[one for one in finding.schema if one != statement])
+        try_(schema=[item for item in finding.schema if item != statement])
     case = finding.case
     if isinstance(case, StaleReadCase):
         for at in reversed(range(len(case.writes))):
@@ -320,24 +320,24 @@ def reduced(finding: IsolationFinding) -> IsolationFinding:
 
 
 @click.command()
-@click.option("--checks", default=10_000, help="Stop after so many verdicts.")
-@click.option("--seconds", type=float, help="Stop after so long.")
+@click.option("--checks", default=10_000, help="Stop after this many checks.")
+@click.option("--seconds", type=float, help="Stop after this time.")
 @click.option("--seed", default=1, help="The same seed makes the same rounds.")
 @click.option("--from", "first", default=0, help="Begin with this round.")
 def main(checks: int, seconds: float | None, seed: int, first: int) -> None:
-    """Look for answers that change unseen."""
+    """Search for missed conflicts and non-repeatable reads."""
     began = shown = time.monotonic()
     seen: Counter[tuple[str, str]] = Counter()
 
-    def tell(finding: IsolationFinding) -> None:
+    def print_finding(finding: IsolationFinding) -> None:
         read = finding.case.read.text if isinstance(finding.case, StaleReadCase) else ""
         seen[finding.broken.what, read[:24]] += 1
         if seen[finding.broken.what, read[:24]] <= 2:
-            again = f"--seed {seed} --from {finding.number}"
-            click.echo(f"# ==== python -m tests.cluster.transactions.unseen {again}")
+            reproduce = f"--seed {seed} --from {finding.number}"
+            click.echo(f"# ==== python -m tests.cluster.transactions.isolation_fuzzer {reproduce}")
             click.echo(finding.script)
 
-    campaign = Campaign(seed, tell)
+    campaign = Campaign(seed, print_finding)
     number = first
     while campaign.checks < checks and (seconds is None or time.monotonic() - began < seconds):
         campaign.round(number)

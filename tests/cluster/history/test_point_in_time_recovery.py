@@ -1,4 +1,4 @@
-"""The commands of ``docs/howto/point_in_time_recovery.md``, with the load and the failures of which the page tells."""
+"""The commands of ``docs/howto/point_in_time_recovery.md``, with the load and the failures that it describes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from neo4j.exceptions import DriverError, Neo4jError
 from tests.cluster.docs.documents import Page
-from tests.cluster.docs.test_documents import Reader
+from tests.cluster.docs.test_documents import PageRunner
 from tests.cluster.history.archives import background
 from tests.cluster.history.services import SeaweedFs
 from tests.cluster.security.tenants import PASSWORD, administer, create_user, secured
@@ -31,7 +31,7 @@ PAGE = Page.read(ROOT / "docs/howto/point_in_time_recovery.md")
 DATABASES = ("shop", "billing", "visits")
 
 
-class Administrator(Reader):
+class Administrator(PageRunner):
     """Has the password in the environment. ``mistake`` is the real number of the page's transaction 4711."""
 
     mistake = 0
@@ -45,7 +45,7 @@ class Administrator(Reader):
     def restore(self, text: str) -> str:
         return super().restore(re.sub(rf"(?m)^{self.mistake} ", "4711 ", text))
 
-    def turn_to(self, cluster: Cluster) -> None:
+    def switch_to(self, cluster: Cluster) -> None:
         self.addresses |= {
             "127.0.0.1:7687": cluster.node(1).bolt,
             "127.0.0.1:7474": cluster.node(1).http,
@@ -79,7 +79,8 @@ def complete_us(location: str) -> dict[str, int]:
     """Return the time until which the archive has each database."""
     with suppress(OSError):
         return {
-            one.name: done.complete_us for one, done in read_status(open_store(location)).items()
+            status.name: done.complete_us
+            for status, done in read_status(open_store(location)).items()
         }
     return {}
 
@@ -95,16 +96,16 @@ def wait_for_archive(location: str, *names: str) -> None:
     )
 
 
-def tell(directory: Path, location: str, outage: Callable[[], None]) -> None:
+def run_scenario(directory: Path, location: str, outage: Callable[[], None]) -> None:
     archiver, mistake, undo, verify, restore = PAGE.blocks
-    reader = Administrator(PAGE, directory, {"/mnt/archive": location})
+    runner = Administrator(PAGE, directory, {"/mnt/archive": location})
     with ExitStack() as stack:
         cluster = stack.enter_context(secured(3, directory / "old"))
-        reader.turn_to(cluster)
+        runner.switch_to(cluster)
         first = cluster.node(1)
         create_user(first, "ada", "editor")
         administer(first, *(f"CREATE DATABASE {name} WAIT" for name in DATABASES))
-        stack.enter_context(background(*shlex.split(reader.substitute(archiver.text))[1:]))
+        stack.enter_context(background(*shlex.split(runner.substitute(archiver.text))[1:]))
         acknowledged = stack.enter_context(load(cluster))
         wait_for_archive(location)
         administer(
@@ -117,19 +118,19 @@ def tell(directory: Path, location: str, outage: Callable[[], None]) -> None:
         next(node for node in cluster if not node.alive).restart()
         wait_for_archive(location)
 
-        reader.do(mistake)
+        runner.run_block(mistake)
         find = "CALL samyama.history.transactions() YIELD txId, nodesDeleted WHERE nodesDeleted > 0 RETURN txId"
-        [[reader.mistake]] = administer(first, find, db="shop").rows
+        [[runner.mistake]] = administer(first, find, db="shop").rows
         wait_for_archive(location)
-        reader.do(undo)
+        runner.run_block(undo)
         wait_for_archive(location, "shop-before")
         for node in cluster:
             node.kill()
     archived_us = complete_us(location)
-    reader.do(verify)
+    runner.run_block(verify)
     with secured(1, directory / "new") as cluster:
-        reader.turn_to(cluster)
-        reader.do(restore)
+        runner.switch_to(cluster)
+        runner.run_block(restore)
         for name in DATABASES:
             due = {
                 number
@@ -147,7 +148,7 @@ def _password(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_with_a_directory(tmp_path: Path) -> None:
-    tell(tmp_path, str(tmp_path / "archive"), lambda: None)
+    run_scenario(tmp_path, str(tmp_path / "archive"), lambda: None)
 
 
 @pytest.mark.long
@@ -160,7 +161,7 @@ def test_with_s3_and_its_outage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
             with s3.paused():
                 time.sleep(45)
 
-        tell(tmp_path, "s3://backups/graph", outage)
+        run_scenario(tmp_path, "s3://backups/graph", outage)
 
 
 @pytest.mark.long

@@ -1,8 +1,8 @@
-"""Users, passwords and TLS with the Neo4j Python driver. Run as: ``logons.py HOST:PORT PASSWORD DIRECTORY``.
+"""Users, passwords and TLS with the Neo4j Python driver. Run as: ``logins.py HOST:PORT PASSWORD DIRECTORY``.
 
-The password is that of the administrator ``neo4j``. The server accepts clients with and without TLS. The directory has
-the authority of its certificate (``authority.pem``), and another one (``stranger.pem``). The certificate names the host
-by its number, and not as ``localhost``.
+The password is that of the administrator ``neo4j``. The server accepts clients with and without TLS. The directory
+has the server's CA certificate (``authority.pem``), and an unrelated one (``stranger.pem``). The certificate names
+the host by IP address, and not as ``localhost``.
 
 The expected errors are those of Neo4j 5.26.
 """
@@ -16,12 +16,12 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import neo4j
-from checks import raised, run
+from checks import expect_error, run
 from neo4j import Auth, GraphDatabase
 from neo4j.auth_management import AuthManagers
 from neo4j.exceptions import AuthError, ClientError, Forbidden, ServiceUnavailable
 
-WHO = "SHOW CURRENT USER YIELD user RETURN user"
+CURRENT_USER = "SHOW CURRENT USER YIELD user RETURN user"
 FIRST, SECOND = "the first password", "the second password"
 UNAUTHORIZED = "Neo.ClientError.Security.Unauthorized"
 
@@ -40,8 +40,8 @@ def check(function: Callable[[Server], None]) -> Callable[[Server], None]:
     return function
 
 
-def ask(
-    server: Server, auth: Any, query: str = WHO, *, scheme: str = "bolt", **settings: Any
+def run_query(
+    server: Server, auth: Any, query: str = CURRENT_USER, *, scheme: str = "bolt", **settings: Any
 ) -> Any:
     """Run a query with a driver of its own. Returns the only value of its only row, if there is one."""
     uri = f"{scheme}://{server.address}"
@@ -54,14 +54,14 @@ def new_user(server: Server, *, change: str = "NOT REQUIRED") -> str:
     """A user whose password is :data:`FIRST`."""
     name = "u" + uuid.uuid4().hex
     create = f"CREATE USER {name} SET PASSWORD '{FIRST}' CHANGE {change}"
-    ask(server, server.administrator, create)
+    run_query(server, server.administrator, create)
     return name
 
 
 @check
-def who_does_not_prove_who_they_are_is_refused(server: Server) -> None:
+def invalid_credentials_are_rejected(server: Server) -> None:
     name = new_user(server)
-    refused = [
+    rejected = [
         None,
         (name, "wrong"),
         ("nobody", FIRST),
@@ -72,8 +72,8 @@ def who_does_not_prove_who_they_are_is_refused(server: Server) -> None:
         neo4j.kerberos_auth("dGlja2V0"),
         neo4j.bearer_auth("token"),
     ]
-    for auth in refused:
-        error = raised(AuthError, lambda: ask(server, auth))  # noqa: B023
+    for auth in rejected:
+        error = expect_error(AuthError, lambda: run_query(server, auth))  # noqa: B023
         assert error.code == UNAUTHORIZED, f"{auth}: {error.code}"
         assert not error.is_retryable(), auth
 
@@ -86,17 +86,20 @@ def every_form_of_the_right_password_is_accepted(server: Server) -> None:
         neo4j.basic_auth(name, FIRST, "native"),
         neo4j.custom_auth(name, FIRST, "native", "basic", anything=[1]),
     ):
-        assert ask(server, auth) == name
+        assert run_query(server, auth) == name
 
 
 @check
-def guesses_are_slowed(server: Server) -> None:
+def failed_logins_are_throttled(server: Server) -> None:
     name = new_user(server)
     for _ in range(3):
-        assert raised(AuthError, lambda: ask(server, (name, "a guess"))).code == UNAUTHORIZED
-    error = raised(ClientError, lambda: ask(server, (name, "a guess")))
+        assert (
+            expect_error(AuthError, lambda: run_query(server, (name, "a guess"))).code
+            == UNAUTHORIZED
+        )
+    error = expect_error(ClientError, lambda: run_query(server, (name, "a guess")))
     assert error.code == "Neo.ClientError.Security.AuthenticationRateLimit", error.code
-    assert ask(server, server.administrator) == "neo4j", "nobody else has to wait"
+    assert run_query(server, server.administrator) == "neo4j", "other users are not throttled"
 
 
 @check
@@ -107,23 +110,23 @@ def passwords_can_be_verified_alone(server: Server) -> None:
         assert not driver.verify_authentication((name, "wrong"))
         assert not driver.verify_authentication(Auth("unknown", name, FIRST))
         assert not driver.verify_authentication(Auth("none", "", ""))
-        assert driver.execute_query(WHO).records[0].value() == "neo4j"
+        assert driver.execute_query(CURRENT_USER).records[0].value() == "neo4j"
 
 
 @check
-def a_first_password_has_to_be_changed(server: Server) -> None:
+def an_initial_password_must_be_changed(server: Server) -> None:
     name = new_user(server, change="REQUIRED")
     with GraphDatabase.driver(f"bolt://{server.address}", auth=(name, FIRST)) as driver:
         driver.verify_connectivity()
-        error = raised(ClientError, lambda: driver.execute_query("RETURN 1"))
+        error = expect_error(ClientError, lambda: driver.execute_query("RETURN 1"))
         assert error.code == "Neo.ClientError.Security.CredentialsExpired", error.code
         driver.execute_query(
             "ALTER CURRENT USER SET PASSWORD FROM $old TO $new",
             {"old": FIRST, "new": SECOND},
             database_="system",
         )
-    assert ask(server, (name, SECOND)) == name
-    assert raised(AuthError, lambda: ask(server, (name, FIRST))).code == UNAUTHORIZED
+    assert run_query(server, (name, SECOND)) == name
+    assert expect_error(AuthError, lambda: run_query(server, (name, FIRST))).code == UNAUTHORIZED
 
 
 @check
@@ -135,26 +138,33 @@ def one_connection_serves_several_users(server: Server) -> None:
         assert driver.supports_session_auth()
         for name in (*others, *others):
             with driver.session(auth=(name, FIRST)) as session:
-                assert session.run(WHO).single(strict=True).value() == name
-            assert driver.execute_query(WHO).records[0].value() == "neo4j"
+                assert session.run(CURRENT_USER).single(strict=True).value() == name
+            assert driver.execute_query(CURRENT_USER).records[0].value() == "neo4j"
         with driver.session(auth=(others[0], "wrong")) as session:
-            assert raised(AuthError, lambda: session.run(WHO).consume()).code == UNAUTHORIZED
-        assert driver.execute_query(WHO).records[0].value() == "neo4j"
+            assert (
+                expect_error(AuthError, lambda: session.run(CURRENT_USER).consume()).code
+                == UNAUTHORIZED
+            )
+        assert driver.execute_query(CURRENT_USER).records[0].value() == "neo4j"
 
 
 @check
-def administrators_can_act_as_others(server: Server) -> None:
+def administrators_can_impersonate(server: Server) -> None:
     name = new_user(server)
     with GraphDatabase.driver(f"neo4j://{server.address}", auth=server.administrator) as driver:
-        assert driver.execute_query(WHO, impersonated_user_=name).records[0].value() == name
-        assert driver.execute_query(WHO).records[0].value() == "neo4j"
+        assert (
+            driver.execute_query(CURRENT_USER, impersonated_user_=name).records[0].value() == name
+        )
+        assert driver.execute_query(CURRENT_USER).records[0].value() == "neo4j"
     with GraphDatabase.driver(f"neo4j://{server.address}", auth=(name, FIRST)) as driver:
-        raised(Forbidden, lambda: driver.execute_query(WHO, impersonated_user_="neo4j"))
-        assert driver.execute_query(WHO).records[0].value() == name
+        expect_error(
+            Forbidden, lambda: driver.execute_query(CURRENT_USER, impersonated_user_="neo4j")
+        )
+        assert driver.execute_query(CURRENT_USER).records[0].value() == name
 
 
 @check
-def a_changed_password_is_asked_for_again(server: Server) -> None:
+def a_changed_password_triggers_reauthentication(server: Server) -> None:
     name = new_user(server)
     known, given = [FIRST], []
 
@@ -167,13 +177,13 @@ def a_changed_password_is_asked_for_again(server: Server) -> None:
     with GraphDatabase.driver(
         f"bolt://{server.address}", auth=manager, max_connection_pool_size=1
     ) as driver:
-        assert driver.execute_query(WHO).records[0].value() == name
-        # The administrator uses the only connection, so the user has to log on again after that.
-        # Through the bookmark of the change, the second query waits until this member of a cluster knows it.
-        for query in (change, WHO):
+        assert driver.execute_query(CURRENT_USER).records[0].value() == name
+        # The administrator uses the only connection, so the user has to log in again after that. Through the
+        # bookmark of the change, the second query waits until this member of a cluster knows it.
+        for query in (change, CURRENT_USER):
             driver.execute_query(query, auth_=server.administrator, database_="system")
         known.append(SECOND)
-        assert driver.execute_query(WHO).records[0].value() == name
+        assert driver.execute_query(CURRENT_USER).records[0].value() == name
     assert given == [FIRST, SECOND]
 
 
@@ -181,23 +191,26 @@ def a_changed_password_is_asked_for_again(server: Server) -> None:
 def every_scheme_and_trust(server: Server) -> None:
     def encrypted(scheme: str, trust: Any) -> Any:
         settings = {"encrypted": True, "trusted_certificates": trust}
-        return ask(server, server.administrator, scheme=scheme, **settings)
+        return run_query(server, server.administrator, scheme=scheme, **settings)
 
     own, other = (
         neo4j.TrustCustomCAs(str(server.certificates / file))
         for file in ("authority.pem", "stranger.pem")
     )
     for scheme in ("bolt", "neo4j"):
-        assert ask(server, server.administrator, scheme=f"{scheme}+ssc") == "neo4j"
+        assert run_query(server, server.administrator, scheme=f"{scheme}+ssc") == "neo4j"
         assert encrypted(scheme, neo4j.TrustAll()) == "neo4j"
         assert encrypted(scheme, own) == "neo4j"
-        raised(ServiceUnavailable, lambda: encrypted(scheme, other))  # noqa: B023
-        # The system does not know the authority.
+        expect_error(ServiceUnavailable, lambda: encrypted(scheme, other))  # noqa: B023
+        # The system does not trust the CA.
         secure = f"{scheme}+s"
-        raised(ServiceUnavailable, lambda: ask(server, server.administrator, scheme=secure))  # noqa: B023
+        expect_error(
+            ServiceUnavailable,
+            lambda: run_query(server, server.administrator, scheme=secure),  # noqa: B023
+        )
     named = server._replace(address=f"localhost:{server.address.rpartition(':')[2]}")
     settings = {"encrypted": True, "trusted_certificates": own}
-    raised(ServiceUnavailable, lambda: ask(named, server.administrator, **settings))
+    expect_error(ServiceUnavailable, lambda: run_query(named, server.administrator, **settings))
 
 
 if __name__ == "__main__":

@@ -1,9 +1,8 @@
-"""Makes ``stories/small.zip``, the directory that the stories are about.
+"""Generates ``scenarios/small.zip``, the data directory that the scenarios use.
 
-``python -m tests.cluster.log.stories_directory`` writes it anew.
+``python -m tests.cluster.log.scenario_directory`` regenerates it.
 
-A file that is kept and not made anew for each run: its ids are drawn, and it shows that what an earlier program wrote
-can still be read.
+The file is checked in because its ids are random, and to prove that data from an earlier version stays readable.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from samyama.testing.bolt import BoltConnection
 
 #: Some writes have a key, which the log and the snapshot keep.
 KEY = "samyama.idempotency_key"
-#: The stories name this file. The index at which a snapshot is taken depends on timing.
+#: The scenarios name this file. The index at which a snapshot is taken depends on timing.
 SNAPSHOT = "groups/1/snapshots/snap-0000000000000011-0000000000000001"
 SETTINGS = {
     "storage": {"segment_bytes": 4096},
@@ -34,7 +33,7 @@ LATER = (
 
 
 def make(file: Path) -> bool:
-    """Run a node, stop it, keep what it leaves. Return whether that fits the stories."""
+    """Run and stop a node, and archive its directory. Return whether it matches the scenarios."""
     with Cluster(1, settings=SETTINGS) as cluster:
         node = cluster.nodes[0]
         data = node.directory / "data"
@@ -50,12 +49,12 @@ def make(file: Path) -> bool:
                 )
         node.stop()
         with zipfile.ZipFile(file, "w", zipfile.ZIP_DEFLATED, compresslevel=9) as kept:
-            for each in sorted(data.rglob("*")):
-                if each.is_file() and each.name != "LOCK":
-                    kept.write(each, each.relative_to(data))
+            for path in sorted(data.rglob("*")):
+                if path.is_file() and path.name != "LOCK":
+                    kept.write(path, path.relative_to(data))
         return (data / SNAPSHOT).exists()
 
 
 if __name__ == "__main__":
-    while not make(Path(__file__).with_name("stories") / "small.zip"):
+    while not make(Path(__file__).with_name("scenarios") / "small.zip"):
         pass

@@ -1,4 +1,4 @@
-"""Random reads and writes that are aimed at one way of reading each, beside those of ``tests.support.generators``.
+"""Random reads and writes that each target one access path, complementing ``tests.support.generators``.
 
 A template is Cypher with slots: ``<L>`` a label, ``<T>`` a type, ``<n>`` the number ``k`` of a node or relationship,
 ``<i>`` and ``<s>`` values of the keys ``i`` and ``s``, ``<K>`` a key, ``<V>`` a value of the same key. ``Fresh``,
@@ -202,7 +202,7 @@ _SLOT = re.compile(r"<(\w)>")
 _TEMPLATES = {kind: text.strip().splitlines() for kind, text in (("r", _READS), ("w", _WRITES))}
 
 
-def _filled(template: str, choices: Choices) -> str:
+def _fill_template(template: str, choices: Choices) -> str:
     key = choices.pick(KEYS)
 
     def slot(found: re.Match[str]) -> str:
@@ -229,16 +229,16 @@ def read(choices: Choices) -> Query:
     return Query(
         [
             "CYPHER runtime=pipelined " * choices.chance(50)
-            + _filled(choices.pick(_TEMPLATES["r"]), choices)
+            + _fill_template(choices.pick(_TEMPLATES["r"]), choices)
         ]
     )
 
 
 def write(choices: Choices) -> str:
-    """One statement, of several clauses now and then."""
-    text = _filled(choices.pick(_TEMPLATES["w"]), choices)
+    """Return one statement, sometimes with several clauses."""
+    text = _fill_template(choices.pick(_TEMPLATES["w"]), choices)
     while choices.chance(20):
-        text += f" WITH count(*) AS rows {_filled(choices.pick(_TEMPLATES['w']), choices)}"
+        text += f" WITH count(*) AS rows {_fill_template(choices.pick(_TEMPLATES['w']), choices)}"
     return text
 
 
@@ -252,7 +252,7 @@ def schema(choices: Choices) -> list[str]:
 
 
 def graph(choices: Choices) -> GraphSpec:
-    """Most nodes and relationships have a number ``k`` of their own."""
+    """Most nodes and relationships have a unique number ``k``."""
     spec = generate_graph(choices)
     for entities in (spec.nodes, spec.relationships):
         for number, entity in enumerate(entities):

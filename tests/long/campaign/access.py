@@ -1,7 +1,7 @@
 """Checks that users can do what the model allows them, and nothing else.
 
-What is allowed must succeed like any other request. What is forbidden is tried once on each member that has confirmed
-all commands, and may fail with any error, because a member may have another reason to refuse it first.
+An allowed request must succeed. A forbidden one is tried once on each member that has confirmed all commands, and
+may fail with any error, because a member may have another reason to reject it first.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from samyama.testing.bolt import BoltConnection, BoltFailure, ConnectionLost
 from samyama.testing.bolt.connection import PULL, RUN
 from samyama.testing.outcomes import ErrorOutcome
 
-__all__ = ["attempt", "check_rights", "expect_refusal", "held_open", "pull"]
+__all__ = ["attempt", "check_access", "expect_rejection", "held_open", "pull"]
 
 COUNT = "MATCH (n:Item {batch: $batch}) RETURN count(n)"
 
@@ -32,8 +32,8 @@ def attempt(run: Run, node: Node, request: Callable[[], Any]) -> Outcome:
         return Outcome("acknowledged", request())
     except (BoltFailure, ConnectionLost) as error:
         run.trace(f"node {node.id}: {str(error)[:200]}")
-        told, code = classify_error(error)
-        return Outcome(told, error=code)
+        status, code = classify_error(error)
+        return Outcome(status, error=code)
 
 
 def pull(connection: BoltConnection) -> None:
@@ -45,10 +45,10 @@ def _confirmed(run: Run) -> list[Node]:
     return [node for node in run.cluster if node.id not in run.unconfirmed]
 
 
-def expect_refusal(
+def expect_rejection(
     run: Run, user: User, what: str, action: Callable[[BoltConnection], Any]
 ) -> ErrorOutcome:
-    """Try what is forbidden. A request without an answer is ``unknown``: it may arrive after a later GRANT."""
+    """Try a forbidden request. Without a response it is ``unknown``: it may arrive after a later GRANT."""
 
     def request(node: Node) -> None:
         with run.connect(node, user) as connection:
@@ -57,15 +57,15 @@ def expect_refusal(
     run.trace(f"{user.name} must not {what}")
     for node in _confirmed(run):
         outcome = attempt(run, node, partial(request, node))
-        if outcome.told == "acknowledged":
-            raise Finding("not refused", f"{user.name} could {what} on node {node.id}")
-        if outcome.told == "unknown":
+        if outcome.status == "acknowledged":
+            raise Finding("not rejected", f"{user.name} could {what} on node {node.id}")
+        if outcome.status == "unknown":
             return "unknown"
     return "rejected"
 
 
-def check_rights(run: Run, user: User, database: Database, actor: User | None = None) -> None:
-    """Write and read as the user. ``actor`` is another user, who logs on and impersonates the first."""
+def check_access(run: Run, user: User, database: Database, actor: User | None = None) -> None:
+    """Write and read as the user. ``actor`` is another user, who logs in and impersonates the first."""
     model, client = run.model, actor or user
     aliases = [a for a, name in model.aliases.items() if name == database.name and "." not in a]
     name = run.pick([database.name, *aliases])
@@ -80,18 +80,18 @@ def check_rights(run: Run, user: User, database: Database, actor: User | None = 
         run.write(write, user=client)
     else:
         action = run.statement(write.query, write.parameters, **extra)
-        write.note(expect_refusal(run, client, f"write to {name}", action))
+        write.record(expect_rejection(run, client, f"write to {name}", action))
 
     # No batch has the number 0.
     sizes = {number: batch.nodes for number, batch in database.certain().items()} or {0: 0}
     number = run.pick(sizes)
     action = run.statement(use + COUNT, {"batch": number}, **extra, **LINEARIZABLE)
     if not has_access:
-        expect_refusal(run, client, f"read {name}", action)
+        expect_rejection(run, client, f"read {name}", action)
     elif nodes := _confirmed(run):
         visible = sizes[number] if model.may(user, "match", database) else 0
         outcome = run.send(action, user=client, nodes=nodes)
-        if outcome.told == "acknowledged" and outcome.value != [[visible]]:
+        if outcome.status == "acknowledged" and outcome.value != [[visible]]:
             details = f"{user.name} counts {outcome.value} nodes of batch {number}, not {visible}"
             raise Finding("wrong view", details)
 
@@ -113,25 +113,25 @@ def held_open(run: Run, user: User, database: Database, *, expects_fault: bool) 
     is_disturbed = run.has_fault or expects_fault
     with ExitStack() as stack:
         held = _hold(replace(run, has_fault=is_disturbed), stack, user, database)
-        # `Run.recover` waits until the nodes are at rest, so it must be able to close the connections.
+        # `Run.recover` waits until the nodes are idle, so it must be able to close the connections.
         stack.callback(held.clear)
         run.ongoing.append((0, stack.close))
         yield
         has_ended = user.generation != generation
         is_unchanged = not has_ended and run.model.privileges(user.roles) == before
-        for one in held:
-            what = f"the open {'write' if one.write else 'connection'} of {user.name} on node {one.node.id}"
-            outcome = attempt(run, one.node, one.request)
-            run.trace(f"{what} is {outcome.told}")
-            is_confirmed = one.node.id not in run.unconfirmed
-            is_forbidden = has_ended or (one.write and not run.model.may_write(user, database))
-            if one.write:
-                one.write.note("rejected" if has_ended and is_confirmed else outcome.told)
-            if is_forbidden and is_confirmed and outcome.told == "acknowledged":
-                raise Finding("not ended", f"{what} has outlasted the change")
-            is_closed = not one.write and outcome.error == "ConnectionLost"
-            is_shut_out = is_closed or ".Security." in outcome.error
-            if is_shut_out and is_unchanged and not is_forbidden and not is_disturbed:
+        for holder in held:
+            what = f"the open {'write' if holder.write else 'connection'} of {user.name} on node {holder.node.id}"
+            outcome = attempt(run, holder.node, holder.request)
+            run.trace(f"{what} is {outcome.status}")
+            is_confirmed = holder.node.id not in run.unconfirmed
+            is_forbidden = has_ended or (holder.write and not run.model.may_write(user, database))
+            if holder.write:
+                holder.write.record("rejected" if has_ended and is_confirmed else outcome.status)
+            if is_forbidden and is_confirmed and outcome.status == "acknowledged":
+                raise Finding("not ended", f"{what} survived the change")
+            is_closed = not holder.write and outcome.error == "ConnectionLost"
+            is_locked_out = is_closed or ".Security." in outcome.error
+            if is_locked_out and is_unchanged and not is_forbidden and not is_disturbed:
                 raise Finding("ended without a reason", f"{what}: {outcome.error}")
 
 
@@ -139,7 +139,7 @@ def _hold(run: Run, stack: ExitStack, user: User, database: Database) -> list[_H
     """There is only one write, because a second one might wait for the first."""
     held: list[_Held] = []
     write = new_batch(run, database, draw_batch(run, database), ("", {"db": database.name}))
-    write.note("rejected")
+    write.record("rejected")
     state = run.pick(["idle", "begun", "written", "written", "not pulled", "not pulled"])
     run.trace(f"{user.name} holds batch {write.batch} of {database.name}: {state}")
 

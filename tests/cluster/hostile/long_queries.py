@@ -1,9 +1,10 @@
-"""Texts that take long to compile: what do those notice who send short ones that nobody has sent before?
+"""Measures how queries that are slow to compile delay short, uncached ones.
 
-    python -m tests.cluster.hostile.long_texts
+    python -m tests.cluster.hostile.long_queries
 
-One client sends the three monsters again and again, 64 others a new short text every quarter of a second. What they
-wait is printed, without the monsters and with them. The clients share one process, so its own waiting is in both.
+One client repeatedly sends three huge queries, while 64 others each send a new short query every 250 ms. Their
+latency is printed with and without the huge queries. The clients share a process, so both figures include its
+scheduling delay.
 """
 
 from __future__ import annotations
@@ -21,19 +22,19 @@ from rich.console import Console
 from samyama.testing import Cluster, Node
 from samyama.testing.bolt import BoltConnection, BoltFailure
 
-__all__ = ["monsters", "short_text"]
+__all__ = ["huge_queries", "short_query"]
 
 
-def monsters(number: int) -> list[str]:
-    """A long chain, a long OR, a long script; another ``number`` gives texts that share no plan with earlier ones."""
+def huge_queries(number: int) -> list[str]:
+    """Return a long chain, a long OR and a long script. Each ``number`` gives distinct plan cache keys."""
     chain = "--".join(f"(a{i}_{number}:Z)" for i in range(100))
     terms = " OR ".join(f"n.x{number} = {i}" for i in range(40_000))
     script = " ".join(f"CREATE (a{i}_{number}:Y)" for i in range(1_500))
     return [f"MATCH {chain} RETURN 1", f"MATCH (n:Z) WHERE {terms} RETURN n", script]
 
 
-def short_text(client: int, number: int) -> str:
-    """As people write them, and never sent before."""
+def short_query(client: int, number: int) -> str:
+    """Return a typical query that is not cached."""
     name = f"n{client}_{number}"
     return f"MATCH ({name}:Z)-[:R]->(m) WHERE m.x > 3 RETURN {name}.name AS name, count(m) AS c ORDER BY c"
 
@@ -49,17 +50,17 @@ def _send_short(node: Node, client: int, until: float, waited_ms: list[float]) -
     with BoltConnection(node.bolt) as connection:
         for number in _numbered(until):
             begin = time.monotonic()
-            connection.run(short_text(client, number))
+            connection.run(short_query(client, number))
             waited_ms.append((time.monotonic() - begin) * 1e3)
             time.sleep(0.25)
 
 
-def _send_monsters(address: str, seconds: float, ended: Queue[str | None]) -> None:
-    """Runs in a process of its own, so that making these texts does not delay the short ones."""
+def _send_huge(address: str, seconds: float, ended: Queue[str | None]) -> None:
+    """Runs in a separate process, so that building these queries does not delay the short ones."""
     until = time.monotonic() + seconds
     with BoltConnection(address, timeout_s=60.0) as connection:
         for number in _numbered(until):
-            for text in monsters(number):
+            for text in huge_queries(number):
                 begin = time.monotonic()
                 try:
                     connection.run(text)
@@ -74,7 +75,7 @@ def _send_monsters(address: str, seconds: float, ended: Queue[str | None]) -> No
 def measure(
     node: Node, seconds: float, clients: int, *, disturbed: bool
 ) -> tuple[list[float], list[str]]:
-    """Milliseconds that short texts waited, in order; how each monster ended."""
+    """Return the sorted latencies of the short queries in milliseconds, and the outcomes of the huge ones."""
     first = time.monotonic_ns() % 10**12
     until = time.monotonic() + seconds
     waited_ms: list[float] = []
@@ -84,9 +85,7 @@ def measure(
         for client in range(clients)
     ]
     if disturbed:
-        sender = get_context("spawn").Process(
-            target=_send_monsters, args=(node.bolt, seconds, ended)
-        )
+        sender = get_context("spawn").Process(target=_send_huge, args=(node.bolt, seconds, ended))
         sender.start()
     for thread in threads:
         thread.start()
@@ -99,7 +98,7 @@ def measure(
 @click.option("--seconds", default=20.0, show_default=True)
 @click.option("--clients", default=64, show_default=True)
 def main(seconds: float, clients: int) -> None:
-    """Print what short texts wait without and with texts that take long to compile."""
+    """Print the latency of short queries with and without concurrent slow compilations."""
     console = Console()
     with Cluster(1) as cluster:
         (node,) = cluster
@@ -107,12 +106,12 @@ def main(seconds: float, clients: int) -> None:
             waited_ms, ended = measure(node, seconds, clients, disturbed=disturbed)
             p50, p99 = (waited_ms[int(part * len(waited_ms))] for part in (0.5, 0.99))
             console.print(
-                f"{'with' if disturbed else 'without'} monsters: {len(waited_ms)} short texts, "
+                f"{'with' if disturbed else 'without'} huge queries: {len(waited_ms)} short queries, "
                 f"p50 {p50:.1f} ms, p99 {p99:.1f} ms, worst {waited_ms[-1]:.0f} ms",
                 highlight=False,
             )
-            for each in ended:
-                console.print(f"  a monster was {each}", highlight=False)
+            for outcome in ended:
+                console.print(f"  a huge query was {outcome}", highlight=False)
 
 
 if __name__ == "__main__":

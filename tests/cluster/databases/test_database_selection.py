@@ -139,7 +139,7 @@ def test_an_open_transaction_does_not_follow_the_name_of_a_dropped_database(
 def test_a_follower_forwards_writes_after_a_transaction_has_outlived_a_stop(
     cluster: Cluster,
 ) -> None:
-    """The late COMMIT draws a newer key than the follower's next write has, so the leader refuses that key."""
+    """The late COMMIT gets a newer key than the follower's next write has, so the leader rejects that key."""
     with BoltConnection(cluster.leader().bolt) as operator:
         operator.run("CREATE DATABASE shop TOPOLOGY 1 PRIMARY 2 SECONDARIES WAIT")
         primary = cluster.database_leaders()["shop"]
@@ -158,7 +158,7 @@ def test_a_follower_forwards_writes_after_a_transaction_has_outlived_a_stop(
 def test_the_next_write_of_a_user_goes_to_the_new_home_database(
     cluster: Cluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A follower learns of a commit a few milliseconds after the client that the leader has answered."""
+    """A follower learns of a commit a few milliseconds after the leader responds to the client."""
     leader, (follower, other) = cluster.leader(), cluster.followers()
     with BoltConnection(leader.bolt) as connection:
         connection.run("CREATE USER ada SET PASSWORD 'password1' CHANGE NOT REQUIRED")

@@ -1,0 +1,76 @@
+"""A short run of the isolation fuzzer, and tests that it detects violations."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import pytest
+from tests.cluster.transactions.isolation_fuzzer import Campaign, IsolationFinding
+from tests.cluster.transactions.pairs import IsolationHarness, Race, Skew, StaleReadCase
+from tests.support.generators.graphs import GraphSpec, NodeSpec
+from tests.support.generators.queries import Query
+
+SEED, CHECKS = 3, 2_000
+
+
+def test_no_conflict_is_missed() -> None:
+    found: list[IsolationFinding] = []
+    campaign = Campaign(SEED, found.append)
+    number = 0
+    while campaign.checks < CHECKS:
+        campaign.round(number)
+        number += 1
+    assert not found, "\n\n".join(finding.script for finding in found)
+    # The run must cover changed results, unchanged results and transaction pairs.
+    assert campaign.counts["rejected"] > CHECKS / 20
+    assert campaign.counts["kept"] > CHECKS / 4
+    assert campaign.counts["skew rejected"] > CHECKS / 50
+
+
+@pytest.fixture
+def harness() -> Iterator[IsolationHarness]:
+    harness = IsolationHarness([])
+    harness.load(GraphSpec([NodeSpec(["A"], {"k": "1"})]))
+    yield harness
+    harness.close()
+
+
+@pytest.mark.parametrize(
+    ("ending", "what"),
+    [
+        ("again", "non-repeatable read"),
+        ("again and commit", "non-repeatable read"),
+        ("commit", "missed conflict"),
+    ],
+)
+def test_a_non_repeatable_read_is_detected(
+    harness: IsolationHarness, ending: str, what: str
+) -> None:
+    case = StaleReadCase(Query(["RETURN rand() AS number"]), ("CREATE (:A)",), ending)
+    ((_, broken),) = harness.stale_reads([case])
+    assert broken.what == what
+
+
+def test_a_pair_without_an_abort_is_detected(harness: IsolationHarness) -> None:
+    nothing = Query(["RETURN 1 AS one"])
+    broken = harness.skew(Skew((nothing, nothing), (("CREATE (:A)",), ("CREATE (:A)",))))
+    assert broken is not None
+    assert broken.what == "write skew"
+
+
+def test_write_skew_is_rejected(harness: IsolationHarness) -> None:
+    count = Query(["MATCH (n:A) RETURN count(n)"])
+    assert harness.skew(Skew((count, count), (("CREATE (:A)",), ("CREATE (:A)",)))) is None
+    assert harness.counts["skew rejected"] == 1
+
+
+def test_interleaved_commits_match_a_serial_order(harness: IsolationHarness) -> None:
+    graph = GraphSpec([NodeSpec(["A"], {"k": "1"})])
+    add = "MATCH (n:A) SET n.k = n.k + 1"
+    assert harness.race(graph, Race(((add, add), ("MATCH (n:A) SET n.k = n.k * 10",)))) is None
+    assert harness.counts["race"] + harness.counts["race, refused"] == 1
+    # A random value matches neither serial order.
+    nondeterministic = "CREATE (:B {k: rand()})"
+    broken = harness.race(graph, Race(((nondeterministic,), (add,))))
+    assert broken is not None
+    assert broken.what == "no order gives this graph"
