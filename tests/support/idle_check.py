@@ -82,7 +82,9 @@ class IdleCheck:
     def pytest_runtest_makereport(self) -> Generator[None, pytest.TestReport, pytest.TestReport]:
         report = yield
         if report.failed:
-            report.sections += self._logs + [log for one in self._open for log in _logs(one)]
+            report.sections += self._logs + [
+                log for cluster in self._open for log in _logs(cluster)
+            ]
         return report
 
 

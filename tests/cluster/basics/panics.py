@@ -27,7 +27,7 @@ __all__ = ["CASES", "SETTINGS", "Measurement", "PanicCase", "PanicCluster"]
 
 #: So that a few writes lead to a snapshot.
 SETTINGS = {"raft": {"snapshot_log_entries": 40}}
-ANSWERED = "a result"
+SUCCEEDED = "a result"
 UNKNOWN_ERROR = "Neo.DatabaseError.General.UnknownError"
 COMMIT_FAILED = "Neo.DatabaseError.Transaction.TransactionCommitFailed"
 
@@ -54,7 +54,7 @@ class PanicCluster(Numbers):
             self.unknown.add(number)
             return "a closed connection"
         self.acknowledged.add(number)
-        return ANSWERED
+        return SUCCEEDED
 
     def run(self, node: Node, query: str, mode: str = "r") -> str:
         try:
@@ -64,7 +64,7 @@ class PanicCluster(Numbers):
             return failure.code
         except (ConnectionLost, OSError):
             return "a closed connection"
-        return ANSWERED
+        return SUCCEEDED
 
     def write_anywhere(self) -> bool:
         """Get one write acknowledged by any node, restarting nodes that have exited."""
@@ -75,7 +75,7 @@ class PanicCluster(Numbers):
                     continue
                 node.start()
                 node.wait_ready(60)
-            if self.write(node) == ANSWERED:
+            if self.write(node) == SUCCEEDED:
                 return True
         return False
 
@@ -127,7 +127,7 @@ def _write_in_transaction(_: PanicCluster, node: Node) -> str:
             connection.reset()
             return failure.code
         connection.commit()
-    return ANSWERED
+    return SUCCEEDED
 
 
 def _long_write(place: PanicCluster, node: Node) -> str:
@@ -177,7 +177,7 @@ CASES = (
         outcome=UNKNOWN_ERROR,
     ),
     PanicCase("write_on_pool", "a long write", False, _long_write, outcome=UNKNOWN_ERROR),
-    PanicCase("writer", "the writer, before it proposes", False, _write, outcome=ANSWERED),
+    PanicCase("writer", "the writer, before it proposes", False, _write, outcome=SUCCEEDED),
     PanicCase(
         "writer_proposed", "the writer, after it has proposed", False, _write, outcome=COMMIT_FAILED
     ),
@@ -278,7 +278,7 @@ def main() -> None:
             )
         )
         times = " | ".join("" if m is None else f"{m.ms:.0f} ms" for m in (single, three))
-        print(f"| {case.kind} | {'ends' if case.exits else 'goes on'} | {outcome} | {times} |")
+        print(f"| {case.kind} | {'exits' if case.exits else 'survives'} | {outcome} | {times} |")
 
 
 if __name__ == "__main__":

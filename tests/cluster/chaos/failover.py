@@ -199,7 +199,7 @@ def _cause_outage(cluster: Cluster, writers: Worker, kind: str) -> Outage:
     writers.wait_for("acknowledged", more=BEFORE)
     leader = cluster.leader()
     term = leader.status().term
-    moment = time.monotonic()
+    timestamp = time.monotonic()
     if kind == "kill":
         leader.kill()
         assert leader.exit_code == -9, (
@@ -213,7 +213,7 @@ def _cause_outage(cluster: Cluster, writers: Worker, kind: str) -> Outage:
     leader.start()
     leader.wait_ready()
     _wait_for_all_to_follow(cluster)
-    return Outage(kind, moment, leader.id, term, after)
+    return Outage(kind, timestamp, leader.id, term, after)
 
 
 def _wait_for_all_to_follow(cluster: Cluster) -> None:
@@ -271,11 +271,11 @@ def _gap_ms(acknowledged: list[int], begin_ns: int, end_ns: int) -> tuple[float,
     return longest / 1e6, began / 1e6
 
 
-def _rate(writes: list[Write], moments: list[float]) -> float:
+def _rate(writes: list[Write], timestamps: list[float]) -> float:
     """Return the light clients' throughput in the half second before each kill."""
     completed = [write.returned_ns / 1e9 for write in writes if write.group == "light"]
-    within = sum(1 for at in completed for moment in moments if 0 <= moment - at < 0.5)
-    return within / (0.5 * len(moments)) if moments else 0.0
+    within = sum(1 for at in completed for timestamp in timestamps if 0 <= timestamp - at < 0.5)
+    return within / (0.5 * len(timestamps)) if timestamps else 0.0
 
 
 def _calibrate(cluster: Cluster) -> tuple[float, float]:

@@ -138,9 +138,9 @@ def record_history(
     nemesis = Nemesis(cluster, seed)
     began = time.monotonic()
     with Worker("tests.cluster.chaos.registers", msgspec.to_builtins(specification)) as clients:
-        clients.wait_for("answered", more=BEFORE)
+        clients.wait_for("completed", more=BEFORE)
         inject_faults(nemesis)
-        clients.wait_for("answered", more=BEFORE)
+        clients.wait_for("completed", more=BEFORE)
         records = msgspec.convert(clients.stop(), list[RegisterOperation])
     seconds = time.monotonic() - began
     nemesis.settle()
@@ -154,10 +154,10 @@ def _read_everywhere(cluster: Cluster, spec: RegisterSpecification) -> list[Regi
         "read": ("MATCH (k:K) WHERE $from <= k.id <= $to RETURN k.id, k.v", spec.key_from, spec.key_to),
         "see": ("MATCH (k:C) WHERE $from <= k.id <= $to RETURN k.id, k.n", spec.counters[0], spec.counters[-1]),
     }  # fmt: skip
-    asked = [(db, kind, *query) for db in spec.databases for kind, query in queries.items()]
+    reads = [(db, kind, *query) for db in spec.databases for kind, query in queries.items()]
     for node in cluster:
         with BoltConnection(node.bolt) as connection:
-            for db, kind, query, first, last in asked:
+            for db, kind, query, first, last in reads:
                 called_ns = time.monotonic_ns()
                 limits = {"from": first, "to": last}
                 rows = run_with_retries(connection, query, limits, mode="r", db=db).rows

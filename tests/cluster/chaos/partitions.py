@@ -153,10 +153,10 @@ def _stale_read(node: Node) -> int:
 
 
 def _gap_ms(acknowledged: list[Write], begin_ns: int, end_ns: int) -> float:
-    moments = sorted(write.returned_ns for write in acknowledged)
+    timestamps = sorted(write.returned_ns for write in acknowledged)
     gaps = [
         later - earlier
-        for earlier, later in itertools.pairwise(moments)
+        for earlier, later in itertools.pairwise(timestamps)
         if later >= begin_ns and earlier <= end_ns
     ]
     return max(gaps, default=float("inf")) / 1e6
@@ -199,7 +199,7 @@ def main(nodes: int, count: int, seed: int, path: Path | None) -> None:
     assert serials is not None, "the comparison has not run"
     console.print(
         f"{nodes} nodes, leader cut off {count} times: the majority served again after "
-        f"{statistics.median(gaps):.0f} ms (median), {gaps[-1]:.0f} ms (worst); for clients awaiting their "
+        f"{statistics.median(gaps):.0f} ms (median), {gaps[-1]:.0f} ms (worst); with a pending "
         f"request, {statistics.median(patient):.0f} and {patient[-1]:.0f} ms."
     )
     console.print(

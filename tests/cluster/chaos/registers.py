@@ -358,7 +358,7 @@ class Registers:
             client.start()
 
     def progress(self) -> dict[str, Any]:
-        return {"answered": sum(len(client.records) for client in self.clients)}
+        return {"completed": sum(len(client.records) for client in self.clients)}
 
     def stop(self) -> Any:
         self.stopping.set()

@@ -170,7 +170,7 @@ class Writers:
 
     def progress(self) -> dict[str, Any]:
         return {
-            "answered": sum(len(client.writes) for client in self.clients),
+            "completed": sum(len(client.writes) for client in self.clients),
             "acknowledged": sum(client.acknowledged for client in self.clients),
         }
 

@@ -106,8 +106,8 @@ def test_partitioned_results_match_the_full_result_and_scaling_is_computed(
 
 
 def test_an_invalid_load_is_rejected_with_a_message(tmp_path: Path) -> None:
-    nobody = ["--address", "127.0.0.1:1", "--seconds", "0.1"]
-    assert CliRunner().invoke(run, ["RETURN 1", *nobody]).exit_code == 2
+    unreachable = ["--address", "127.0.0.1:1", "--seconds", "0.1"]
+    assert CliRunner().invoke(run, ["RETURN 1", *unreachable]).exit_code == 2
     done = CliRunner().invoke(run, ["RETURN 1", "--param", "id"])
     assert "NAME=VALUE" in done.output
     floor = sync_floor(tmp_path, 0.05)

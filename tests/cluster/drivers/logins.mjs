@@ -29,7 +29,7 @@ async function who (driver, settings) {
   return records[0].get('user')
 }
 
-const ask = (auth, settings) => withDriver(auth, driver => who(driver), settings)
+const loginAs = (auth, settings) => withDriver(auth, driver => who(driver), settings)
 
 /** Returns the name of a new user, whose password is FIRST. */
 async function newUser (change = 'NOT REQUIRED') {
@@ -49,7 +49,7 @@ checks.invalid_credentials_are_rejected = async () => {
     neo4j.auth.kerberos('dGlja2V0'),
     neo4j.auth.bearer('token')
   ]) {
-    const error = await raised(() => ask(auth))
+    const error = await raised(() => loginAs(auth))
     assert.equal(error.code, UNAUTHORIZED)
     assert.equal(error.retriable, false)
   }
@@ -61,14 +61,14 @@ checks.every_form_of_the_right_password_is_accepted = async () => {
     neo4j.auth.basic(name, FIRST),
     neo4j.auth.basic(name, FIRST, 'native'),
     neo4j.auth.custom(name, FIRST, 'native', 'basic', { anything: [1] })
-  ]) assert.equal(await ask(auth), name)
+  ]) assert.equal(await loginAs(auth), name)
 }
 
 checks.failed_logins_are_throttled = async () => {
   const guess = neo4j.auth.basic(await newUser(), 'a guess')
-  for (let i = 0; i < 3; i++) assert.equal((await raised(() => ask(guess))).code, UNAUTHORIZED)
-  assert.equal((await raised(() => ask(guess))).code, 'Neo.ClientError.Security.AuthenticationRateLimit')
-  assert.equal(await ask(ADMINISTRATOR), 'neo4j', 'nobody else has to wait')
+  for (let i = 0; i < 3; i++) assert.equal((await raised(() => loginAs(guess))).code, UNAUTHORIZED)
+  assert.equal((await raised(() => loginAs(guess))).code, 'Neo.ClientError.Security.AuthenticationRateLimit')
+  assert.equal(await loginAs(ADMINISTRATOR), 'neo4j', 'other users are not throttled')
 }
 
 checks.passwords_can_be_verified_alone = async () => {
@@ -90,8 +90,8 @@ checks.an_initial_password_must_be_changed = async () => {
     const change = 'ALTER CURRENT USER SET PASSWORD FROM $old TO $new'
     await driver.executeQuery(change, { old: FIRST, new: SECOND }, { database: 'system' })
   })
-  assert.equal(await ask(neo4j.auth.basic(name, SECOND)), name)
-  assert.equal((await raised(() => ask(neo4j.auth.basic(name, FIRST)))).code, UNAUTHORIZED)
+  assert.equal(await loginAs(neo4j.auth.basic(name, SECOND)), name)
+  assert.equal((await raised(() => loginAs(neo4j.auth.basic(name, FIRST)))).code, UNAUTHORIZED)
 }
 
 checks.one_connection_serves_several_users = async () => {
@@ -151,16 +151,16 @@ checks.every_scheme_and_trust = async () => {
     trustedCertificates: [`${directory}/${file}`]
   })
   for (const scheme of ['bolt', 'neo4j']) {
-    assert.equal(await ask(ADMINISTRATOR, { scheme: `${scheme}+ssc` }), 'neo4j')
-    assert.equal(await ask(ADMINISTRATOR, { scheme, ...trusting('authority.pem') }), 'neo4j')
-    for (const refused of [
-      { scheme, ...trusting('stranger.pem') },
+    assert.equal(await loginAs(ADMINISTRATOR, { scheme: `${scheme}+ssc` }), 'neo4j')
+    assert.equal(await loginAs(ADMINISTRATOR, { scheme, ...trusting('authority.pem') }), 'neo4j')
+    for (const rejected of [
+      { scheme, ...trusting('other_ca.pem') },
       // The system does not trust the CA.
       { scheme: `${scheme}+s` }
-    ]) assert.equal((await raised(() => ask(ADMINISTRATOR, refused))).code, 'ServiceUnavailable')
+    ]) assert.equal((await raised(() => loginAs(ADMINISTRATOR, rejected))).code, 'ServiceUnavailable')
   }
   const named = { scheme: 'bolt', host: address.replace(/.*:/, 'localhost:'), ...trusting('authority.pem') }
-  assert.equal((await raised(() => ask(ADMINISTRATOR, named))).code, 'ServiceUnavailable')
+  assert.equal((await raised(() => loginAs(ADMINISTRATOR, named))).code, 'ServiceUnavailable')
 }
 
 process.exit(await run(checks))

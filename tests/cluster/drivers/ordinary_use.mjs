@@ -39,7 +39,7 @@ checks.databases_by_name = async driver => {
   assert.equal(error.code, 'Neo.ClientError.Database.DatabaseNotFound')
 }
 
-checks.many_at_once = async driver => {
+checks.concurrent_queries = async driver => {
   const name = label()
   const values = await Promise.all(
     [...Array(100).keys()].map(i => one(driver, `CREATE (n:${name} {i: $i}) RETURN n.i`, { i: int(i) }))
@@ -239,7 +239,7 @@ checks.plans_and_profiles = async driver => {
 
 // --- errors
 
-checks.errors_have_code_status_and_place = async driver => {
+checks.errors_have_code_status_and_position = async driver => {
   const error = await raised(() => driver.executeQuery('RETRUN 1'))
   assert.equal(error.code, 'Neo.ClientError.Statement.SyntaxError')
   assert.match(error.gqlStatus, /^42/)
@@ -299,7 +299,7 @@ checks.scalars_round_trip = async driver => {
   assert.ok(Number.isNaN(await one(driver, 'RETURN $value', { value: NaN })))
 }
 
-checks.bytes_lists_and_maps_come_back_as_they_were = async driver => {
+checks.bytes_lists_and_maps_round_trip = async driver => {
   const bytes = new Int8Array([0, 1, -1, 127, -128])
   assert.deepEqual([...new Int8Array(await one(driver, 'RETURN $value', { value: bytes }))], [...bytes])
   for (const value of [[], ['a', null, 1.5, [true]], {}, { a: { b: ['x', { c: null }] } }]) {

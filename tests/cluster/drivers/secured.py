@@ -18,7 +18,7 @@ def secured_cluster(nodes: int, directory: Path) -> Cluster:
     """Create a cluster without starting it, and write its CA and an unrelated CA to ``directory``."""
     ca = trustme.CA()
     ca.cert_pem.write_to_path(directory / "authority.pem")
-    trustme.CA().cert_pem.write_to_path(directory / "stranger.pem")
+    trustme.CA().cert_pem.write_to_path(directory / "other_ca.pem")
     issued = ca.issue_cert("127.0.0.1")
     certificate, key = directory / "node.pem", directory / "node.key"
     certificate.write_bytes(b"".join(part.bytes() for part in issued.cert_chain_pems))

@@ -184,8 +184,8 @@ def test_a_reader_waits_for_the_next_change(
 ) -> None:
     monkeypatch.setattr(feed_module, "WAIT_MS", 60_000)
     feed = samyama.ChangeFeed(db, selectors=[{"select": "n", "labels": ["Wanted"]}])
-    requests, ask = [], feed._next_batch
-    monkeypatch.setattr(feed, "_next_batch", lambda: requests.append(1) or ask())
+    requests, next_batch = [], feed._next_batch
+    monkeypatch.setattr(feed, "_next_batch", lambda: requests.append(1) or next_batch())
     writer = threading.Timer(
         0.3, lambda: [db.execute(f"CREATE (:{label})") for label in ("Other", "Wanted")]
     )

@@ -53,14 +53,14 @@ def test_an_isolated_member_serves_only_the_history_that_it_has(
             leader.run("CREATE (:Early)")
             [late] = leader.run(last).rows
 
-    def count(moment: object) -> object:
+    def count(as_of: object) -> object:
         with BoltConnection(node.bolt) as connection:
-            metadata = {"samyama.as_of": moment, "samyama.read": "stale"}
+            metadata = {"samyama.as_of": as_of, "samyama.read": "stale"}
             return connection.run(
                 "MATCH (n:Early) RETURN count(n)", mode="r", tx_metadata=metadata
             ).rows
 
-    assert [count(moment) for moment in early] == [[[1]], [[1]]]
-    for moment in late:
+    assert [count(as_of) for as_of in early] == [[[1]], [[1]]]
+    for as_of in late:
         with pytest.raises(BoltFailure, match=r"TransientError|NotALeader"):
-            count(moment)
+            count(as_of)

@@ -42,9 +42,9 @@ def db() -> Iterator[samyama.Database]:
         yield database
 
 
-def at(db: samyama.Database, moment: object, query: str, **options: Any) -> list[list[Any]]:
+def at(db: samyama.Database, as_of: object, query: str, **options: Any) -> list[list[Any]]:
     with db.session(**options) as session:
-        return session.run(samyama.Query(query, {"samyama.as_of": moment})).values()
+        return session.run(samyama.Query(query, {"samyama.as_of": as_of})).values()
 
 
 def latest(db: samyama.Database) -> list[Any]:
@@ -53,26 +53,26 @@ def latest(db: samyama.Database) -> list[Any]:
 
 def test_every_past_state_is_readable_after_a_snapshot_and_a_restart(tmp_path: Path) -> None:
     settings = samyama.Settings(raft=Raft(snapshot_log_entries=5, snapshot_log_percent=0))
-    moments = []
+    states = []
     with samyama.open(tmp_path, settings=settings) as db:
         for write in WRITES:
             db.execute(write)
-            moments.append((*latest(db), [db.execute(query).values() for query in (GRAPH, *STATE)]))
+            states.append((*latest(db), [db.execute(query).values() for query in (GRAPH, *STATE)]))
         wait_until(
             "a snapshot", lambda: any(tmp_path.glob("groups/1/snapshots/snap-*[0-9a-f]")), 60
         )
     with samyama.open(tmp_path, settings=settings) as db:
-        for number, time, responses in moments:
-            for moment in (number, time, str(number), time.isoformat()):
-                assert [at(db, moment, query) for query in (GRAPH, *STATE)] == responses, moment
+        for number, time, responses in states:
+            for as_of in (number, time, str(number), time.isoformat()):
+                assert [at(db, as_of, query) for query in (GRAPH, *STATE)] == responses, as_of
         assert at(db, 0, GRAPH) == []
-        before_all = moments[0][1] - dt.timedelta(microseconds=1)
-        assert at(db, before_all, "CALL samyama.history.range() YIELD latest")[0][0] < moments[0][0]
+        before_all = states[0][1] - dt.timedelta(microseconds=1)
+        assert at(db, before_all, "CALL samyama.history.range() YIELD latest")[0][0] < states[0][0]
         words = "CALL db.index.fulltext.queryNodes('texts', 'fox') YIELD node RETURN node.name"
         nearest = (
             "CALL db.index.vector.queryNodes('vectors', 1, [1.0, 0.1]) YIELD node RETURN node.name"
         )
-        assert at(db, moments[3][0], words) == at(db, moments[3][0], nearest) == [["Ada"]]
+        assert at(db, states[3][0], words) == at(db, states[3][0], nearest) == [["Ada"]]
 
 
 def test_a_new_constraint_does_not_change_historical_results(
@@ -113,7 +113,7 @@ def test_transactions_are_listed_with_their_counts_and_metadata(db: samyama.Data
 
 
 @pytest.mark.parametrize(
-    ("moment", "query", "message"),
+    ("as_of", "query", "message"),
     [
         (9, "RETURN 1", "There is no transaction 9: the last one is 1"),
         (-1, "RETURN 1", "must be a transaction number, or a date-time"),
@@ -126,11 +126,11 @@ def test_transactions_are_listed_with_their_counts_and_metadata(db: samyama.Data
     ],
 )
 def test_a_point_in_time_is_obeyed_or_rejected(
-    db: samyama.Database, moment: object, query: str, message: str
+    db: samyama.Database, as_of: object, query: str, message: str
 ) -> None:
     db.execute("CREATE ()")
     with pytest.raises(samyama.SamyamaError, match=message):
-        at(db, moment, query)
+        at(db, as_of, query)
 
 
 def test_a_write_transaction_cannot_time_travel(db: samyama.Database) -> None:

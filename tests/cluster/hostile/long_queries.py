@@ -64,7 +64,7 @@ def _send_huge(address: str, seconds: float, ended: Queue[str | None]) -> None:
                 begin = time.monotonic()
                 try:
                     connection.run(text)
-                    how = "answered"
+                    how = "completed"
                 except BoltFailure as error:
                     how = str(error)[:80]
                     connection.reset()

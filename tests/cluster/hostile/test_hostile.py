@@ -57,7 +57,7 @@ def _cancel(execute: Callable[[str], object], listed: Callable[[], list[str]], t
     def run() -> None:
         try:
             execute(text)
-            codes.append("answered")
+            codes.append("completed")
         except (SamyamaError, neo4j.exceptions.Neo4jError) as error:
             codes.append(str(error.code))
 

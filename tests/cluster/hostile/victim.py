@@ -46,8 +46,8 @@ def state(database: samyama.Database) -> list[int]:
 
 def _attempt(database: samyama.Database, query: HostileQuery) -> dict[str, object]:
     try:
-        asked = samyama.Query(query.text, timeout=query.timeout_s)
-        database.execute(asked, query.parameters).fetch_all()
+        timed = samyama.Query(query.text, timeout=query.timeout_s)
+        database.execute(timed, query.parameters).fetch_all()
         return {"code": None, "wrong": check_outcome(query, None)}
     except SamyamaError as error:
         wrong = check_outcome(query, error.code)

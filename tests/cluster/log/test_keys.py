@@ -15,7 +15,7 @@ from samyama._ops.inspect.keys import read_keyed
 def keyed(
     forward: ForwardKey | None = None,
     client: str | None = None,
-    responses: bytes = b"\x09",
+    answers: bytes = b"\x09",
     stamp_ms: int = 7,
 ) -> Keyed:
     return Keyed(
@@ -23,7 +23,7 @@ def keyed(
         client,
         stamp_ms if client else 0,
         is_abandoned=False,
-        answers=responses,
+        answers=answers,
         table_bytes_max=2_000,
     )
 
@@ -77,10 +77,10 @@ def test_the_oldest_keys_are_evicted_first(monkeypatch: pytest.MonkeyPatch) -> N
 
 def test_stored_results_count_toward_the_limit() -> None:
     table = KeyTable()
-    table.note(keyed(client="a", responses=bytes(1_600)), 1, 1)
-    table.note(keyed(client="b", responses=bytes(200)), 2, 2)
+    table.note(keyed(client="a", answers=bytes(1_600)), 1, 1)
+    table.note(keyed(client="b", answers=bytes(200)), 2, 2)
     assert list(table.clients) == ["a", "b"], "no key is evicted early"
-    table.note(keyed(client="c", responses=b"", stamp_ms=7 + bounds.CLIENT_KEY_AGE_MS_MIN), 3, 3)
+    table.note(keyed(client="c", answers=b"", stamp_ms=7 + bounds.CLIENT_KEY_AGE_MS_MIN), 3, 3)
     assert list(table.clients) == ["b", "c"]
     assert table.client_bytes == 2 * (128 + 1) + 200
 

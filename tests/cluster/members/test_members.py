@@ -164,8 +164,8 @@ def test_invalid_changes_and_changes_that_lose_quorum_are_rejected() -> None:
             rejected = cluster_command(*arguments, leader.http)
             assert rejected.returncode == 4, rejected.stdout + rejected.stderr
             assert reason in rejected.stderr
-        nobody = cluster_command("add", "127.0.0.1:1", leader.http)
-        assert nobody.returncode == 3
+        unreachable = cluster_command("add", "127.0.0.1:1", leader.http)
+        assert unreachable.returncode == 3
         down, up = cluster.followers("system")
         down.kill()
         rejected = cluster_command("remove", str(up.id), leader.http)

@@ -34,12 +34,12 @@ def growing(per_second: float, since: float = 0.0) -> Value:
 
 def series(name: str, *values: Value, job: str = "samyama", **labels: str) -> list[Series]:
     """Return one series per node."""
-    moments = [i * STEP_S for i in range(int(SPAN_S / STEP_S) + 1)]
+    timestamps = [i * STEP_S for i in range(int(SPAN_S / STEP_S) + 1)]
     return [
         Series(
             name,
             {"job": job, "instance": f"n{i}", **labels},
-            [(timestamp, value(timestamp)) for timestamp in moments],
+            [(timestamp, value(timestamp)) for timestamp in timestamps],
         )
         for i, value in enumerate(values, 1)
     ]
@@ -332,9 +332,9 @@ CASES = [
 
 def is_firing(alert: Alert, given: Sequence[Series]) -> bool:
     """Return whether any label set has matched for the alert's `for` duration, up to the last sample."""
-    moments = [SPAN_S - i * STEP_S for i in range(int(alert.for_s / STEP_S) + 1)]
+    timestamps = [SPAN_S - i * STEP_S for i in range(int(alert.for_s / STEP_S) + 1)]
     holding: set[object] | None = None
-    for timestamp in moments:
+    for timestamp in timestamps:
         found = evaluate(alert.expression, given, timestamp)
         assert isinstance(found, dict), f"{alert.name} gives a number, not a vector"
         holding = set(found) if holding is None else holding & set(found)
@@ -363,14 +363,14 @@ def exposed() -> set[str]:
 
 
 def test_expressions_reference_metrics_that_exist() -> None:
-    asked = {name for alert in ALERTS for name in metric_names(alert.expression)}
-    asked |= {
+    referenced = {name for alert in ALERTS for name in metric_names(alert.expression)}
+    referenced |= {
         name
         for panel in PANELS
         for query in panel.queries
         for name in metric_names(query.expression.replace("$job", "samyama"))
     }
-    assert asked <= exposed(), asked - exposed()
+    assert referenced <= exposed(), referenced - exposed()
 
 
 def test_the_dashboard_shows_the_key_metrics() -> None:

@@ -100,10 +100,10 @@ def test_events_are_counted() -> None:
 
 def test_parameter_values_are_logged_only_when_enabled() -> None:
     query = "CALL apoc.util.sleep(5) RETURN $secret"
-    for asked in (False, True):
-        settings = {"log": {"slow_query_ms": 1, "slow_query_parameters": asked, "format": "json"}}
+    for enabled in (False, True):
+        settings = {"log": {"slow_query_ms": 1, "slow_query_parameters": enabled, "format": "json"}}
         with Cluster(1, settings=settings) as cluster, cluster.driver() as driver:
             node = cluster.nodes[0]
             driver.execute_query(query, secret="hunter2")
             wait_until("the log line", lambda node=node: "slow query" in node.log_text())
-            assert ("hunter2" in node.log_text()) == asked
+            assert ("hunter2" in node.log_text()) == enabled

@@ -76,22 +76,22 @@ def test_status_from_healthy_to_unavailable_and_back() -> None:
 def test_leadership_transfers_to_the_requested_node() -> None:
     with Cluster(3, settings=STEADY) as cluster:
         leader, target = cluster.leader(), cluster.followers()[0]
-        asked = cluster.nodes[0].http
+        address = cluster.nodes[0].http
         both = f"node {target.id} leads neo4j\nnode {target.id} leads system\n"
-        sent = cluster_command("transfer-leader", str(target.id), asked)
+        sent = cluster_command("transfer-leader", str(target.id), address)
         assert (sent.returncode, sent.stdout) == (0, both), sent.stderr
         assert cluster.leader() is cluster.leader(database="system") is target
-        again = cluster_command("transfer-leader", str(target.id), asked)
+        again = cluster_command("transfer-leader", str(target.id), address)
         assert again.stdout == both, "it already leads"
-        anybody = data("transfer-leader", asked)
-        assert anybody["leader"] != target.id
-        assert cluster.leader().id == cluster.leader(database="system").id == anybody["leader"]
-        data("transfer-leader", "--database", "system", str(target.id), asked)
-        assert data("status", asked)["leader"] == anybody["leader"]
+        automatic = data("transfer-leader", address)
+        assert automatic["leader"] != target.id
+        assert cluster.leader().id == cluster.leader(database="system").id == automatic["leader"]
+        data("transfer-leader", "--database", "system", str(target.id), address)
+        assert data("status", address)["leader"] == automatic["leader"]
         assert cluster.leader(database="system") is target
-        outsider = cluster_command("transfer-leader", "9", asked)
+        outsider = cluster_command("transfer-leader", "9", address)
         assert (outsider.returncode, "not a voting member" in outsider.stderr) == (4, True)
-        assert cluster_command("transfer-leader", "two", asked).returncode == 2
+        assert cluster_command("transfer-leader", "two", address).returncode == 2
         assert leader.alive
 
 

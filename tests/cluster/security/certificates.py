@@ -14,23 +14,23 @@ class CertificateFiles:
     """The files of a certificate shared by all nodes, and of its CA."""
 
     def __init__(self, directory: Path) -> None:
-        self._authority = trustme.CA()
-        self.authority = directory / "authority.pem"
+        self._ca = trustme.CA()
+        self.ca = directory / "authority.pem"
         self.certificate, self.key = directory / "node.pem", directory / "node.key"
-        self._authority.cert_pem.write_to_path(self.authority)
+        self._ca.cert_pem.write_to_path(self.ca)
         self.renew(90)
 
     def settings(self, clients: str = "required", peers: str = "off") -> dict[str, dict[str, str]]:
         files = {
             "certificate_file": str(self.certificate),
             "key_file": str(self.key),
-            "authority_file": str(self.authority),
+            "authority_file": str(self.ca),
         }
         return {"tls": {**files, "clients": clients, "peers": peers}}
 
     def renew(self, days: int) -> None:
         until = datetime.datetime.now(datetime.UTC) + datetime.timedelta(days=days)
-        issued = self._authority.issue_cert("127.0.0.1", "samyama.cluster", not_after=until)
+        issued = self._ca.issue_cert("127.0.0.1", "samyama.cluster", not_after=until)
         self.write(self.certificate, b"".join(pem.bytes() for pem in issued.cert_chain_pems))
         self.write(self.key, issued.private_key_pem.bytes())
 

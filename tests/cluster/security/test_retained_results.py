@@ -99,10 +99,10 @@ def test_projections_and_past_graphs_at_every_point_in_time(
     ada.db.execute("CREATE ()")
     assert ada.run(projected, as_of=first) == ada.run(stored, as_of=last) == [1234]
     ada.db.execute(loss)
-    for moment in range(last + 1, first - 1, -1):
-        assert ada.run(stored, as_of=moment) == []
+    for as_of in range(last + 1, first - 1, -1):
+        assert ada.run(stored, as_of=as_of) == []
         with pytest.raises(SamyamaError, match="privileges have changed"):
-            ada.run(projected, as_of=moment)
+            ada.run(projected, as_of=as_of)
 
 
 @pytest.mark.parametrize("denied", ["TRAVERSE ON GRAPH * RELATIONSHIPS R", "READ {w} ON GRAPH *"])

@@ -30,7 +30,7 @@ DAY_S = 24 * 60 * 60
 def files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> CertificateFiles:
     """Make this process trust the CA as a system root."""
     made = CertificateFiles(tmp_path)
-    monkeypatch.setenv("SSL_CERT_FILE", str(made.authority))
+    monkeypatch.setenv("SSL_CERT_FILE", str(made.ca))
     return made
 
 
@@ -67,7 +67,7 @@ def test_our_own_commands_support_tls(
     with Cluster(1, settings=files.settings()) as cluster:
         node = cluster.nodes[0]
         monkeypatch.delenv("SSL_CERT_FILE")
-        trusting = ("--ca", str(files.authority))
+        trusting = ("--ca", str(files.ca))
         query = ("-c", "RETURN 7 AS n", "--format", "csv")
         for uri, options in ((f"neo4j+s://{node.bolt}", trusting), (f"bolt+ssc://{node.bolt}", ())):
             done = samyama_command("shell", uri, *options, *query)

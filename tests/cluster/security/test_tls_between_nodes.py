@@ -155,7 +155,7 @@ def test_certificate_and_ca_are_rotated_without_a_restart(
     with Cluster(3, links=True, settings=files.settings("off", "required")) as cluster:
         (tmp_path / "new").mkdir()
         new = CertificateFiles(tmp_path / "new")
-        old_ca, before = files.authority.read_bytes(), certificate_of(cluster.nodes[0])
+        old_ca, before = files.ca.read_bytes(), certificate_of(cluster.nodes[0])
 
         def replace(path: Path, text: bytes) -> None:
             """Replace a file, wait until all nodes use it, and let them connect again."""
@@ -173,9 +173,9 @@ def test_certificate_and_ca_are_rotated_without_a_restart(
             for node in cluster:
                 write(node)
 
-        replace(files.authority, old_ca + new.authority.read_bytes())
+        replace(files.ca, old_ca + new.ca.read_bytes())
         files.write(files.key, new.key.read_bytes())
         replace(files.certificate, new.certificate.read_bytes())
-        replace(files.authority, new.authority.read_bytes())
+        replace(files.ca, new.ca.read_bytes())
         assert certificate_of(cluster.nodes[0]) != before
         assert {status.nodes for status in cluster.wait_converged().values()} == {9}

@@ -275,12 +275,12 @@ def test_keys_come_from_the_address_in_the_configuration(
             server.pages["/keys"] = provider.key_set().encode()
             new = bearer(provider.token("zoe", key="second", groups=["analysts"]))
             wait_until("the new key", lambda: accepts(node, new), 30)
-            asked, began = len(server.paths), time.monotonic()
+            fetches, began = len(server.paths), time.monotonic()
             provider.make_key("never published")
             wrong = bearer(provider.token("zoe", key="never published", groups=["analysts"]))
             assert not any(accepts(node, wrong) for _ in range(20))
             most = 1 + (time.monotonic() - began) / 5
-            assert len(server.paths) - asked <= most, (
+            assert len(server.paths) - fetches <= most, (
                 "unauthenticated clients cannot trigger frequent key fetches"
             )
             assert run_query(node, CURRENT_USER, auth) == ["zoe"]

@@ -179,10 +179,10 @@ def test_idle_connections_are_closed_and_block_no_other_client(node: Node) -> No
                 slowly = opening if number % 2 else HANDSHAKE
                 connection.sendall(slowly[place : place + 1])
             place = min(place + 1, len(HANDSHAKE) - 2)
-            asked = time.monotonic()
+            sent_at = time.monotonic()
             with BoltConnection(node.bolt) as legitimate:
                 assert legitimate.run("RETURN 1").value == 1
-            slowest = max(slowest, time.monotonic() - asked)
+            slowest = max(slowest, time.monotonic() - sent_at)
             time.sleep(0.25)
         assert slowest < 2.0, f"a legitimate client waited {slowest:.1f} s"
         for connection in [*silent, *trickling]:

@@ -159,9 +159,9 @@ def test_the_timeout_applies_to_a_stalled_client(cluster: Cluster) -> None:
     half_read.summary()
     half_read.summary([])
     half_read.send((PULL, {"n": 1}))
-    for connection, ask in ((half_read, half_read.summary), (idle, idle.commit)):
+    for connection, request in ((half_read, half_read.summary), (idle, idle.commit)):
         with pytest.raises(BoltFailure) as caught:
-            ask()
+            request()
         assert caught.value.code.startswith("Neo.ClientError.Transaction.TransactionTimedOut")
         assert connection.run("MATCH (n:Never) RETURN count(n)").value == 0
         connection.close()
@@ -187,9 +187,9 @@ def test_an_operator_can_terminate_transactions_in_any_state(cluster: Cluster, a
             ended = operator.run("TERMINATE TRANSACTIONS $ids", {"ids": list(connections)})
             assert [row[2] for row in ended.rows] == ["Transaction terminated."] * 4
         half_read.send((PULL, {"n": 1}))
-        for ask in (idle.commit, half_read.summary, lambda: [busy.summary(), busy.summary([])]):
+        for request in (idle.commit, half_read.summary, lambda: [busy.summary(), busy.summary([])]):
             with pytest.raises(BoltFailure) as caught:
-                ask()
+                request()
             assert caught.value.code == "Neo.ClientError.Transaction.Terminated"
         assert idle.run("MATCH (n:Never) RETURN count(n)").value == 0
 

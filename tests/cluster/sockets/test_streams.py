@@ -33,7 +33,7 @@ def connection(cluster: Cluster, request: pytest.FixtureRequest) -> Iterator[Bol
         yield connection
 
 
-def answers(connection: BoltConnection, *requests: tuple[Any, ...]) -> list[Any]:
+def exchange(connection: BoltConnection, *requests: tuple[Any, ...]) -> list[Any]:
     """Return the responses after RUN's: rows, ``True`` for SUCCESS with more to come, ``None`` for the final
     SUCCESS, or an error code.
     """
@@ -72,13 +72,13 @@ def test_rows_arrive_before_a_later_error(
     connection: BoltConnection, requests: list[tuple[Any, ...]], due: list[Any]
 ) -> None:
     """Matches Neo4j 5.26, request by request."""
-    assert answers(connection, (RUN, DIVISIONS, {}, {}), *requests) == due
+    assert exchange(connection, (RUN, DIVISIONS, {}, {}), *requests) == due
     begun = (BEGIN, {"mode": "r"})
-    assert answers(connection, begun, (RUN, DIVISIONS, {}, {}), *requests) == [None, *due]
+    assert exchange(connection, begun, (RUN, DIVISIONS, {}, {}), *requests) == [None, *due]
 
 
 def test_a_late_error_arrives_after_all_preceding_rows(connection: BoltConnection) -> None:
-    found = answers(connection, (RUN, LATE, {}, {}), (PULL, {"n": -1}))
+    found = exchange(connection, (RUN, LATE, {}, {}), (PULL, {"n": -1}))
     assert (len(found), found[-1]) == (70_000, ZERO)
 
 
@@ -86,14 +86,14 @@ def test_a_write_that_fails_after_its_first_rows_changes_nothing(
     connection: BoltConnection,
 ) -> None:
     query = "UNWIND [1, 2, 0] AS x CREATE (:Half) RETURN 1 / x"
-    assert answers(connection, (RUN, query, {}, {}), (PULL, {"n": -1}))[-1] == ZERO
+    assert exchange(connection, (RUN, query, {}, {}), (PULL, {"n": -1}))[-1] == ZERO
     assert connection.run("MATCH (n:Half) RETURN count(n)").value == 0
 
 
 def test_a_discarded_result_is_not_computed(connection: BoltConnection) -> None:
     """Ten billion rows, so the test finishes only if they are never produced."""
     query = "UNWIND range(1, 100000) AS a UNWIND range(1, 100000) AS b RETURN a"
-    found = answers(connection, (RUN, query, {}, {}), (PULL, {"n": 2}), (DISCARD, {"n": -1}))
+    found = exchange(connection, (RUN, query, {}, {}), (PULL, {"n": 2}), (DISCARD, {"n": -1}))
     assert found == [[1], [1], True, None]
 
 

@@ -131,7 +131,7 @@ def test_with_authentication_all_origins_are_allowed_unless_restricted(
 
 def test_a_page_can_use_tls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     files = CertificateFiles(tmp_path)
-    monkeypatch.setenv("SSL_CERT_FILE", str(files.authority))
+    monkeypatch.setenv("SSL_CERT_FILE", str(files.ca))
     trusting = ssl.create_default_context()
     with Cluster(1, settings=files.settings()) as cluster:
         address = cluster.nodes[0].bolt

@@ -181,15 +181,15 @@ def test_a_reader_trusts_the_given_ca(tmp_path: Path) -> None:
     files = CertificateFiles(tmp_path)
     with pytest.MonkeyPatch.context() as patch:
         patch.delenv("SAMYAMA_PASSWORD", raising=False)
-        patch.setenv("SSL_CERT_FILE", str(files.authority))
+        patch.setenv("SSL_CERT_FILE", str(files.ca))
         with Cluster(1, settings=files.settings()) as single:
             patch.delenv("SSL_CERT_FILE")
             server = Server(f"neo4j+s://{single.node(1).bolt}", retry_s=0)
-            trusting = replace(server, ca=str(files.authority))
+            trusting = replace(server, ca=str(files.ca))
             assert column(TableReader(trusting, query="RETURN 7 AS n"), "n") == [7]
             with pytest.raises(ConnectionError, match="certificate"):
                 TableReader(server, label="Person")
-            patch.setenv("SSL_CERT_FILE", str(files.authority))
+            patch.setenv("SSL_CERT_FILE", str(files.ca))
 
 
 def test_partitions_show_one_transaction_although_their_member_is_killed(

@@ -24,15 +24,15 @@ class HistoryGenerator:
 
     def _intervals(self, count: int) -> list[tuple[int, float, float, float]]:
         """(client, began, took effect, ended), in the order of effects."""
-        moments = []
+        intervals = []
         for client in range(self.clients):
             now = self.random.random()
             for _ in range(count // self.clients):
                 began = now + 0.2 * self.random.random()
                 effect = began + self.random.random()
                 now = effect + self.random.random()
-                moments.append((client, began, effect, now))
-        return sorted(moments, key=lambda moment: moment[2])
+                intervals.append((client, began, effect, now))
+        return sorted(intervals, key=lambda interval: interval[2])
 
     def registers(self, count: int, keys: int) -> list[Operation]:
         """Reads, writes of unique values, conditional writes."""

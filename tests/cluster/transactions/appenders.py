@@ -190,7 +190,7 @@ class Appenders:
     def progress(self) -> dict[str, Any]:
         done = [record for client in self.clients for record in list(client.done)]
         return {
-            "answered": len(done),
+            "completed": len(done),
             "committed": sum(1 for record in done if record.outcome == "committed"),
         }
 

@@ -121,7 +121,7 @@ class _Load:
             thread.start()
 
     def progress(self) -> dict[str, Any]:
-        return {"answered": len(self.calls)}
+        return {"completed": len(self.calls)}
 
     def stop(self) -> Any:
         """Wait for all calls to finish, because this load is finite."""

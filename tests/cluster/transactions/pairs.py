@@ -290,7 +290,7 @@ class IsolationHarness:
         if None in forms or found not in forms:
             details = [f"# committed, of 0 and 1: {committed}; the graph matches no serial order"]
             return IsolationViolation("no order gives this graph", details)
-        self.counts["race" if len(committed) == 2 else "race, refused"] += 1
+        self.counts["race" if len(committed) == 2 else "race, rejected"] += 1
         return None
 
     def _run_interleaved(self, case: Race) -> list[int]:
@@ -316,11 +316,11 @@ class IsolationHarness:
         return self._form()
 
     def _form(self) -> GraphForm:
-        nobody: Mapping[str, Mapping[int, int]] = {"node": {}, "relationship": {}}
+        no_ids: Mapping[str, Mapping[int, int]] = {"node": {}, "relationship": {}}
         rows = self.database.execute("MATCH (n) RETURN n").fetch_all()
-        nodes = {row[0].id: from_engine(row[0], nobody) for row in rows}
+        nodes = {row[0].id: from_engine(row[0], no_ids) for row in rows}
         rows = self.database.execute(_RELATIONSHIPS).fetch_all()
-        return graph_form(nodes, [(row[1], row[2], from_engine(row[0], nobody)) for row in rows])
+        return graph_form(nodes, [(row[1], row[2], from_engine(row[0], no_ids)) for row in rows])
 
 
 _RELATIONSHIPS = "MATCH ()-[r]->() RETURN r, id(startNode(r)), id(endNode(r))"

@@ -68,7 +68,7 @@ def test_interleaved_commits_match_a_serial_order(harness: IsolationHarness) -> 
     graph = GraphSpec([NodeSpec(["A"], {"k": "1"})])
     add = "MATCH (n:A) SET n.k = n.k + 1"
     assert harness.race(graph, Race(((add, add), ("MATCH (n:A) SET n.k = n.k * 10",)))) is None
-    assert harness.counts["race"] + harness.counts["race, refused"] == 1
+    assert harness.counts["race"] + harness.counts["race, rejected"] == 1
     # A random value matches neither serial order.
     nondeterministic = "CREATE (:B {k: rand()})"
     broken = harness.race(graph, Race(((nondeterministic,), (add,))))

@@ -64,7 +64,7 @@ def _against_neo4j(
     if own.error or own_s > FACTOR * their_s + ALLOWANCE_S:
         yield f"slow {own_s:.3f} s against {their_s:.3f} s: {statement[0]} {own.error[:70]}"
     elif own.result != their.result:
-        yield f"answers {own.result}, but Neo4j {their.result}: {statement[0]}"
+        yield f"returns {own.result}, but Neo4j {their.result}: {statement[0]}"
 
 
 def _servers(stack: ExitStack, size: int) -> list[Server]:

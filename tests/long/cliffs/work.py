@@ -72,7 +72,7 @@ def differences(
         ):
             yield f"fails: {text}\n  {large[at].error}"
         elif large[at].result not in (None, large[best].result):
-            yield f"answers {large[at].result}: {text}\n  but {large[best].result}: {family[best][0]}"
+            yield f"returns {large[at].result}: {text}\n  but {large[best].result}: {family[best][0]}"
         elif (
             own[1] > WORK_FACTOR * baseline[1] + WORK_ALLOWANCE
             and own[1] * baseline[0] >= 2 * own[0] * baseline[1]

@@ -13,7 +13,7 @@ class Outcome:
     """The outcome of a test or step. A skip counts as an error. Only steps have results."""
 
     error: str | None
-    answer: object = None
+    result: object = None
 
 
 Outcomes = dict[str, Outcome]
@@ -31,8 +31,8 @@ def differences(reference: Outcomes, ours: Outcomes) -> dict[str, str]:
         outcome = ours.get(name, Outcome("it did not run"))
         if outcome.error is not None:
             found[name] = outcome.error
-        elif outcome.answer != reference[name].answer:
-            found[name] = f"answers {outcome.answer!r}\n    Neo4j: {reference[name].answer!r}"
+        elif outcome.result != reference[name].result:
+            found[name] = f"returns {outcome.result!r}\n    Neo4j: {reference[name].result!r}"
     return found
 
 

@@ -18,8 +18,8 @@ _PARTS = {
 }
 
 
-def _not_null(moment: str) -> str:
-    return f"coalesce({moment}, localdatetime('2020-01-01T12:30'))"
+def _not_null(temporal: str) -> str:
+    return f"coalesce({temporal}, localdatetime('2020-01-01T12:30'))"
 
 
 class Scalars(Writer):

@@ -53,8 +53,8 @@ def matches(expression: ast.LabelExpr | None, names: Set[str], value_of: Evaluat
         case ast.LabelName():
             return expression.name in names
         case ast.LabelValue():
-            asked = [name in names for name in names_in(value_of(expression.value))]
-            return any(asked) if expression.is_any else all(asked)
+            present = [name in names for name in names_in(value_of(expression.value))]
+            return any(present) if expression.is_any else all(present)
         case ast.LabelAny():
             return bool(names)
         case ast.LabelNot():

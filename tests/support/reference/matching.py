@@ -103,7 +103,9 @@ def match_paths(
     states = [State(env, None if paths[0].mode == "walk" else frozenset())]
     for number, path in enumerate(paths):
         states = [after for state in states for after in _match_path(context, path, number, state)]
-    rows = [state.env for state in states if all(ask(state.env) for _, ask in state.pending)]
+    rows = [
+        state.env for state in states if all(predicate(state.env) for _, predicate in state.pending)
+    ]
     if chooses_before_where(paths):
         rows = select_paths(context, paths, rows)
         rows = [row for row in rows if holds(context, where, row)]

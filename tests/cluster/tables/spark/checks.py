@@ -242,8 +242,17 @@ def test_spark_still_keeps_the_filters_of_an_earlier_action(spark: Any) -> None:
 
 
 def test_values_round_trip(spark: Any, cluster: Cluster) -> None:
-    moment = dt.datetime(2020, 1, 2, 3, 4, 5, 6)
-    row = (b"\xff", moment.date(), 0.5, 1 << 60, ["a"], moment, "ü", moment.replace(tzinfo=dt.UTC))
+    timestamp = dt.datetime(2020, 1, 2, 3, 4, 5, 6)
+    row = (
+        b"\xff",
+        timestamp.date(),
+        0.5,
+        1 << 60,
+        ["a"],
+        timestamp,
+        "ü",
+        timestamp.replace(tzinfo=dt.UTC),
+    )
     schema = "b binary, d date, f double, i long, l array<string>, n timestamp_ntz, s string, t timestamp"
     frame = spark.createDataFrame([row], schema).coalesce(1)
     save(frame, cluster, "Value")

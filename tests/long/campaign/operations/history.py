@@ -112,14 +112,14 @@ def _restorable(run: Run) -> list[Checkpoint]:
         timeline.name: timeline
         for timeline in sorted({*status, *layout.list_timelines(_store(run))})
     }
-    promised = {entry: done.last for entry, done in status.items() if entry in newest.values()}
+    guaranteed = {entry: done.last for entry, done in status.items() if entry in newest.values()}
     return [
         checkpoint
         for checkpoint in _state(run).checkpoints
         if checkpoint.archived
         and (
             checkpoint.database in run.model.databases.values()
-            or checkpoint.number <= promised.get(checkpoint.archived, -1)
+            or checkpoint.number <= guaranteed.get(checkpoint.archived, -1)
         )
     ]
 

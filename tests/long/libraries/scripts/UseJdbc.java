@@ -90,13 +90,13 @@ public final class UseJdbc {
             connection.setAutoCommit(true);
             return rows(connection.createStatement().executeQuery("MATCH (p:Person) RETURN p.name"));
         });
-        step("a violated constraint", () -> code(refusal(connection, "CREATE (:Person {name: 'Keanu'})")));
-        step("a syntax error", () -> code(refusal(connection, "CREATE (")));
-        step("the SQLSTATE of a syntax error", () -> refusal(connection, "CREATE (").getSQLState());
+        step("a violated constraint", () -> code(rejection(connection, "CREATE (:Person {name: 'Keanu'})")));
+        step("a syntax error", () -> code(rejection(connection, "CREATE (")));
+        step("the SQLSTATE of a syntax error", () -> rejection(connection, "CREATE (").getSQLState());
         step("a connection that only reads", () -> {
             connection.setReadOnly(true);
             try {
-                return code(refusal(connection, "CREATE (:Intruder)"));
+                return code(rejection(connection, "CREATE (:Intruder)"));
             } finally {
                 connection.setReadOnly(false);
             }
@@ -143,13 +143,13 @@ public final class UseJdbc {
         return error instanceof BoltFailureException failure ? failure.code() : code(error.getCause());
     }
 
-    static SQLException refusal(Connection connection, String text) {
+    static SQLException rejection(Connection connection, String text) {
         try {
             update(connection, text);
         } catch (SQLException error) {
             return error;
         }
-        throw new IllegalStateException("it is not refused");
+        throw new IllegalStateException("expected an error");
     }
 
     /** The sorted rows, with the named columns or else with all. */

@@ -129,7 +129,7 @@ class Statement:
         for item in items:
             entity: ast.Expr = item.entity  # type: ignore[attr-defined]
             if not is_a(check.type_of(entity), "node", "relationship", "map"):
-                fail_static("InvalidArgumentType", "SET on what is no entity")
+                fail_static("InvalidArgumentType", "SET on a non-entity")
             if isinstance(item, ast.SetProperty | ast.SetProperties):
                 check.type_of(item.value)
             if isinstance(item, ast.SetLabels | ast.RemoveLabels):
@@ -141,7 +141,7 @@ class Statement:
             if isinstance(target, ast.HasLabels):
                 fail_static("InvalidDelete", "a label is removed by REMOVE")
             if not is_a(check.type_of(target), "node", "relationship", "path"):
-                fail_static("InvalidArgumentType", "DELETE of what is no entity")
+                fail_static("InvalidArgumentType", "DELETE of a non-entity")
 
     def procedure(self, clause: ast.ProcedureCall, check: Checker, *, alone: bool) -> Scope:
         procedure = find(self.context, clause.name)

@@ -56,7 +56,7 @@ class Checker:
 def predicate_type(node: ast.Expr, check: Checker) -> None:
     found = type_of(node, replace(check, pattern=True))
     if not is_a(found, "boolean"):
-        fail_static("InvalidArgumentType", f"{found.name} is no predicate")
+        fail_static("InvalidArgumentType", f"{found.name} is not a predicate")
 
 
 def type_of(node: ast.Expr, check: Checker) -> Type:
@@ -264,7 +264,7 @@ def _pattern_comprehension(node: ast.PatternComprehension, check: Checker) -> Ty
 def _pattern_predicate(node: ast.PatternPredicate, check: Checker) -> Type:
     is_function = check.text[node.start : node.start + 6].upper() == "EXISTS"
     if not (check.pattern or is_function):
-        fail_static("UnexpectedSyntax", "a pattern is no value")
+        fail_static("UnexpectedSyntax", "a pattern is not a value")
     check.path(node.path, check.scope, check)
     parts = (*node.path.nodes, *node.path.relationships)
     for name in {part.variable for part in parts} - {None}:

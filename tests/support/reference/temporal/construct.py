@@ -164,7 +164,7 @@ def _source(fields: Mapping[str, Any], part: str) -> Any:
         ns = _integer(fields, "epochSeconds", 0) * SECOND_NS
         whole = DateTime(ns + _integer(fields, "epochMillis", 0) * 10**6, 0)
     if whole is not None and ("date" in fields or "time" in fields):
-        _invalid("a whole moment together with a date or a time")
+        _invalid("a datetime together with a date or a time")
     if whole is not None and (date_of(whole) is None or time_of(whole) is None):
         fail("TypeError", "InvalidArgumentValue", "expected both a date and a time")
     return fields.get(part, whole)
