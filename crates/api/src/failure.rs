@@ -210,6 +210,9 @@ mod tests {
 
     #[test]
     fn the_table_of_descriptions_is_sorted() {
-        assert!(DESCRIPTIONS.is_sorted_by_key(|(status, _)| *status), "binary search requires a sorted table");
+        assert!(
+            DESCRIPTIONS.is_sorted_by_key(|(status, _)| *status),
+            "binary search requires a sorted table"
+        );
     }
 }

@@ -13,17 +13,17 @@ const VARIABLE: &str = "SAMYAMA_FAILPOINTS";
 /// Bitmask of the armed failpoints.
 static ARMED: AtomicU32 = AtomicU32::new(0);
 
-macro_rules! places {
-    ($($(#[$note:meta])* $place:ident = $name:literal,)+) => {
+macro_rules! failpoints {
+    ($($(#[$note:meta])* $failpoint:ident = $name:literal,)+) => {
         /// A location at which a test can inject a panic.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Place { $($(#[$note])* $place,)+ }
+        pub enum Failpoint { $($(#[$note])* $failpoint,)+ }
 
-        const NAMES: &[(&str, Place)] = &[$(($name, Place::$place),)+];
+        const NAMES: &[(&str, Failpoint)] = &[$(($name, Failpoint::$failpoint),)+];
     };
 }
 
-places! {
+failpoints! {
     /// An auto-commit or explicit write on the writer.
     Write = "write",
     /// A write that takes too long for the writer.
@@ -57,7 +57,7 @@ places! {
     /// A follower that reads a snapshot from the leader.
     SnapshotInstall = "snapshot_install",
     /// Handling a peer request.
-    PeerAnswer = "peer_answer",
+    PeerResponse = "peer_answer",
     /// The task that serves a connection to another member.
     PeerConnection = "peer_connection",
     /// The task that watches openraft's metrics.
@@ -70,20 +70,20 @@ places! {
 
 /// Panics once if a test has armed this failpoint.
 #[inline]
-pub fn pass(place: Place) {
+pub fn pass(failpoint: Failpoint) {
     if ARMED.load(Ordering::Relaxed) != 0 {
-        strike(place);
+        trigger(failpoint);
     }
 }
 
 #[cold]
-fn strike(place: Place) {
-    let bit = 1 << place as u32;
+fn trigger(failpoint: Failpoint) {
+    let bit = 1 << failpoint as u32;
     if ARMED.fetch_and(!bit, Ordering::Relaxed) & bit != 0 {
-        if place == Place::StackOverflow {
+        if failpoint == Failpoint::StackOverflow {
             recurse(u64::MAX);
         }
-        panic!("injected by a test: {place:?}");
+        panic!("injected by a test: {failpoint:?}");
     }
 }
 
@@ -108,9 +108,9 @@ pub fn arm_from_environment() {
 
 /// Arms a failpoint. Returns false if it is unknown, or if failpoints are disabled in this process.
 pub fn arm(name: &str) -> bool {
-    let place = NAMES.iter().find(|(known, _)| *known == name).filter(|_| are_allowed());
-    if let Some((_, place)) = place {
-        ARMED.fetch_or(1 << *place as u32, Ordering::Relaxed);
+    let failpoint = NAMES.iter().find(|(known, _)| *known == name).filter(|_| are_allowed());
+    if let Some((_, failpoint)) = failpoint {
+        ARMED.fetch_or(1 << *failpoint as u32, Ordering::Relaxed);
     }
-    place.is_some()
+    failpoint.is_some()
 }

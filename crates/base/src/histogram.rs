@@ -100,7 +100,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn old_durations_are_forgotten() {
+    fn old_durations_expire() {
         let (histogram, minute) = (RecentHistogram::default(), PART);
         let count = |now| histogram.counts_at(now).iter().sum::<u64>();
         histogram.observe_at(Duration::ZERO, Duration::from_micros(50));

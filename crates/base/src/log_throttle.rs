@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 /// The minimum time between two messages.
-const EVERY: Duration = Duration::from_secs(10);
+const INTERVAL: Duration = Duration::from_secs(10);
 
 /// When the message was last written, and how often it was suppressed since then.
 #[derive(Default)]
@@ -21,7 +21,7 @@ impl LogThrottle {
     fn due_at(&self, now: Instant) -> Option<u64> {
         let mut state = self.0.lock();
         let (last, held) = &mut *state;
-        if last.is_some_and(|last| now.saturating_duration_since(last) < EVERY) {
+        if last.is_some_and(|last| now.saturating_duration_since(last) < INTERVAL) {
             *held += 1;
             return None;
         }
@@ -35,14 +35,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_comes_at_once_and_the_next_with_a_count() {
+    fn first_message_is_immediate_and_later_ones_carry_a_count() {
         let (line, start) = (LogThrottle::default(), Instant::now());
         assert_eq!(line.due_at(start), Some(0));
         for _ in 0..4_000 {
-            assert_eq!(line.due_at(start + EVERY / 2), None);
+            assert_eq!(line.due_at(start + INTERVAL / 2), None);
         }
-        assert_eq!(line.due_at(start + EVERY), Some(4_000));
-        assert_eq!(line.due_at(start + EVERY), None);
-        assert_eq!(line.due_at(start + EVERY * 3), Some(1));
+        assert_eq!(line.due_at(start + INTERVAL), Some(4_000));
+        assert_eq!(line.due_at(start + INTERVAL), None);
+        assert_eq!(line.due_at(start + INTERVAL * 3), Some(1));
     }
 }

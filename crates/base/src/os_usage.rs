@@ -65,7 +65,7 @@ pub fn directory_bytes(directory: &Directory) -> Option<u64> {
 #[cfg(all(test, target_os = "linux"))]
 mod tests {
     #[test]
-    fn this_process_has_memory_files_and_a_past() {
+    fn reports_memory_files_and_cpu_time() {
         let mut sum = 0_u64;
         let before = super::measure();
         while super::measure().cpu_us <= before.cpu_us {

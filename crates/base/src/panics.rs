@@ -95,7 +95,7 @@ fn note(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
     let thread = std::thread::current().name().unwrap_or("<unnamed>").to_owned();
     let place = info.location().map_or_else(|| "an unknown location".into(), ToString::to_string);
     let what = info.payload_as_str().unwrap_or("no message");
-    write_down(&format!("{id}: thread {thread} panicked at {place}: {what}"));
+    write_log(&format!("{id}: thread {thread} panicked at {place}: {what}"));
     let traced = write_trace(id);
     if let Some(end_node) = ends {
         // The process may end together with the node, before the backtrace is written. Wait for it briefly,
@@ -110,12 +110,12 @@ fn note(id: PanicId, info: &PanicHookInfo<'_>, ends: Option<EndNode>) {
 fn write_trace(id: PanicId) -> mpsc::Receiver<()> {
     let (done, traced) = mpsc::channel();
     if IS_TRACING.swap(true, Ordering::AcqRel) {
-        write_down(&format!("{id}: backtrace omitted while another panic's backtrace is being written"));
+        write_log(&format!("{id}: backtrace omitted while another panic's backtrace is being written"));
         return traced;
     }
     let trace = Backtrace::force_capture();
     let spawned = std::thread::Builder::new().name("samyama-backtrace".into()).spawn(move || {
-        write_down(&format!("{id}: backtrace\n{trace}"));
+        write_log(&format!("{id}: backtrace\n{trace}"));
         IS_TRACING.store(false, Ordering::Release);
         drop(done);
     });
@@ -126,7 +126,7 @@ fn write_trace(id: PanicId) -> mpsc::Receiver<()> {
 }
 
 /// Writes to the node's log, or to stderr if a program that embeds the database has no log.
-fn write_down(text: &str) {
+fn write_log(text: &str) {
     if tracing::dispatcher::has_been_set() {
         tracing::error!("{text}");
     } else {
@@ -245,7 +245,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_contained_panic_has_a_name_and_the_thread_goes_on() {
+    fn a_contained_panic_has_an_id_and_the_thread_continues() {
         watch();
         let before = count();
         let first = contained(|| panic!("planted")).map(|(): ()| ()).unwrap_err();
@@ -258,11 +258,11 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_that_nobody_contains_ends_the_node_of_its_thread() {
+    fn an_uncontained_panic_stops_the_node() {
         watch();
-        let told = Arc::new(Mutex::new(Vec::new()));
-        let tell = Arc::clone(&told);
-        let node: EndNode = Arc::new(move |why| tell.lock().push(why.to_string()));
+        let reasons = Arc::new(Mutex::new(Vec::new()));
+        let sender = Arc::clone(&reasons);
+        let node: EndNode = Arc::new(move |why| sender.lock().push(why.to_string()));
         let thread = std::thread::spawn(move || {
             belong_to(Some(node));
             contained(|| panic!("contained panic")).map(|(): ()| ()).unwrap_err();
@@ -270,9 +270,11 @@ mod tests {
             inner.join().map(|(): ()| ()).unwrap_err();
         });
         thread.join().unwrap();
-        let told = told.lock();
-        assert_eq!(told.len(), 1, "{told:?}");
-        assert!(told[0].contains("samyama-of-a-test panicked at") && told[0].ends_with("planted for good"));
+        let reasons = reasons.lock();
+        assert_eq!(reasons.len(), 1, "{reasons:?}");
+        assert!(
+            reasons[0].contains("samyama-of-a-test panicked at") && reasons[0].ends_with("planted for good")
+        );
     }
 
     #[test]

@@ -177,7 +177,7 @@ mod tests {
     const TIME_MAX: Duration = Duration::from_micros(500);
 
     /// Simulates consecutive waits of these lengths. Returns a `p` for each one that polled.
-    fn story(waits: &mut Waits, now: &mut Instant, lengths_us: &[u64]) -> String {
+    fn simulate(waits: &mut Waits, now: &mut Instant, lengths_us: &[u64]) -> String {
         let wait = |length_us: &u64| {
             let polls = waits.begin(*now);
             *now += Duration::from_micros(*length_us);
@@ -190,12 +190,12 @@ mod tests {
     #[test]
     fn a_thread_polls_only_while_most_waits_are_short_and_its_core_is_free() {
         let (waits, now) = (&mut Waits::default(), &mut Instant::now());
-        assert_eq!(story(waits, now, &[100, 2_000].repeat(5)), "----------", "a slow disk");
-        assert_eq!(story(waits, now, &[100; 8]), "----pppp");
-        assert_eq!(story(waits, now, &[50_000; 5]), "ppp--", "the clients disconnected");
-        assert_eq!(story(waits, now, &[100; 8]), "------pp");
+        assert_eq!(simulate(waits, now, &[100, 2_000].repeat(5)), "----------", "a slow disk");
+        assert_eq!(simulate(waits, now, &[100; 8]), "----pppp");
+        assert_eq!(simulate(waits, now, &[50_000; 5]), "ppp--", "the clients disconnected");
+        assert_eq!(simulate(waits, now, &[100; 8]), "------pp");
         waits.pause(*now, INTERRUPTION_MIN);
-        assert_eq!(story(waits, now, &[400; 10]), "--------pp", "the core is contended");
+        assert_eq!(simulate(waits, now, &[400; 10]), "--------pp", "the core is contended");
     }
 
     #[cfg(target_os = "linux")]

@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_many_threads_add_is_there_in_the_sum() {
+    fn sum_includes_all_threads() {
         let counter = Sharded::default();
         std::thread::scope(|scope| {
             for _ in 0..2 * SHARDS {

@@ -132,14 +132,14 @@ impl<T> Receiver<T> {
 }
 
 impl<T: Clone> Receiver<T> {
-    /// Waits until `is_it` accepts the value, and returns that value.
+    /// Waits until `predicate` accepts the value, and returns that value.
     ///
     /// # Errors
     /// When the sender is gone and its last value is not accepted.
-    pub async fn wait_for(&mut self, mut is_it: impl FnMut(&T) -> bool) -> Result<T, Closed> {
+    pub async fn wait_for(&mut self, mut predicate: impl FnMut(&T) -> bool) -> Result<T, Closed> {
         loop {
             let value = self.borrow_and_update().clone();
-            if is_it(&value) {
+            if predicate(&value) {
                 return Ok(value);
             }
             self.changed().await?;
@@ -159,9 +159,9 @@ mod tests {
     use super::*;
 
     /// A waker that records its number when it is woken.
-    struct Scribe(u32, Arc<Mutex<Vec<u32>>>);
+    struct RecordingWaker(u32, Arc<Mutex<Vec<u32>>>);
 
-    impl Wake for Scribe {
+    impl Wake for RecordingWaker {
         fn wake(self: Arc<Self>) {
             self.1.lock().unwrap().push(self.0);
         }
@@ -172,13 +172,13 @@ mod tests {
     }
 
     #[test]
-    fn waiters_are_woken_in_the_order_in_which_they_came() {
+    fn waiters_wake_in_fifo_order() {
         let sender = Sender::new(0);
         let woken = Arc::new(Mutex::new(Vec::new()));
         let mut receivers: Vec<_> = (0..40).map(|_| sender.subscribe()).collect();
         let mut waiting: Vec<_> = receivers.iter_mut().map(|receiver| Box::pin(receiver.changed())).collect();
         for (number, future) in waiting.iter_mut().enumerate() {
-            let waker = Waker::from(Arc::new(Scribe(number as u32, Arc::clone(&woken))));
+            let waker = Waker::from(Arc::new(RecordingWaker(number as u32, Arc::clone(&woken))));
             assert!(future.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
         }
         sender.send_replace(1);
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn waiting_for_a_value_ends_with_its_owner() {
+    fn waiting_ends_when_the_sender_is_dropped() {
         let sender = Sender::new(1);
         let mut receiver = sender.subscribe();
         assert!(is_ready(receiver.wait_for(|value| *value == 1)));

@@ -23,17 +23,17 @@ pub fn read_block<T: BorshDeserialize>(
     what: &str,
     bytes_max: usize,
 ) -> io::Result<T> {
-    let damaged = |why: &str| io::Error::from(FormatError(format!("{what} {why}")));
+    let corrupt = |why: &str| io::Error::from(FormatError(format!("{what} {why}")));
     let (length, crc) = <(u32, u32)>::deserialize_reader(&mut input)?;
     if length as usize > bytes_max {
-        return Err(damaged("is too long"));
+        return Err(corrupt("is too long"));
     }
     let mut content = Vec::new();
     if input.take(length.into()).read_to_end(&mut content)? < length as usize {
-        return Err(damaged("is truncated"));
+        return Err(corrupt("is truncated"));
     }
     if crc32c::crc32c(&content) != crc {
-        return Err(damaged("has the wrong checksum"));
+        return Err(corrupt("has the wrong checksum"));
     }
-    borsh::from_slice(&content).map_err(|error| damaged(&format!("cannot be read: {error}")))
+    borsh::from_slice(&content).map_err(|error| corrupt(&format!("cannot be read: {error}")))
 }

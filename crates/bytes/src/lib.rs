@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fields_read_back_and_every_cut_is_noticed() {
+    fn fields_round_trip_and_truncation_is_detected() {
         let mut bytes = Vec::new();
         bytes.put_u8(7);
         bytes.put_u16(0x0102);
@@ -61,7 +61,7 @@ mod tests {
     }
 
     #[test]
-    fn numbers_that_are_too_large_are_refused() {
+    fn numbers_that_are_too_large_are_rejected() {
         (&[0xFF; 11][..]).take_uint().unwrap_err();
         (&[0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 2][..]).take_uint().unwrap_err();
         (&[0x80, 2][..]).take_small::<u8>().unwrap_err();
@@ -70,15 +70,15 @@ mod tests {
     }
 
     #[test]
-    fn every_damage_of_a_block_is_noticed() {
+    fn every_corruption_of_a_block_is_detected() {
         let (value, mut whole) = ((7_u64, Some("text".to_owned())), Vec::new());
         write_block(&value, &mut whole).unwrap();
         let read = |mut bytes: &[u8], bytes_max| read_block(&mut bytes, "it", bytes_max).ok();
         assert_eq!((read(&whole, 17), read(&whole, 16)), (Some(value), None));
         for bit in 0..whole.len() * 8 {
-            let mut damaged = whole.clone();
-            damaged[bit / 8] ^= 1 << (bit % 8);
-            assert_eq!((read(&damaged, usize::MAX), read(&whole[..bit / 8], 17)), (None, None));
+            let mut corrupt = whole.clone();
+            corrupt[bit / 8] ^= 1 << (bit % 8);
+            assert_eq!((read(&corrupt, usize::MAX), read(&whole[..bit / 8], 17)), (None, None));
         }
     }
 
@@ -92,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn an_envelope_says_what_is_wrong_with_it() {
+    fn envelope_errors_are_specific() {
         let whole = sealed(b"SAMYTEST", 3, &[1, 2]);
         assert_eq!(whole.len(), ENVELOPE_BYTES + 2);
         assert_eq!(open_sealed(b"SAMYTEST", 3, &whole), Ok(&[1, 2][..]));
@@ -102,9 +102,9 @@ mod tests {
             open_sealed(b"SAMYTEST", 3, &whole[..length]).unwrap_err();
         }
         for bit in 0..whole.len() * 8 {
-            let mut damaged = whole.clone();
-            damaged[bit / 8] ^= 1 << (bit % 8);
-            open_sealed(b"SAMYTEST", 3, &damaged).unwrap_err();
+            let mut corrupt = whole.clone();
+            corrupt[bit / 8] ^= 1 << (bit % 8);
+            open_sealed(b"SAMYTEST", 3, &corrupt).unwrap_err();
         }
     }
 }

@@ -54,7 +54,7 @@ impl EntryTraces {
         EntryTraces { batches: Mutex::default(), clock }
     }
 
-    pub(crate) fn note_appended(&self, first: LogIndex, last: LogIndex, term: u64) {
+    pub(crate) fn record_appended(&self, first: LogIndex, last: LogIndex, term: u64) {
         let mut batches = self.batches.lock();
         // Entries that a new leader replaced are discarded.
         while batches.back().is_some_and(|batch| batch.last >= first) {
@@ -77,41 +77,41 @@ impl EntryTraces {
         });
     }
 
-    pub(crate) fn note_flushed(&self, last: LogIndex) {
-        self.note(last, |batch| batch.flushed.is_some(), |batch, now| batch.flushed = Some(now));
+    pub(crate) fn record_flushed(&self, last: LogIndex) {
+        self.record(last, |batch| batch.flushed.is_some(), |batch, now| batch.flushed = Some(now));
     }
 
-    pub(crate) fn note_follower(&self, follower: MemberId, last: LogIndex) {
-        self.note(
+    pub(crate) fn record_follower(&self, follower: MemberId, last: LogIndex) {
+        self.record(
             last,
             |batch| batch.followers.iter().any(|(id, _)| *id == follower),
             |batch, now| batch.followers.push((follower, now)),
         );
     }
 
-    pub(crate) fn note_committed(&self, last: LogIndex) {
-        self.note(last, |batch| batch.committed.is_some(), |batch, now| batch.committed = Some(now));
+    pub(crate) fn record_committed(&self, last: LogIndex) {
+        self.record(last, |batch| batch.committed.is_some(), |batch, now| batch.committed = Some(now));
     }
 
     pub(crate) fn note_applied(&self, last: LogIndex) {
-        self.note(last, |batch| batch.applied.is_some(), |batch, now| batch.applied = Some(now));
+        self.record(last, |batch| batch.applied.is_some(), |batch, now| batch.applied = Some(now));
     }
 
     /// Records a stage for all batches that end at `last` or earlier and have not passed it yet. Entries pass
     /// each stage in the order of the log, so the search can end at the first batch that has passed it.
-    fn note(
+    fn record(
         &self,
         last: LogIndex,
-        is_noted: impl Fn(&TimedBatch) -> bool,
-        note: impl Fn(&mut TimedBatch, Instant),
+        is_recorded: impl Fn(&TimedBatch) -> bool,
+        record: impl Fn(&mut TimedBatch, Instant),
     ) {
         let now = (self.clock)();
         let mut batches = self.batches.lock();
         for batch in batches.iter_mut().rev().skip_while(|batch| batch.last > last) {
-            if is_noted(batch) {
+            if is_recorded(batch) {
                 break;
             }
-            note(batch, now);
+            record(batch, now);
         }
     }
 
@@ -137,13 +137,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_station_is_noted_for_all_that_lies_before_it_and_only_once() {
+    fn a_stage_is_recorded_once_for_all_earlier_entries() {
         let traces = EntryTraces::new(Instant::now);
-        traces.note_appended(1, 2, 1);
-        traces.note_appended(3, 3, 1);
-        traces.note_follower(2, 3);
+        traces.record_appended(1, 2, 1);
+        traces.record_appended(3, 3, 1);
+        traces.record_follower(2, 3);
         let first = traces.of(1);
-        traces.note_follower(2, 3);
+        traces.record_follower(2, 3);
         assert_eq!(traces.of(1), first);
         assert_eq!(first.map(|trace| trace.followers_us.len()), Some(1));
         assert_eq!(traces.of(3).map(|trace| trace.followers_us.len()), Some(1));
@@ -153,17 +153,17 @@ mod tests {
     #[test]
     fn a_replaced_entry_has_the_trace_of_its_successor() {
         let traces = EntryTraces::new(Instant::now);
-        traces.note_appended(1, 5, 1);
-        traces.note_appended(4, 4, 2);
+        traces.record_appended(1, 5, 1);
+        traces.record_appended(4, 4, 2);
         assert_eq!(traces.of(4).map(|trace| trace.term), Some(2));
         assert_eq!(traces.of(5), None);
     }
 
     #[test]
-    fn the_oldest_are_forgotten() {
+    fn the_oldest_traces_are_evicted() {
         let traces = EntryTraces::new(Instant::now);
         for index in 1..=BATCHES_MAX as u64 + 1 {
-            traces.note_appended(index, index, 1);
+            traces.record_appended(index, index, 1);
         }
         assert_eq!(traces.of(1), None);
         assert!(traces.of(2).is_some());

@@ -17,7 +17,7 @@ pub fn peer_frames(mut bytes: &[u8]) {
     // Reading from memory never has to wait.
     let mut context = Context::from_waker(Waker::noop());
     while let Poll::Ready(Ok(Some(frame))) = pin!(read_frame(&mut bytes, 1 << 20)).poll(&mut context) {
-        if frame.kind == FrameKind::Answer {
+        if frame.kind == FrameKind::Response {
             drop(Response::decode(frame.body));
         } else if let Ok(Request::Append { entries, .. }) = Request::decode(frame.body) {
             entries.iter().for_each(|entry| drop(decode_membership(&entry.payload)));
@@ -26,9 +26,15 @@ pub fn peer_frames(mut bytes: &[u8]) {
 }
 
 /// Returns a message in a frame.
-pub fn framed(body: &Bytes, is_answer: bool) -> Vec<u8> {
+pub fn framed(body: &Bytes, is_response: bool) -> Vec<u8> {
     let mut out = BytesMut::new();
-    put_frame(&mut out, GroupId(0), if is_answer { FrameKind::Answer } else { FrameKind::Request }, 1, body);
+    put_frame(
+        &mut out,
+        GroupId(0),
+        if is_response { FrameKind::Response } else { FrameKind::Request },
+        1,
+        body,
+    );
     out.to_vec()
 }
 

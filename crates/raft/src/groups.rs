@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use crate::GroupId;
 use crate::member::Member;
 use crate::messages::Response;
-use crate::network::{Answerer, GroupAnswerer};
+use crate::network::{GroupHandler, PeerHandler};
 use crate::runtime::Runtime;
 
 /// The routing table of open groups, by id. Clones share state.
@@ -16,12 +16,12 @@ use crate::runtime::Runtime;
 /// It holds no [`Member`], because that would be a reference cycle: a simulated network holds this value, and
 /// each member holds the network.
 #[derive(Clone, Default)]
-pub struct Groups(Arc<Mutex<BTreeMap<GroupId, GroupAnswerer>>>);
+pub struct Groups(Arc<Mutex<BTreeMap<GroupId, GroupHandler>>>);
 
 impl Groups {
     /// Adds the group of a member. From now on the member gets the requests of its peers.
     pub fn add<T: Runtime>(&self, member: &Member<T>) {
-        self.0.lock().insert(member.group(), member.answerer());
+        self.0.lock().insert(member.group(), member.peer_handler());
     }
 
     /// Removes a group. Requests for it are rejected from now on.
@@ -30,15 +30,16 @@ impl Groups {
     }
 
     /// Returns the handler for peer requests. It rejects requests for groups that are not open on this node.
-    pub fn answerer(&self) -> Answerer {
+    pub fn peer_handler(&self) -> PeerHandler {
         let groups = self.clone();
         Arc::new(move |from, group, request| {
-            let answerer = groups.0.lock().get(&group).cloned();
-            match answerer {
-                Some(answerer) => answerer(from, request),
+            let peer_handler = groups.0.lock().get(&group).cloned();
+            match peer_handler {
+                Some(peer_handler) => peer_handler(from, request),
                 None => {
-                    let refusal = Response::Refused(format!("Raft group {group} is not open on this node"));
-                    Box::pin(std::future::ready(refusal.encode()))
+                    let rejection =
+                        Response::Rejected(format!("Raft group {group} is not open on this node"));
+                    Box::pin(std::future::ready(rejection.encode()))
                 }
             }
         })
@@ -81,18 +82,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_request_for_a_group_that_is_not_open_is_refused_and_its_connection_stays() {
+    async fn a_request_for_a_group_that_is_not_open_is_rejected_and_its_connection_stays() {
         // Node 2 serves only the system group.
-        let others = Groups::default().answerer();
-        let answerer: Answerer = Arc::new(move |from, group, request| match group {
-            GroupId::SYSTEM => Box::pin(ready(Response::Room { has_room: true }.encode())),
+        let others = Groups::default().peer_handler();
+        let peer_handler: PeerHandler = Arc::new(move |from, group, request| match group {
+            GroupId::SYSTEM => Box::pin(ready(Response::Space { has_room: true }.encode())),
             _ => others(from, group, request),
         });
         let ended = Arc::new(AtomicUsize::new(0));
         let counter = Arc::clone(&ended);
         let reception = PeerListener {
             credentials: credentials(2),
-            answerer,
+            peer_handler,
             streams: Arc::new(NoStreams),
             lost: Arc::new(move |_| {
                 counter.fetch_add(1, Ordering::Relaxed);
@@ -105,13 +106,13 @@ mod tests {
         let transport = TcpTransport::new(credentials(1), BTreeMap::new(), &BTreeMap::new(), timeout);
         transport.keep(GroupId::SYSTEM, &BTreeMap::from([(2, address)]));
         let ask = |group| {
-            let request = GroupRequest { group, bytes: Request::Room.encode() };
+            let request = GroupRequest { group, bytes: Request::Space.encode() };
             let call = transport.call(2, Channel::Heartbeat, request, timeout);
             async move { Response::decode(call.await.unwrap()).unwrap() }
         };
-        let refusal = ask(GroupId(7)).await;
-        assert_eq!(refusal, Response::Refused("Raft group 7 is not open on this node".into()));
-        assert_eq!(ask(GroupId::SYSTEM).await, Response::Room { has_room: true });
+        let rejection = ask(GroupId(7)).await;
+        assert_eq!(rejection, Response::Rejected("Raft group 7 is not open on this node".into()));
+        assert_eq!(ask(GroupId::SYSTEM).await, Response::Space { has_room: true });
         assert_eq!(ended.load(Ordering::Relaxed), 0, "the connection was closed");
     }
 }

@@ -79,7 +79,7 @@ impl Identity {
         let disk = &*disks.root;
         let names = disk.list()?;
         if names.iter().any(|name| name == REFUSED) {
-            return Err(refuse(why_refused(disk, config.node_id)));
+            return Err(reject(why_rejected(disk, config.node_id)));
         }
         let has_log = has_log(disks)?;
         let has_snapshot = disks.snapshots.list()?.iter().any(|name| name.starts_with("snap-"));
@@ -87,9 +87,9 @@ impl Identity {
         let had_log = has_snapshot || names.iter().any(|name| name == "PEERS" || name == "groups");
         if names.iter().any(|name| name == "IDENTITY") {
             let identity = Self::decode(&read_whole(disk, "IDENTITY")?)
-                .map_err(|what| refuse(format!("{}: {what}", disk.describe("IDENTITY"))))?;
+                .map_err(|what| reject(format!("{}: {what}", disk.describe("IDENTITY"))))?;
             if identity.node != config.node_id {
-                return Err(refuse(format!(
+                return Err(reject(format!(
                     "{} belongs to node {}, but this is node {} (node.id): give the node its own directory",
                     disk.describe(""),
                     identity.node,
@@ -108,7 +108,7 @@ impl Identity {
                 return write_atomically(disk, "IDENTITY", &blank.encode()).map(|()| blank);
             }
             if config.joins.is_some_and(|joins| joins != identity.cluster) {
-                return Err(refuse(format!(
+                return Err(reject(format!(
                     "{} belongs to cluster {}, but this node is configured to join another: give it an \
                      empty directory",
                     disk.describe(""),
@@ -121,7 +121,7 @@ impl Identity {
             return Ok(identity);
         }
         if has_log || had_log {
-            return Err(refuse(format!(
+            return Err(reject(format!(
                 "{} is missing, but a log or snapshots exist: the directory was partially copied or \
                  removed. Restore the file, or use an empty directory and a new id",
                 disk.describe("IDENTITY")
@@ -137,7 +137,7 @@ impl Identity {
     /// # Errors
     /// When it is corrupt.
     pub(crate) fn read(content: &[u8]) -> io::Result<Identity> {
-        Self::decode(content).map_err(|what| refuse(format!("IDENTITY: {what}")))
+        Self::decode(content).map_err(|what| reject(format!("IDENTITY: {what}")))
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -177,20 +177,20 @@ impl Identity {
 
 /// Marks the directory of a node that bootstrapped a new cluster after losing its disk, so that it does not
 /// start again. Returns the message for the operator.
-pub(crate) fn mark_refused(disk: &dyn Disk, node: MemberId) -> String {
-    let why = why_refused(disk, node);
+pub(crate) fn mark_rejected(disk: &dyn Disk, node: MemberId) -> String {
+    let why = why_rejected(disk, node);
     match write_atomically(disk, REFUSED, why.as_bytes()) {
         Ok(()) => why,
         Err(error) => format!("{why} (the file could not be written: {error})"),
     }
 }
 
-fn why_refused(disk: &dyn Disk, node: MemberId) -> String {
+fn why_rejected(disk: &dyn Disk, node: MemberId) -> String {
     format!(
         "{}: a member of a cluster with the same secret reports that {}. Data written to this directory is \
          not in that cluster",
         disk.describe(REFUSED),
-        KnownPeers::another_disk(node)
+        KnownPeers::disk_changed_message(node)
     )
 }
 
@@ -201,7 +201,7 @@ pub(crate) fn has_log(disks: &Disks) -> io::Result<bool> {
 
 /// Returns the error for a node that has lost its log.
 pub(crate) fn log_lost(disks: &Disks) -> io::Error {
-    refuse(format!(
+    reject(format!(
         "{} no longer contains a log: the node has lost its vote and cannot continue under its id. Restore \
          the directory, or remove the node from the cluster and add a new one with a new id and an empty \
          directory",
@@ -220,7 +220,7 @@ pub fn parse_cluster_id(text: &str) -> Result<ClusterId, String> {
     }
 }
 
-fn refuse(what: String) -> io::Error {
+fn reject(what: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, what)
 }
 
@@ -289,15 +289,15 @@ impl KnownPeers {
             && disk.list()?.iter().any(|name| name == "PEERS")
         {
             let bytes = read_whole(&**disk, "PEERS")?;
-            let damaged = || Self::unusable(&**disk, "corrupt");
-            let content = open_sealed(PEERS_MAGIC, VERSION, &bytes).map_err(|_| damaged())?;
-            known = borsh::from_slice(content).map_err(|_| damaged())?;
+            let corrupt = || Self::unusable(&**disk, "corrupt");
+            let content = open_sealed(PEERS_MAGIC, VERSION, &bytes).map_err(|_| corrupt())?;
+            known = borsh::from_slice(content).map_err(|_| corrupt())?;
         }
         Ok(KnownPeers { disk, known: Mutex::new(known) })
     }
 
     fn unusable(disk: &dyn Disk, what: &str) -> io::Error {
-        refuse(format!(
+        reject(format!(
             "{}: {what}. Without it, this node would accept a member that has lost its disk. Restore the file from a copy of \
              this directory, or replace the node (samyama cluster replace)",
             disk.describe("PEERS")
@@ -330,7 +330,7 @@ impl KnownPeers {
     }
 
     /// Returns the message for a node that comes back with another incarnation.
-    pub(crate) fn another_disk(node: MemberId) -> String {
+    pub(crate) fn disk_changed_message(node: MemberId) -> String {
         format!(
             "node {node} previously connected with a different disk. A node that lost its disk has also \
              lost its vote and cannot rejoin under the same id: start it with an empty directory and a new \
@@ -351,7 +351,7 @@ impl KnownPeers {
         let mut known = self.known.lock();
         match known.get(&node) {
             Some(before) if *before == incarnation => Ok(()),
-            Some(_) => Err(Self::another_disk(node)),
+            Some(_) => Err(Self::disk_changed_message(node)),
             None => {
                 known.insert(node, incarnation);
                 self.write(&known).map_err(|error| {
@@ -378,23 +378,23 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_and_nothing_else_is_taken_for_it() {
+    fn identity_round_trips_and_corruption_is_detected() {
         let whole = IDENTITY.encode();
         assert_eq!(Identity::decode(&whole).unwrap(), IDENTITY);
         for len in 0..whole.len() {
             Identity::decode(&whole[..len]).unwrap_err();
         }
         for at in 0..whole.len() {
-            let mut bent = whole.clone();
-            bent[at] ^= 0x10;
-            Identity::decode(&bent).unwrap_err();
+            let mut corrupted = whole.clone();
+            corrupted[at] ^= 0x10;
+            Identity::decode(&corrupted).unwrap_err();
         }
         let longer = with_checksum([&whole[..whole.len() - 4], &[0]].concat());
         assert!(Identity::decode(&longer).unwrap_err().contains("corrupt identity file"));
     }
 
     #[test]
-    fn a_directory_of_another_format_is_refused_by_its_version() {
+    fn a_directory_of_another_format_is_rejected_by_its_version() {
         // Version 1 did not contain whether the node is an initial member.
         let mut earlier = IDENTITY.encode()[..42].to_vec();
         earlier[8] = 1;

@@ -58,7 +58,7 @@ fn copy(
     let reader = source.reader();
     let mut write = |records: Vec<_>| match target.write(&records) {
         Ok(()) => Ok(()),
-        Err(WriteError::NoRoom(why) | WriteError::Failed(why)) => Err(io::Error::other(why)),
+        Err(WriteError::NoSpace(why) | WriteError::Failed(why)) => Err(io::Error::other(why)),
     };
     let mut entries = 0;
     for (group, found) in &recovered.groups {

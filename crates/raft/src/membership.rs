@@ -40,7 +40,7 @@ pub(crate) struct ClusterMembership {
     /// The peers seen so far.
     met: Arc<KnownPeers>,
     /// Whether a removed member can come back under its id.
-    may_come_back: bool,
+    may_rejoin: bool,
     state: Mutex<MembershipTable>,
     /// Notified when this node learns that it has bootstrapped a new cluster in place of a member that has
     /// lost its disk.
@@ -62,7 +62,7 @@ struct MembershipTable {
     /// even if the entry is never committed.
     incarnations: BTreeMap<MemberId, u64>,
     /// The nodes at whose address another incarnation has answered the last call.
-    refused: BTreeSet<MemberId>,
+    rejected: BTreeSet<MemberId>,
     /// The message of a peer which knows that this node was removed.
     removal: Option<String>,
 }
@@ -72,7 +72,7 @@ struct MembershipTable {
 pub(crate) enum SenderStatus {
     Member,
     /// The node was removed, or is not a member and cannot have been added without this node.
-    Stranger,
+    NonMember,
     /// The node has a higher id than every member so far. It may be a member whose addition has not reached
     /// this node yet, for example because this node was offline.
     Later,
@@ -97,19 +97,19 @@ impl PeerRejection {
 
 impl ClusterMembership {
     pub(crate) fn new(me: Identity, met: Arc<KnownPeers>) -> Self {
-        ClusterMembership { me, met, may_come_back: false, state: Mutex::default(), wiped: Notify::new() }
+        ClusterMembership { me, met, may_rejoin: false, state: Mutex::default(), wiped: Notify::new() }
     }
 
     /// Creates the membership of a group other than `system`. `is_initial_member` indicates whether this node
     /// is one of the initial members of the group.
     pub(crate) fn of_group(&self, is_initial_member: bool) -> Self {
         let me = Identity { initial_member: is_initial_member, ..self.me };
-        ClusterMembership { may_come_back: true, ..Self::new(me, Arc::clone(&self.met)) }
+        ClusterMembership { may_rejoin: true, ..Self::new(me, Arc::clone(&self.met)) }
     }
 
     /// Returns whether a new member may have this id.
     pub(crate) fn is_free(&self, id: MemberId) -> bool {
-        self.may_come_back || id > self.ids_max()
+        self.may_rejoin || id > self.ids_max()
     }
 
     pub(crate) fn identity(&self) -> &Identity {
@@ -117,7 +117,7 @@ impl ClusterMembership {
     }
 
     /// Records a membership in the log or in a snapshot, committed or not.
-    pub(crate) fn note_known(&self, membership: &Membership<MemberId, MemberRecord>) {
+    pub(crate) fn record_known(&self, membership: &Membership<MemberId, MemberRecord>) {
         let mut state = self.state.lock();
         state.named = membership.nodes().map(|(id, _)| *id).collect();
         state.is_sole_voter = membership.voter_ids().eq([self.me.node]);
@@ -127,8 +127,8 @@ impl ClusterMembership {
     }
 
     /// Records a committed membership. Must be called in the order of the log.
-    pub(crate) fn note_committed(&self, membership: &Membership<MemberId, MemberRecord>) {
-        self.note_known(membership);
+    pub(crate) fn record_committed(&self, membership: &Membership<MemberId, MemberRecord>) {
+        self.record_known(membership);
         let mut state = self.state.lock();
         state.members = membership.nodes().map(|(id, _)| *id).collect();
         state.ids_max = state.ids_max.max(state.members.last().copied().unwrap_or(0));
@@ -136,7 +136,7 @@ impl ClusterMembership {
 
     /// Records the membership in a snapshot, and the highest id that was used up to it.
     pub(crate) fn restore(&self, membership: &Membership<MemberId, MemberRecord>, ids_max: MemberId) {
-        self.note_committed(membership);
+        self.record_committed(membership);
         let mut state = self.state.lock();
         state.ids_max = state.ids_max.max(ids_max);
     }
@@ -163,7 +163,7 @@ impl ClusterMembership {
     /// Only a node that has always been standalone trusts the caller. Every other node needs peers to serve
     /// clients, and they check its incarnation. So a caller from an abandoned cluster cannot stop a member of
     /// a healthy one.
-    pub(crate) fn note_expected(&self, to: MemberId, expected: u64) {
+    pub(crate) fn record_expected(&self, to: MemberId, expected: u64) {
         let was_always_alone = self.me.initial_member && self.others().is_empty() && self.met.is_empty();
         if was_always_alone && to == self.me.node && ![0, self.me.incarnation].contains(&expected) {
             self.wiped.notify_one();
@@ -171,17 +171,17 @@ impl ClusterMembership {
     }
 
     /// Records which incarnation has responded at the address of a node.
-    pub(crate) fn note_answer(&self, id: MemberId, incarnation: u64) {
+    pub(crate) fn record_response(&self, id: MemberId, incarnation: u64) {
         if self.incarnation(id).is_some_and(|known| known != incarnation) {
-            self.state.lock().refused.insert(id);
+            self.state.lock().rejected.insert(id);
         } else {
-            self.state.lock().refused.remove(&id);
+            self.state.lock().rejected.remove(&id);
         }
     }
 
     /// Returns whether another incarnation has answered the last call to a node.
     pub(crate) fn is_refused(&self, id: MemberId) -> bool {
-        self.state.lock().refused.contains(&id)
+        self.state.lock().rejected.contains(&id)
     }
 
     /// Creates the file `PEERS` before one of several initial members writes its first entry. From then on,
@@ -189,9 +189,8 @@ impl ClusterMembership {
     ///
     /// # Errors
     /// When the file is lost, or cannot be written.
-    pub(crate) fn require_peers_file(&self, first_members: usize) -> std::io::Result<()> {
-        if self.me.initial_member && first_members > 1 && self.membership_state() == MembershipState::Waiting
-        {
+    pub(crate) fn require_peers_file(&self, initial_ids: usize) -> std::io::Result<()> {
+        if self.me.initial_member && initial_ids > 1 && self.membership_state() == MembershipState::Waiting {
             return self.met.create();
         }
         self.others().into_iter().try_for_each(|id| self.check_not_forgotten(id))
@@ -205,7 +204,7 @@ impl ClusterMembership {
 
     /// Returns whether the node was removed, by the committed log. This is final.
     pub(crate) fn was_removed(&self, id: MemberId) -> bool {
-        !self.may_come_back && self.state.lock().was_removed(id)
+        !self.may_rejoin && self.state.lock().was_removed(id)
     }
 
     /// Returns whether a membership that this node knows contains the node.
@@ -225,8 +224,8 @@ impl ClusterMembership {
             SenderStatus::Member
         } else if state.named.is_empty() && state.members.is_empty() {
             SenderStatus::Unknown
-        } else if state.is_sole_voter || (!self.may_come_back && state.was_removed(id)) {
-            SenderStatus::Stranger
+        } else if state.is_sole_voter || (!self.may_rejoin && state.was_removed(id)) {
+            SenderStatus::NonMember
         } else {
             SenderStatus::Later
         }
@@ -259,7 +258,7 @@ impl ClusterMembership {
     pub(crate) fn check(&self, id: MemberId, incarnation: u64) -> Result<(), PeerRejection> {
         let known = {
             let state = self.state.lock();
-            if !self.may_come_back && state.was_removed(id) {
+            if !self.may_rejoin && state.was_removed(id) {
                 return Err(PeerRejection::Removed(format!(
                     "node {id} was removed from this cluster, and ids cannot be reused. Stop it; to rejoin, \
                      start it with an empty directory and a new id ({} or higher), and add it again",
@@ -270,7 +269,7 @@ impl ClusterMembership {
         };
         match known {
             Some(known) if known == incarnation => Ok(()),
-            Some(_) => Err(PeerRejection::Other(KnownPeers::another_disk(id))),
+            Some(_) => Err(PeerRejection::Other(KnownPeers::disk_changed_message(id))),
             None => {
                 // Consensus can call a peer before the start is rejected, and that must not create a new
                 // file.
@@ -281,7 +280,7 @@ impl ClusterMembership {
     }
 
     /// Records that a peer reported that this node was removed. The peer knows it from the committed log.
-    pub(crate) fn note_removal(&self, what: &str) {
+    pub(crate) fn record_removal(&self, what: &str) {
         let mut state = self.state.lock();
         if state.removal.is_none() {
             tracing::error!("this node was removed: {what}");
@@ -294,7 +293,7 @@ impl ClusterMembership {
         if let Some(removal) = &state.removal {
             return MembershipState::Removed(removal.clone());
         }
-        if !self.may_come_back && state.was_removed(self.me.node) {
+        if !self.may_rejoin && state.was_removed(self.me.node) {
             return MembershipState::Removed(format!(
                 "node {} was removed from its cluster: stop it; its id cannot be reused",
                 self.me.node
@@ -339,9 +338,9 @@ mod tests {
         let cluster_membership = cluster_membership(1);
         assert_eq!(cluster_membership.membership_state(), MembershipState::Waiting);
         assert_eq!(cluster_membership.check(4, 5), Ok(()), "an unknown node may be joining");
-        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
+        cluster_membership.record_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
         assert_eq!(cluster_membership.membership_state(), MembershipState::Member);
-        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0)]));
+        cluster_membership.record_committed(&membership(&[(1, 0), (2, 0)]));
         assert!(
             matches!(cluster_membership.check(3, 1), Err(PeerRejection::Removed(why)) if why.contains("(4 or higher)"))
         );
@@ -356,9 +355,9 @@ mod tests {
     }
 
     #[test]
-    fn a_node_that_is_no_member_cannot_make_an_id_unusable() {
+    fn a_non_member_cannot_block_an_id() {
         let cluster_membership = cluster_membership(1);
-        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0)]));
+        cluster_membership.record_committed(&membership(&[(1, 0), (2, 0)]));
         assert_eq!(cluster_membership.admit(3, 66), Ok(()));
         assert_eq!(cluster_membership.admit(3, 5), Ok(()), "the earlier non-member was not recorded");
         assert_eq!(cluster_membership.check(3, 5), Ok(()), "this node dials the joining node");
@@ -371,31 +370,31 @@ mod tests {
     }
 
     #[test]
-    fn the_log_tells_who_may_be_a_member() {
+    fn the_log_determines_sender_status() {
         let cluster_membership = cluster_membership(1);
         assert_eq!(cluster_membership.sender(1), SenderStatus::Unknown);
-        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
-        cluster_membership.note_committed(&membership(&[(1, 0), (2, 0)]));
-        cluster_membership.note_known(&membership(&[(1, 0), (2, 0), (4, 0)]));
+        cluster_membership.record_committed(&membership(&[(1, 0), (2, 0), (3, 0)]));
+        cluster_membership.record_committed(&membership(&[(1, 0), (2, 0)]));
+        cluster_membership.record_known(&membership(&[(1, 0), (2, 0), (4, 0)]));
         let senders = [2, 3, 4, 5].map(|id| cluster_membership.sender(id));
         assert_eq!(
             senders,
-            [SenderStatus::Member, SenderStatus::Stranger, SenderStatus::Member, SenderStatus::Later]
+            [SenderStatus::Member, SenderStatus::NonMember, SenderStatus::Member, SenderStatus::Later]
         );
-        cluster_membership.note_committed(&membership(&[(1, 0)]));
+        cluster_membership.record_committed(&membership(&[(1, 0)]));
         assert_eq!(
             cluster_membership.sender(5),
-            SenderStatus::Stranger,
+            SenderStatus::NonMember,
             "only this node could have added it"
         );
     }
 
     #[test]
-    fn the_log_s_incarnation_counts_more_than_the_first_meeting() {
+    fn the_logged_incarnation_overrides_first_contact() {
         let cluster_membership = cluster_membership(1);
         cluster_membership.check(2, 5).unwrap();
         assert_eq!(cluster_membership.incarnation(2), Some(5));
-        cluster_membership.note_known(&membership(&[(1, 9), (2, 6)]));
+        cluster_membership.record_known(&membership(&[(1, 9), (2, 6)]));
         assert_eq!(cluster_membership.incarnation(2), Some(6));
         assert_eq!(cluster_membership.check(2, 6), Ok(()));
         assert!(

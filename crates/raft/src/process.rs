@@ -27,7 +27,7 @@ use crate::disk::measured::{MeasuredDisk, Meters};
 use crate::disk::real::make_private;
 use crate::disk::{Disk, Disks, RealDisk};
 use crate::groups::Groups;
-use crate::identity::{DirectoryLock, Identity, KnownPeers, mark_refused};
+use crate::identity::{DirectoryLock, Identity, KnownPeers, mark_rejected};
 use crate::lease::PromiseRecord;
 use crate::limits::LOG_CLOSE_TIMEOUT;
 use crate::log::NodeLog;
@@ -36,7 +36,7 @@ use crate::member::environment::{MemberEnvironment, open_log};
 use crate::member::failover::is_gone;
 use crate::membership::ClusterMembership;
 use crate::network::hello::Credentials;
-use crate::network::listen::{Lost, PeerListener, listen};
+use crate::network::listen::{OnPeerLost, PeerListener, listen};
 use crate::network::secrets::Secrets;
 use crate::network::tcp::TcpTransport;
 use crate::network::{PeerStream, Transport};
@@ -276,7 +276,7 @@ impl ProcessState {
         let Some(disks) = self.disks.clone() else { return };
         let task = tokio::spawn(async move {
             system.inner.cluster_membership.wiped.notified().await;
-            system.inner.fail(Fatal::Disk(mark_refused(&*disks.root, system.inner.id)));
+            system.inner.fail(Fatal::Disk(mark_rejected(&*disks.root, system.inner.id)));
         });
         self.tasks.lock().push(task.abort_handle());
     }
@@ -291,10 +291,10 @@ impl ProcessState {
             }
             None => bind(&self.config).await?,
         };
-        self.transport.note_listening();
+        self.transport.record_listening();
         let reception = PeerListener {
             credentials: self.credentials.clone(),
-            answerer: self.groups.answerer(),
+            peer_handler: self.groups.peer_handler(),
             streams: Arc::clone(&self.streams),
             lost: self.lost(),
         };
@@ -304,7 +304,7 @@ impl ProcessState {
 
     /// Returns the function that is called when the heartbeat connection of a peer has ended, perhaps because
     /// its process has exited.
-    fn lost(&self) -> Lost {
+    fn lost(&self) -> OnPeerLost {
         let (members, transport) = (Arc::clone(&self.members), Arc::clone(&self.transport));
         Arc::new(move |peer| {
             let mut followers = members.lock().all();

@@ -66,7 +66,7 @@ impl RecordFile {
     /// When it is corrupt or lost, or cannot be written.
     pub(crate) fn load(disks: &Disks) -> io::Result<Self> {
         let mut file = RecordFile { disk: Some(Arc::clone(&disks.root)), ..Self::in_memory() };
-        let refusal = |what| {
+        let rejection = |what| {
             let why = format!(
                 "{}: {what}. It stores the votes of deleted replicas: replace the node, or use `samyama log \
                  salvage` if it is the only one",
@@ -75,13 +75,13 @@ impl RecordFile {
             io::Error::new(io::ErrorKind::InvalidData, why)
         };
         if disks.root.list()?.iter().any(|name| name == NAME) {
-            file.at_start = decode(&read_whole(&*disks.root, NAME)?).ok_or_else(|| refusal("corrupt"))?;
+            file.at_start = decode(&read_whole(&*disks.root, NAME)?).ok_or_else(|| rejection("corrupt"))?;
             // The node has learned of these groups from a log.
             if file.at_start.last_group > 0 && !has_log(disks)? {
                 return Err(log_lost(disks));
             }
         } else if has_log(disks)? {
-            return Err(refusal("missing"));
+            return Err(rejection("missing"));
         } else {
             file.write(&file.at_start)?;
         }
@@ -118,7 +118,7 @@ mod tests {
     use crate::log::LogId;
 
     #[test]
-    fn what_is_written_is_read_and_every_damage_is_noticed() {
+    fn records_round_trip_and_corruption_is_detected() {
         let leader = Leadership { term: 7, node: 2 };
         let tombstone = Some(Tombstone { vote: leader, removed_by: LogId { leader, index: 40 } });
         let phases =
@@ -130,9 +130,9 @@ mod tests {
         let whole = encode(&records);
         assert_eq!(decode(&whole), Some(records));
         for at in 0..whole.len() {
-            let mut damaged = whole.clone();
-            damaged[at] ^= 4;
-            assert_eq!((decode(&damaged), decode(&whole[..at])), (None, None));
+            let mut corrupt = whole.clone();
+            corrupt[at] ^= 4;
+            assert_eq!((decode(&corrupt), decode(&whole[..at])), (None, None));
         }
     }
 }

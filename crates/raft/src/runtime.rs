@@ -123,18 +123,18 @@ impl Runtime for Tokio {
         // A panic of the writer is not contained: the file's content after the last flush is unknown, so the
         // node stops.
         tokio::spawn(async move {
-            let goes_on = || async {
+            let should_continue = || async {
                 // The writes of the last flush are acknowledged before the next one blocks this thread.
                 tokio::task::yield_now().await;
                 is_alone()
             };
-            let Some(mut writer) = writer.run_as_task::<Self::Rt, _>(goes_on).await else { return };
-            let mut batches = writer.hand_over_callbacks();
+            let Some(mut writer) = writer.run_as_task::<Self::Rt, _>(should_continue).await else { return };
+            let mut batches = writer.delegate_callbacks();
             if let Err(error) = panics::spawn_thread("samyama-log", move || writer.run()) {
                 panics::end_node(Fatal::Broken(format!("could not start the log writer thread: {error}")));
             }
             while let Some(flushed) = batches.recv().await {
-                flushed.tell();
+                flushed.notify();
             }
         });
     }

@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_step_is_done_up_to_its_end_and_can_be_given_up() {
+    fn progress_is_capped_and_startup_can_be_aborted() {
         let progress = StartProgress::default();
         assert_eq!((progress.state().step, progress.state().snapshot_bytes_left), (StartStep::Opens, 0));
         progress.begin(StartStep::ReadsSnapshot, 10);

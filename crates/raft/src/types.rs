@@ -140,7 +140,7 @@ pub enum ProposeError {
     /// The proposal was rejected before it was appended, because the log has no space. The message gives the
     /// reason and what to do.
     #[error("{0}")]
-    NoRoom(Arc<str>),
+    NoSpace(Arc<str>),
     /// The proposal was discarded after a panic, so it is certainly not applied. Only an in-memory database
     /// does this, because it has no other copy of its graph.
     #[error("{0}")]

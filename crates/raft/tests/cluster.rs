@@ -11,7 +11,7 @@ use samyama_raft::{Applied, ProposeError, ReadError, Role};
 use support::*;
 
 #[test]
-fn a_lone_node_leads_at_once_and_remembers() {
+fn a_standalone_node_leads_immediately_and_persists_writes() {
     let mut cluster = Cluster::new(1, |_| {});
     for n in 0..100 {
         assert_eq!(cluster.members[&1].payloads().len(), n);
@@ -89,7 +89,7 @@ fn a_leader_whose_process_is_gone_is_replaced_before_its_lease_ends() {
 }
 
 #[test]
-fn a_follower_that_was_away_is_brought_up_by_snapshot() {
+fn a_lagging_follower_catches_up_from_a_snapshot() {
     let mut cluster = Cluster::new(3, |config| config.snapshot_log_entries = 50);
     cluster.write("first");
     let leader = cluster.leader();
@@ -184,7 +184,7 @@ fn a_snapshot_that_becomes_due_during_another_is_built_after_it() {
 }
 
 #[test]
-fn a_snapshot_that_takes_its_time_to_be_read_is_installed() {
+fn a_snapshot_that_is_slow_to_decode_is_installed() {
     let mut cluster = Cluster::new(3, |config| config.snapshot_log_entries = 50);
     cluster.write("slow to decode");
     let leader = cluster.leader();
@@ -221,7 +221,7 @@ fn leadership_is_handed_over_and_reads_are_linearizable_everywhere() {
 }
 
 #[test]
-fn leadership_is_not_given_to_a_node_that_does_not_answer() {
+fn leadership_is_not_transferred_to_an_unresponsive_node() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
     cluster.wait_equal();
@@ -269,7 +269,7 @@ fn without_a_majority_nothing_is_acknowledged() {
 }
 
 #[test]
-fn strangers_are_refused() {
+fn nodes_with_the_wrong_identity_are_rejected() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
     let leader = cluster.leader();

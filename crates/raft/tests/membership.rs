@@ -44,7 +44,7 @@ fn change(cluster: &Cluster, change: &Change) -> Result<(), String> {
     while Instant::now() < deadline {
         match ask(cluster, cluster.leader(), change.clone()) {
             Ok(()) => return Ok(()),
-            Err(ChangeError::Refused(why)) => return Err(why),
+            Err(ChangeError::Rejected(why)) => return Err(why),
             Err(other) => last = other.to_string(),
         }
         std::thread::sleep(Duration::from_millis(5));
@@ -171,7 +171,7 @@ fn a_wiped_node_is_replaced_under_a_new_id_from_a_snapshot() {
 }
 
 #[test]
-fn a_wiped_founder_is_refused_by_a_node_that_came_later() {
+fn a_wiped_initial_member_is_rejected_by_a_node_that_came_later() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
     let leader = cluster.leader();
@@ -203,7 +203,7 @@ fn a_wiped_founder_is_refused_by_a_node_that_came_later() {
 }
 
 #[test]
-fn a_leader_that_is_to_go_hands_over_first() {
+fn a_leader_transfers_leadership_before_its_removal() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
     // A node that has just started may still start an election.
@@ -223,7 +223,11 @@ fn a_leader_that_is_to_go_hands_over_first() {
     cluster.write("y");
     let term = cluster.members[&next].node.status().term;
     std::thread::sleep(Duration::from_millis(1_000));
-    assert_eq!(cluster.members[&next].node.status().term, term, "the removed node does not disrupt the cluster");
+    assert_eq!(
+        cluster.members[&next].node.status().term,
+        term,
+        "the removed node does not disrupt the cluster"
+    );
     cluster.crash(leader);
     assert_eq!(cluster.wait_equal(), ["x", "y"]);
 }
@@ -291,10 +295,10 @@ fn begin_joint(cluster: &mut Cluster) -> (MemberId, MemberId) {
         let outcome = loop {
             // If the step was rejected, there is a response. Otherwise the step waits for a majority, which
             // cannot respond.
-            let answered = cluster.members[&leader]
+            let responded = cluster.members[&leader]
                 .block(async { tokio::time::timeout(Duration::from_millis(1), &mut asked).await });
-            if let Ok(answered) = answered {
-                break Some(answered);
+            if let Ok(responded) = responded {
+                break Some(responded);
             }
             let stands = [leader, 4].iter().all(|id| {
                 let status = cluster.members[id].node.status();
@@ -319,7 +323,7 @@ fn begin_joint(cluster: &mut Cluster) -> (MemberId, MemberId) {
 }
 
 #[test]
-fn a_joint_membership_that_nobody_works_on_is_finished() {
+fn an_abandoned_joint_membership_is_completed() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
     let at = join(&mut cluster, 4);
@@ -351,7 +355,7 @@ fn a_joint_membership_that_nobody_works_on_is_finished() {
 }
 
 #[test]
-fn what_would_lose_the_majority_is_refused_and_changes_nothing() {
+fn changes_that_would_lose_quorum_are_rejected() {
     let mut cluster = Cluster::new(3, |_| {});
     cluster.write("x");
     let leader = cluster.leader();

@@ -4,7 +4,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::log_throttle::LogThrottle;
 use samyama_base::panics;
 use samyama_bolt::{ConnectionError, ServerConfig, serve_connection, serve_stream};
@@ -98,7 +98,7 @@ impl BoltListener {
                 if forwarded_by.is_none() {
                     throttle.pause(address).await;
                 }
-                failpoints::pass(Place::Connection);
+                failpoints::pass(Failpoint::Connection);
                 bolt_listener.speak(stream, forwarded_by, Arc::clone(&connection)).await
             });
             // A panic can be contained here: everything that a connection holds is its own and is released

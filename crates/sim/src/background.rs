@@ -17,10 +17,10 @@ use samyama_raft::{
     StagedState, StateMachine,
 };
 
-use crate::platform::life::Life;
+use crate::platform::process::SimProcess;
 use crate::platform::runtime::{Simulated, sleep};
 use crate::replicas::checksum::{Saved, decode};
-use crate::replicas::host::folder;
+use crate::replicas::host::directory;
 
 const PROPOSAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The lowest id of the additional groups.
@@ -32,27 +32,27 @@ pub type Links = Arc<Mutex<BTreeMap<(GroupId, LogIndex), u32>>>;
 /// The state machine of these groups.
 struct Chain {
     group: GroupId,
-    life: Arc<Life>,
+    process: Arc<SimProcess>,
     links: Links,
     last: u32,
 }
 
 /// Opens the system group of a node, and `further` more.
 pub async fn open(
-    life: &Arc<Life>,
+    process: &Arc<SimProcess>,
     links: &Links,
     config: &NodeConfig,
     first: MemberEnvironment,
     further: u32,
 ) -> io::Result<Vec<Member<Simulated>>> {
     let of_group = |id| {
-        let snapshots = folder(&life.drive, GroupId(id), Some(life));
+        let snapshots = directory(&process.drive, GroupId(id), Some(process));
         (GroupId(id), first.of_group(Some(snapshots), true))
     };
     let others: Vec<_> = (FURTHER_FROM..FURTHER_FROM + further).map(of_group).collect();
     let mut members = Vec::new();
     for (group, environment) in [(GroupId::SYSTEM, first)].into_iter().chain(others) {
-        let chain = Chain { group, life: Arc::clone(life), links: Arc::clone(links), last: 0 };
+        let chain = Chain { group, process: Arc::clone(process), links: Arc::clone(links), last: 0 };
         members.push(Member::open(config.clone(), group, Box::new(chain), environment).await?);
     }
     Ok(members)
@@ -64,9 +64,9 @@ impl StateMachine for Chain {
             self.last = crc32c::crc32c_append(self.last, payload);
             let known = *self.links.lock().entry((self.group, *index)).or_insert(self.last);
             if known != self.last || payload.iter().any(|byte| *byte != self.group.0 as u8) {
-                self.life
+                self.process
                     .world
-                    .find(format!("node {} differs in group {} at {index}", self.life.node, self.group));
+                    .find(format!("node {} differs in group {} at {index}", self.process.node, self.group));
             }
         }
         entries.iter().map(|_| Applied::Done).collect()
@@ -88,14 +88,14 @@ impl StateMachine for Chain {
 }
 
 /// Writes into a group whenever this node leads it. The payload identifies the group.
-pub async fn write_on(member: Member<Simulated>, life: Arc<Life>) {
+pub async fn write_on(member: Member<Simulated>, process: Arc<SimProcess>) {
     loop {
-        sleep(life.world.delay(Duration::from_millis(30))).await;
-        if member.leader_now() == Some(life.node) {
-            let payload = Bytes::from(vec![member.group().0 as u8; life.world.between(1, 300) as usize]);
+        sleep(process.world.delay(Duration::from_millis(30))).await;
+        if member.leader_now() == Some(process.node) {
+            let payload = Bytes::from(vec![member.group().0 as u8; process.world.between(1, 300) as usize]);
             // It does not matter whether the write succeeds.
             drop(SimRuntime::timeout(PROPOSAL_TIMEOUT, member.propose(payload)).await);
-            life.world.count("writes to other groups");
+            process.world.count("writes to other groups");
         }
     }
 }

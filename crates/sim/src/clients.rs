@@ -18,9 +18,9 @@ use samyama_raft::{LogIndex, MemberId, Runtime};
 use samyama_replica::submit::{AttemptError, SubmitError};
 use samyama_replica::writer::{Refusal, Reply};
 
-use crate::cluster::{Cluster, Running, Silence};
+use crate::cluster::{Cluster, NoResponse, Running};
 use crate::forwarding::{Write, pay_anywhere, write_anywhere};
-use crate::history::{ClientOutcome, Final, History, bulk_rows};
+use crate::history::{ClientOutcome, FinalState, History, bulk_rows};
 use crate::linearizability::RegisterCall;
 use crate::plans::{Plans, statement};
 use crate::platform::runtime::{Simulated, sleep};
@@ -36,7 +36,7 @@ const COUNTERS: u64 = 2;
 const REGISTERS: usize = 3;
 /// The number of writes in a run that are too large for one record of the log. They are few, because every
 /// later snapshot contains them.
-const LARGES: u64 = 3;
+const LARGE_WRITES: u64 = 3;
 const LARGE_BYTES: usize = 2 << 20;
 /// If snapshots are sent in smaller chunks than this, the run has no large writes.
 const LARGE_CHUNK_BYTES_MIN: usize = 4096;
@@ -52,7 +52,7 @@ pub struct Workload {
     /// The number that the next write gets.
     serials: AtomicI64,
     /// The number of large writes that are still to be made.
-    larges: AtomicU64,
+    large_writes: AtomicU64,
     is_over: AtomicBool,
     /// The number of registers so far, and those in use with the number of their operations.
     registers: Mutex<(u64, Vec<(String, u64)>)>,
@@ -66,7 +66,7 @@ impl Workload {
             plans,
             history,
             serials: AtomicI64::new(1),
-            larges: AtomicU64::new(LARGES),
+            large_writes: AtomicU64::new(LARGE_WRITES),
             is_over: AtomicBool::new(false),
             registers: Mutex::default(),
             began: Simulated::now(),
@@ -114,7 +114,7 @@ impl Workload {
     }
 
     /// Runs one client until the workload is over.
-    pub async fn go(self: Arc<Self>, client: u64) {
+    pub async fn run_client(self: Arc<Self>, client: u64) {
         let world = &self.cluster.world;
         while !self.is_over.load(Ordering::Relaxed) {
             if self.is_pause() {
@@ -128,7 +128,7 @@ impl Workload {
             match world.between(0, 99) {
                 0..16 => self.write_one(client).await,
                 16..20 => self.change_schema().await,
-                20..26 => self.write_some(client).await,
+                20..26 => self.write_pipelined(client).await,
                 26..36 => self.count_up().await,
                 36..40 => self.count_up_under_key().await,
                 40..54 => self.put().await,
@@ -147,11 +147,11 @@ impl Workload {
     async fn write_one(&self, client: u64) {
         let serial = self.serial();
         let asked = self.history.ask();
-        let said = self.write(&self.plans.write, &of_write(serial, client as i64)).await;
+        let said = self.write(&self.plans.write, &write_parameters(serial, client as i64)).await;
         if let Ok(Done { index, .. }) = said {
-            self.history.told(asked, "a write", index);
+            self.history.record_index(asked, "a write", index);
         }
-        self.history.wrote(serial, outcome_of(&said));
+        self.history.record_write(serial, outcome_of(&said));
     }
 
     /// Makes one write on one of these nodes. Tries until one succeeds.
@@ -169,22 +169,23 @@ impl Workload {
     /// Tries once to make a write on this node. Returns whether it was acknowledged.
     pub async fn write_once_at(&self, node: MemberId) -> bool {
         let serial = self.serial();
-        let (statement, _) = statement(&self.plans.write, &of_write(serial, -1));
+        let (statement, _) = statement(&self.plans.write, &write_parameters(serial, -1));
         let asked = self.history.ask();
         // The caller may drop this future before there is a response. Then the outcome stays unknown.
-        self.history.wrote(serial, ClientOutcome::Unknown);
+        self.history.record_write(serial, ClientOutcome::Unknown);
         let visit = self.cluster.visit(node, 0.0, move |running| write_here(running, statement));
-        let told = visit.await.map_err(of_silence).and_then(|attempt| attempt.map_err(given_up));
-        self.history.wrote(serial, outcome_of(&told));
-        let Ok(Done { index, .. }) = told else { return false };
-        self.history.told(asked, "a write", index);
+        let record_index =
+            visit.await.map_err(from_no_response).and_then(|attempt| attempt.map_err(given_up));
+        self.history.record_write(serial, outcome_of(&record_index));
+        let Ok(Done { index, .. }) = record_index else { return false };
+        self.history.record_index(asked, "a write", index);
         true
     }
 
     /// Pipelines several writes. Each of them takes effect only if the one before it does.
-    async fn write_some(&self, client: u64) {
+    async fn write_pipelined(&self, client: u64) {
         let serials: Vec<i64> = (0..self.cluster.world.between(2, 4)).map(|_| self.serial()).collect();
-        let write = |serial: &i64| statement(&self.plans.write, &of_write(*serial, client as i64)).0;
+        let write = |serial: &i64| statement(&self.plans.write, &write_parameters(*serial, client as i64)).0;
         let statements: Vec<_> = serials.iter().map(write).collect();
         let Some(node) = self.node() else { return };
         let sending = move |running: Running| async move {
@@ -202,11 +203,11 @@ impl Workload {
         let visit = self.cluster.visit(node, loss, sending);
         let outcomes = match SimRuntime::timeout(self.cluster.setup.timeout, visit).await {
             Ok(Ok(outcomes)) => outcomes,
-            Ok(Err(Silence::Refused)) => vec![ClientOutcome::Never; serials.len()],
-            Ok(Err(Silence::Broken)) | Err(_) => vec![ClientOutcome::Unknown; serials.len()],
+            Ok(Err(NoResponse::Refused)) => vec![ClientOutcome::Never; serials.len()],
+            Ok(Err(NoResponse::Broken)) | Err(_) => vec![ClientOutcome::Unknown; serials.len()],
         };
         for (serial, outcome) in serials.into_iter().zip(outcomes) {
-            self.history.wrote(serial, outcome);
+            self.history.record_write(serial, outcome);
         }
     }
 
@@ -214,14 +215,14 @@ impl Workload {
         let name = format!("c{}", self.cluster.world.between(1, COUNTERS));
         let asked = self.history.ask();
         let said = self.write(&self.plans.count_up, &[("name", Value::from(name.as_str()))]).await;
-        let told = match &said {
+        let record_index = match &said {
             Ok(Done { rows, index }) => {
-                self.history.told(asked, "an increment", *index);
+                self.history.record_index(asked, "an increment", *index);
                 integer(rows).ok_or(ClientOutcome::Unknown)
             }
             _ => Err(outcome_of(&said)),
         };
-        self.history.counted(&name, told);
+        self.history.record_increment(&name, record_index);
     }
 
     /// Sends the same increment several times under one key to random nodes, until it was acknowledged twice.
@@ -234,17 +235,17 @@ impl Workload {
             parameters: vec![("name", Value::from(name.as_str()))],
             client_key: Some(Arc::from(key.as_str())),
         };
-        let (mut told, mut times) = (Err(ClientOutcome::Never), 0);
+        let (mut record_index, mut times) = (Err(ClientOutcome::Never), 0);
         for _ in 0..self.cluster.world.between(2, 5) {
             let (write, cluster) = (write.clone(), Arc::clone(&self.cluster));
             match self.at_any(move |running| write_anywhere(cluster, running, write)).await {
                 Ok(Done { rows, index }) => {
                     self.history.decided(&key, index, integer(&rows));
-                    told = integer(&rows).ok_or(ClientOutcome::Unknown);
+                    record_index = integer(&rows).ok_or(ClientOutcome::Unknown);
                     times += 1;
                 }
-                said if outcome_of(&said) == ClientOutcome::Unknown && told.is_err() => {
-                    told = Err(ClientOutcome::Unknown)
+                said if outcome_of(&said) == ClientOutcome::Unknown && record_index.is_err() => {
+                    record_index = Err(ClientOutcome::Unknown)
                 }
                 _ => {}
             }
@@ -252,7 +253,7 @@ impl Workload {
                 break;
             }
         }
-        self.history.counted(&name, told);
+        self.history.record_increment(&name, record_index);
     }
 
     async fn put(&self) {
@@ -260,7 +261,7 @@ impl Workload {
         let parameters = [("key", Value::from(key.as_str())), ("value", Value::Integer(value))];
         let asked = self.history.ask();
         let said = self.write(&self.plans.put, &parameters).await;
-        self.history.operated(&key, asked, RegisterCall::Write(value), outcome_of(&said));
+        self.history.record_operation(&key, asked, RegisterCall::Write(value), outcome_of(&said));
     }
 
     /// Reads a register and then changes it by compare-and-set.
@@ -270,7 +271,7 @@ impl Workload {
         let Some((rows, _)) = self.read(&self.plans.get, &[("key", Value::from(key.as_str()))]).await else {
             return;
         };
-        self.history.operated(&key, asked, RegisterCall::Read(integer(&rows)), ClientOutcome::Done);
+        self.history.record_operation(&key, asked, RegisterCall::Read(integer(&rows)), ClientOutcome::Done);
         let Some(old) = integer(&rows) else { return };
         let new = self.serial();
         let parameters =
@@ -281,15 +282,25 @@ impl Workload {
             Ok(Done { rows, .. }) => Some(!rows.is_empty()),
             _ => None,
         };
-        self.history.operated(&key, asked, RegisterCall::Exchange { old, new, done }, outcome_of(&said));
+        self.history.record_operation(
+            &key,
+            asked,
+            RegisterCall::Exchange { old, new, done },
+            outcome_of(&said),
+        );
     }
 
     async fn get(&self) {
         let key = self.register();
         let asked = self.history.ask();
         if let Some((rows, index)) = self.read(&self.plans.get, &[("key", Value::from(key.as_str()))]).await {
-            self.history.told(asked, "a read", index);
-            self.history.operated(&key, asked, RegisterCall::Read(integer(&rows)), ClientOutcome::Done);
+            self.history.record_index(asked, "a read", index);
+            self.history.record_operation(
+                &key,
+                asked,
+                RegisterCall::Read(integer(&rows)),
+                ClientOutcome::Done,
+            );
         }
     }
 
@@ -307,16 +318,16 @@ impl Workload {
             [("from", Value::Integer(from)), ("to", Value::Integer(to)), ("serial", Value::Integer(serial))];
         let steps =
             vec![move_money(from, -amount), move_money(to, amount), statement(&self.plans.pay, &receipt).0];
-        let (asked, gives_up) = (self.history.ask(), world.chance(0.1));
+        let (asked, rolls_back) = (self.history.ask(), world.chance(0.1));
         let said = if world.chance(self.cluster.setup.forwards) {
             let cluster = Arc::clone(&self.cluster);
-            self.at_any(move |running| pay_anywhere(cluster, running, steps, gives_up)).await
+            self.at_any(move |running| pay_anywhere(cluster, running, steps, rolls_back)).await
         } else {
-            let paying = |running: Running| pay_here(running, steps.clone(), gives_up, None);
+            let paying = |running: Running| pay_here(running, steps.clone(), rolls_back, None);
             self.at_leader(&CancelFlag::default(), paying).await
         };
         if let Ok(Done { index, .. }) = said {
-            self.history.told(asked, "a payment", index);
+            self.history.record_index(asked, "a payment", index);
         }
         self.history.paid(serial, outcome_of(&said));
     }
@@ -326,20 +337,20 @@ impl Workload {
         let count = bulk_rows(serial) as i64;
         let mut parameters = vec![("serial", Value::Integer(serial)), ("count", Value::Integer(count))];
         let may_be_large = self.cluster.setup.snapshot_chunk_bytes >= LARGE_CHUNK_BYTES_MIN;
-        let said = if may_be_large && world.chance(0.3) && self.takes_large() {
+        let said = if may_be_large && world.chance(0.3) && self.reserve_large_write() {
             let padding = "x".repeat(LARGE_BYTES / count as usize);
             parameters.push(("padding", Value::from(padding.as_str())));
             self.write(&self.plans.large, &parameters).await
         } else {
             self.write(&self.plans.bulk, &parameters).await
         };
-        self.history.wrote_bulk(serial, outcome_of(&said));
+        self.history.record_bulk(serial, outcome_of(&said));
     }
 
     /// Returns whether a large write may still be made, and counts it.
-    fn takes_large(&self) -> bool {
+    fn reserve_large_write(&self) -> bool {
         let take = |left: u64| left.checked_sub(1);
-        self.larges.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+        self.large_writes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
     }
 
     /// Recreates an index or a constraint, or tries to violate the constraint. A member panics if it applies
@@ -374,7 +385,7 @@ impl Workload {
     async fn read_serials(&self) {
         let acknowledged = self.history.acknowledged();
         if let Some(seen) = self.serials_seen().await {
-            self.history.saw(&acknowledged, &seen);
+            self.history.check_read(&acknowledged, &seen);
         }
     }
 
@@ -402,8 +413,8 @@ impl Workload {
         let Some(node) = self.node() else { return Err(SubmitError::NotDone) };
         let visit = self.cluster.visit(node, self.cluster.setup.client_loss, work);
         match SimRuntime::timeout(self.cluster.setup.timeout, visit).await {
-            Ok(Ok(told)) => told,
-            Ok(Err(silence)) => Err(of_silence(silence)),
+            Ok(Ok(record_index)) => record_index,
+            Ok(Err(silence)) => Err(from_no_response(silence)),
             Err(_) => Err(SubmitError::Unknown),
         }
     }
@@ -429,9 +440,9 @@ impl Workload {
                 };
                 let visit = work(running);
                 match self.cluster.visit(node, sender, move |_| visit).await {
-                    Ok(Err(AttemptError::NotDone)) | Err(Silence::Refused) => {}
+                    Ok(Err(AttemptError::NotDone)) | Err(NoResponse::Refused) => {}
                     Ok(attempt) => return attempt.map_err(given_up),
-                    Err(Silence::Broken) => return Err(SubmitError::Unknown),
+                    Err(NoResponse::Broken) => return Err(SubmitError::Unknown),
                 }
                 sleep(self.cluster.world.delay(Duration::from_millis(10))).await;
             }
@@ -459,7 +470,7 @@ impl Workload {
     }
 
     /// Returns the content of a node's graph.
-    pub fn read_all(&self, running: &Running) -> Final {
+    pub fn read_all(&self, running: &Running) -> FinalState {
         let rows = |plan: &Arc<Plan>| {
             let (statement, _) = statement(plan, &[]);
             rows_of(&statement, running).unwrap_or_default()
@@ -472,7 +483,7 @@ impl Workload {
                 .filter_map(|row| Some((text(row.first()?)?, row.get(1).cloned())))
                 .collect::<Vec<_>>()
         };
-        Final {
+        FinalState {
             serials: integers(&self.plans.serials),
             paid: integers(&self.plans.paid),
             bulk: rows(&self.plans.bulks)
@@ -494,12 +505,12 @@ impl Workload {
 }
 
 /// Returns the parameters of a write.
-fn of_write(serial: i64, client: i64) -> [(&'static str, Value); 2] {
+fn write_parameters(serial: i64, client: i64) -> [(&'static str, Value); 2] {
     [("serial", Value::Integer(serial)), ("client", Value::Integer(client))]
 }
 
-fn outcome_of(told: &ClientReply) -> ClientOutcome {
-    match told {
+fn outcome_of(record_index: &ClientReply) -> ClientOutcome {
+    match record_index {
         Ok(_) => ClientOutcome::Done,
         Err(SubmitError::Unknown) => ClientOutcome::Unknown,
         Err(SubmitError::Failed(outcome)) => *outcome,
@@ -516,10 +527,10 @@ fn given_up(attempt_error: AttemptError<ClientOutcome>) -> SubmitError<ClientOut
     }
 }
 
-fn of_silence(silence: Silence) -> SubmitError<ClientOutcome> {
+fn from_no_response(silence: NoResponse) -> SubmitError<ClientOutcome> {
     match silence {
-        Silence::Refused => SubmitError::NotDone,
-        Silence::Broken => SubmitError::Unknown,
+        NoResponse::Refused => SubmitError::NotDone,
+        NoResponse::Broken => SubmitError::Unknown,
     }
 }
 

@@ -28,11 +28,11 @@ use tokio::sync::oneshot;
 use crate::background::{self, Links, write_on};
 use crate::invariants::{DurableLog, Event};
 use crate::machine::Observed;
-use crate::network::{Network, Wire};
+use crate::network::{Network, SimTransport};
 use crate::oracle::Oracle;
 use crate::platform::disk::Drive;
 use crate::platform::host::SimHost;
-use crate::platform::life::Life;
+use crate::platform::process::SimProcess;
 use crate::platform::runtime::{Simulated, sleep};
 use crate::replicas::{self, Moves};
 use crate::setup::{Defect, Setup};
@@ -41,7 +41,7 @@ use crate::world::World;
 /// A node that is up, with all its parts.
 #[derive(Clone)]
 pub struct Running {
-    pub life: Arc<Life>,
+    pub process: Arc<SimProcess>,
     pub member: Member<Simulated>,
     /// The members of the other groups, if the checked database does not belong to the first one.
     pub background: Vec<Member<Simulated>>,
@@ -68,9 +68,9 @@ struct SimNode {
     /// The disk of the node.
     drive: Arc<Drive>,
     /// The number of starts so far.
-    lives: u32,
+    starts: u32,
     /// The current process. The node may still be starting.
-    life: Option<Arc<Life>>,
+    process: Option<Arc<SimProcess>>,
     /// The parts of the node, once it is up.
     running: Option<Running>,
     /// How the last process has ended. The disk is changed accordingly before the next one.
@@ -95,7 +95,7 @@ pub struct Cluster {
 
 /// Why a request has no response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Silence {
+pub enum NoResponse {
     /// The node could not be reached. Nothing was done.
     Refused,
     /// The connection was lost, before or after the request was done.
@@ -117,7 +117,17 @@ impl Cluster {
         let addresses = (1..=setup.nodes).map(|id| (id, address(id))).collect();
         let node = |id: MemberId| {
             let drive = Drive::new(id, Arc::clone(&world), setup.disk_latency, setup.lie(), setup.name_order);
-            (id, SimNode { drive, lives: 0, life: None, running: None, end: End::Killed, is_retired: false })
+            (
+                id,
+                SimNode {
+                    drive,
+                    starts: 0,
+                    process: None,
+                    running: None,
+                    end: End::Killed,
+                    is_retired: false,
+                },
+            )
         };
         let nodes = Mutex::new((1..=setup.nodes).map(node).collect());
         let (moves, links, id) = Default::default();
@@ -180,7 +190,7 @@ impl Cluster {
     /// Returns a node, if it is up.
     pub fn running(&self, id: MemberId) -> Option<Running> {
         let nodes = self.nodes.lock();
-        nodes.get(&id)?.running.clone().filter(|running| !running.life.is_over())
+        nodes.get(&id)?.running.clone().filter(|running| !running.process.is_over())
     }
 
     pub fn all_running(&self) -> Vec<(MemberId, Running)> {
@@ -188,13 +198,13 @@ impl Cluster {
     }
 
     /// Returns the current process of a node, even if the node is still starting.
-    pub fn life(&self, id: MemberId) -> Option<Arc<Life>> {
-        self.nodes.lock().get(&id)?.life.clone().filter(|life| !life.is_over())
+    pub fn process(&self, id: MemberId) -> Option<Arc<SimProcess>> {
+        self.nodes.lock().get(&id)?.process.clone().filter(|process| !process.is_over())
     }
 
     /// Returns the nodes that are not running and not starting.
     pub fn down(&self) -> Vec<MemberId> {
-        self.ids().into_iter().filter(|id| self.life(*id).is_none()).collect()
+        self.ids().into_iter().filter(|id| self.process(*id).is_none()).collect()
     }
 
     /// Returns a node that leads and is ready to accept writes.
@@ -205,11 +215,11 @@ impl Cluster {
 
     /// Starts a node, unless it is running or starting already.
     pub fn start(self: &Arc<Self>, id: MemberId) {
-        let life = {
+        let process = {
             let mut nodes = self.nodes.lock();
             let Some(node) = nodes.get_mut(&id) else { return };
             let may_start = !node.is_retired && (self.id.get().is_some() || !self.is_spare(id));
-            if !may_start || node.life.as_ref().is_some_and(|life| !life.is_over()) {
+            if !may_start || node.process.as_ref().is_some_and(|process| !process.is_over()) {
                 return;
             }
             node.running = None;
@@ -218,21 +228,21 @@ impl Cluster {
                 End::PowerLost => node.drive.lose_power(),
             }
             node.end = End::Killed;
-            node.lives += 1;
+            node.starts += 1;
             let (world, drive) = (Arc::clone(&self.world), Arc::clone(&node.drive));
             let clock_rate = self.setup.clock_rate(id);
-            let life = Life::new(id, node.lives, world, drive, self.setup.give_way, clock_rate);
-            node.life = Some(Arc::clone(&life));
-            life
+            let process = SimProcess::new(id, node.starts, world, drive, self.setup.give_way, clock_rate);
+            node.process = Some(Arc::clone(&process));
+            process
         };
-        self.world.note(|| format!("node {id}: process {} starts", life.number));
+        self.world.note(|| format!("node {id}: process {} starts", process.number));
         self.world.count("lives");
-        let (cluster, own) = (Arc::clone(self), Arc::clone(&life));
-        life.adopt(Box::pin(async move {
+        let (cluster, own) = (Arc::clone(self), Arc::clone(&process));
+        process.adopt(Box::pin(async move {
             match cluster.bring_up(&own).await {
-                Ok(running) => cluster.watch_over(running).await,
+                Ok(running) => cluster.supervise(running).await,
                 Err(error) => {
-                    cluster.note_failed_start(&own, &error);
+                    cluster.record_failed_start(&own, &error);
                     own.doom();
                 }
             }
@@ -240,10 +250,10 @@ impl Cluster {
     }
 
     /// Starts all components of a node from its disk.
-    async fn bring_up(self: &Arc<Self>, life: &Arc<Life>) -> io::Result<Running> {
-        let (id, config) = (life.node, self.config(life.node));
-        life.drive.wait().await;
-        let host = Arc::new(SimHost { life: Arc::clone(life), overruns: self.setup.overruns });
+    async fn bring_up(self: &Arc<Self>, process: &Arc<SimProcess>) -> io::Result<Running> {
+        let (id, config) = (process.node, self.config(process.node));
+        process.drive.wait().await;
+        let host = Arc::new(SimHost { process: Arc::clone(process), overruns: self.setup.overruns });
         let replica = ReplicaState::on(Arc::clone(&host) as Arc<dyn samyama_replica::host::Host>);
         // A snapshot with its history must not take too many chunks.
         replica.history.lock().set_bytes_max((64 * self.setup.snapshot_chunk_bytes).min(16 << 20));
@@ -254,19 +264,25 @@ impl Cluster {
             _ => None,
         };
         let oracle = Arc::clone(&self.oracle);
-        let observed = Observed::new(machine, Arc::clone(&replica), Arc::clone(life), oracle, loses);
-        let wire = Arc::new(Wire { network: Arc::clone(&self.network), life: Arc::clone(life) });
+        let observed = Observed::new(machine, Arc::clone(&replica), Arc::clone(process), oracle, loses);
+        let wire =
+            Arc::new(SimTransport { network: Arc::clone(&self.network), process: Arc::clone(process) });
         let incarnation = self.world.bits() | 1;
-        let environment =
-            MemberEnvironment::own::<Simulated>(disks(&life.drive, Some(life)), wire, &config, incarnation)?
-                .with_snapshot_chunks(self.setup.snapshot_chunk_bytes);
+        let environment = MemberEnvironment::own::<Simulated>(
+            disks(&process.drive, Some(process)),
+            wire,
+            &config,
+            incarnation,
+        )?
+        .with_snapshot_chunks(self.setup.snapshot_chunk_bytes);
         let groups = Groups::default();
         let (environment, background) = if self.setup.group == GroupId::SYSTEM {
             (environment, Vec::new())
         } else {
-            let other = environment.of_group(Some(life.drive.folder(OTHER_SNAPSHOTS, Some(life))), true);
+            let other =
+                environment.of_group(Some(process.drive.directory(OTHER_SNAPSHOTS, Some(process))), true);
             let further = self.setup.further_groups;
-            (other, background::open(life, &self.links, &config, environment, further).await?)
+            (other, background::open(process, &self.links, &config, environment, further).await?)
         };
         background.iter().for_each(|other| groups.add(other));
         let member =
@@ -274,12 +290,12 @@ impl Cluster {
                 .await?;
         let cluster_id = parse_cluster_id(&member.status().cluster_id).map_err(io::Error::other)?;
         self.id.get_or_init(|| cluster_id);
-        self.oracle.see(&Event::Began { node: id, log: member.log() });
+        self.oracle.observe(&Event::Began { node: id, log: member.log() });
         groups.add(&member);
-        self.network.enter(life, groups.answerer());
+        self.network.enter(process, groups.peer_handler());
         for other in &background {
             other.form_cluster().await?;
-            life.adopt(Box::pin(write_on(other.clone(), Arc::clone(life))));
+            process.adopt(Box::pin(write_on(other.clone(), Arc::clone(process))));
         }
         member.form_cluster().await?;
         if self.setup.has_moves && self.world.chance(0.5) {
@@ -287,7 +303,7 @@ impl Cluster {
             sleep(self.world.delay(Duration::from_millis(200))).await;
         }
         let replica_host =
-            self.setup.has_moves.then(|| replicas::host::Host::start(life, &self.moves, &member));
+            self.setup.has_moves.then(|| replicas::host::Host::start(process, &self.moves, &member));
         let replicas = replica_host.as_ref().map(|host| {
             Replicas::start(member.clone(), environment, groups, Arc::clone(host) as _, Arc::clone(host) as _)
         });
@@ -300,7 +316,7 @@ impl Cluster {
         let gate = Arc::new(ReadIndexBatcher::start(host, self.read_index(&member, &replica)));
         let ring = KeyAllocator::new(id, Arc::clone(&replica));
         let running = Running {
-            life: Arc::clone(life),
+            process: Arc::clone(process),
             member,
             background,
             replicas,
@@ -333,42 +349,42 @@ impl Cluster {
     }
 
     /// Waits for a fatal error and then terminates the process, as a real server would.
-    async fn watch_over(&self, running: Running) {
-        let life = Arc::clone(&running.life);
+    async fn supervise(&self, running: Running) {
+        let process = Arc::clone(&running.process);
         let members = [&running.member].into_iter().chain(&running.background);
         let fatal = select_all(members.map(Member::fatal).map(Box::pin));
         drop(running);
-        life.fail(&fatal.await.0);
+        process.fail(&fatal.await.0);
     }
 
     /// Records that a node has not started. This is a finding, unless its disk has failed.
-    fn note_failed_start(&self, life: &Arc<Life>, error: &io::Error) {
-        self.world.note(|| format!("node {}: does not start: {error}", life.node));
-        if life.is_over() {
+    fn record_failed_start(&self, process: &Arc<SimProcess>, error: &io::Error) {
+        self.world.note(|| format!("node {}: does not start: {error}", process.node));
+        if process.is_over() {
             return;
         }
-        if life.drive.has_failed() {
+        if process.drive.has_failed() {
             self.world.count("starts that a failing disk prevented");
         } else {
-            self.world.find(format!("node {} does not start: {error}", life.node));
+            self.world.find(format!("node {} does not start: {error}", process.node));
         }
     }
 
     /// Crashes a node.
     pub fn crash(&self, id: MemberId, end: End) {
-        let life = {
+        let process = {
             let mut nodes = self.nodes.lock();
             let Some(node) = nodes.get_mut(&id) else { return };
-            let life = node.life.clone().filter(|life| !life.is_dead());
-            if life.is_some() || end == End::PowerLost {
+            let process = node.process.clone().filter(|process| !process.is_dead());
+            if process.is_some() || end == End::PowerLost {
                 node.end = end;
             }
             node.running = None;
-            life
+            process
         };
-        if let Some(life) = life {
+        if let Some(process) = process {
             self.world.note(|| format!("node {id}: {end:?}"));
-            life.end();
+            process.end();
         }
     }
 
@@ -382,8 +398,9 @@ impl Cluster {
     pub fn groups_on_disk(&self, id: MemberId, last: u32) -> io::Result<Vec<GroupId>> {
         let drive = self.drive(id).ok_or(io::ErrorKind::NotFound)?.durable_copy();
         let in_log = recover(&disks(&drive, None), &self.config(id))?.groups();
-        let has_files =
-            |group| replicas::host::folder(&drive, group, None).list().is_ok_and(|names| !names.is_empty());
+        let has_files = |group| {
+            replicas::host::directory(&drive, group, None).list().is_ok_and(|names| !names.is_empty())
+        };
         Ok((1..=last).map(GroupId).filter(|group| in_log.contains(group) || has_files(*group)).collect())
     }
 
@@ -401,13 +418,13 @@ impl Cluster {
         id: MemberId,
         loss: f64,
         work: impl FnOnce(Running) -> F + Send + 'static,
-    ) -> Result<R, Silence> {
-        let delay = self.setup.mood.delay;
+    ) -> Result<R, NoResponse> {
+        let delay = self.setup.link_quality.delay;
         sleep(self.world.delay(delay)).await;
-        let Some(running) = self.running(id) else { return Err(Silence::Refused) };
+        let Some(running) = self.running(id) else { return Err(NoResponse::Refused) };
         let (mut sender, receiver) = oneshot::channel();
-        let life = Arc::clone(&running.life);
-        life.adopt(Box::pin(async move {
+        let process = Arc::clone(&running.process);
+        process.adopt(Box::pin(async move {
             // If the client goes away, its session ends.
             let done = {
                 let gone = std::pin::pin!(sender.closed());
@@ -418,10 +435,10 @@ impl Cluster {
             };
             drop(sender.send(done));
         }));
-        let done = receiver.await.map_err(|_| Silence::Broken)?;
-        if life.is_over() || self.world.chance(loss) {
+        let done = receiver.await.map_err(|_| NoResponse::Broken)?;
+        if process.is_over() || self.world.chance(loss) {
             self.world.count("responses to clients lost");
-            return Err(Silence::Broken);
+            return Err(NoResponse::Broken);
         }
         sleep(self.world.delay(delay)).await;
         Ok(done)
@@ -434,18 +451,18 @@ impl Cluster {
         from: MemberId,
         to: MemberId,
         work: impl FnOnce(Running) -> F + Send + 'static,
-    ) -> Result<R, Silence> {
-        let delay = self.setup.mood.delay;
+    ) -> Result<R, NoResponse> {
+        let delay = self.setup.link_quality.delay;
         sleep(self.world.delay(delay)).await;
         let there = self.running(to).filter(|_| !self.network.is_cut(from, to));
-        let Some(there) = there else { return Err(Silence::Refused) };
-        let life = Arc::clone(&there.life);
+        let Some(there) = there else { return Err(NoResponse::Refused) };
+        let process = Arc::clone(&there.process);
         let (breaks, is_late) = (self.world.chance(self.setup.client_loss), self.world.chance(0.3));
-        let lies_for = self.world.delay(Duration::from_millis(if breaks && is_late { 400 } else { 0 }));
+        let buffered_for = self.world.delay(Duration::from_millis(if breaks && is_late { 400 } else { 0 }));
         let goes_on = self.world.chance(0.5);
         let (mut sender, receiver) = oneshot::channel();
-        life.adopt(Box::pin(async move {
-            sleep(lies_for).await;
+        process.adopt(Box::pin(async move {
+            sleep(buffered_for).await;
             let gone = async {
                 sender.closed().await;
                 if goes_on {
@@ -461,32 +478,32 @@ impl Cluster {
         if breaks && is_late {
             sleep(self.world.delay(delay)).await;
             self.world.count("forwarded requests delayed in a buffer");
-            return Err(Silence::Broken);
+            return Err(NoResponse::Broken);
         }
         let done = SimRuntime::timeout(FORWARD_SILENCE_MAX, receiver).await;
-        let Ok(Ok(done)) = done else { return Err(Silence::Broken) };
-        if breaks || life.is_over() || self.network.is_cut(to, from) {
+        let Ok(Ok(done)) = done else { return Err(NoResponse::Broken) };
+        if breaks || process.is_over() || self.network.is_cut(to, from) {
             self.world.count("responses to members lost");
-            return Err(Silence::Broken);
+            return Err(NoResponse::Broken);
         }
         sleep(self.world.delay(delay)).await;
         Ok(done)
     }
 
     /// Reports the state of all running nodes to the oracle.
-    pub fn look(&self) {
+    pub fn sample(&self) {
         for (node, running) in self.all_running() {
             let status = running.member.status();
             if status.is_idle {
                 self.world.count("idle members seen");
             }
             let leads = running.member.writer_ready().borrow().map(|(leadership, _)| leadership);
-            self.oracle.see(&Event::Looked { node, log: running.member.log(), status: &status, leads });
+            self.oracle.observe(&Event::Sampled { node, log: running.member.log(), status: &status, leads });
         }
     }
 
     /// Reads every log with the real recovery code, as if the power had failed everywhere.
-    pub fn look_at_disks(&self) {
+    pub fn sample_disks(&self) {
         let mut logs = Vec::new();
         for id in self.ids() {
             let Some(drive) = self.drive(id) else { continue };
@@ -497,15 +514,15 @@ impl Cluster {
                 }
             }
         }
-        self.oracle.see(&Event::Durable { logs: &logs });
+        self.oracle.observe(&Event::Durable { logs: &logs });
     }
 }
 
-fn disks(drive: &Arc<Drive>, life: Option<&Arc<Life>>) -> Disks {
+fn disks(drive: &Arc<Drive>, process: Option<&Arc<SimProcess>>) -> Disks {
     Disks {
-        root: drive.folder("root", life),
-        log: drive.folder("log", life),
-        snapshots: drive.folder("snapshots", life),
+        root: drive.directory("root", process),
+        log: drive.directory("log", process),
+        snapshots: drive.directory("snapshots", process),
     }
 }
 
@@ -526,7 +543,7 @@ fn durable_log(drive: &Arc<Drive>, config: &NodeConfig, group: GroupId) -> io::R
     let log = recover(&disks, config)?.group(group)?;
     let snapshots = match group {
         GroupId::SYSTEM => disks.snapshots.list()?,
-        _ => drive.folder(OTHER_SNAPSHOTS, None).list()?,
+        _ => drive.directory(OTHER_SNAPSHOTS, None).list()?,
     };
     let newest = snapshots.iter().filter(|name| !name.contains('.')).max();
     Ok(DurableLog {
@@ -554,7 +571,7 @@ impl samyama_replica::writer::ProposalLog for SimLog {
             self.world.count("parts of large entries proposed");
         }
         let outcome = self.member.propose(payload);
-        let Some(Defect::LateIsRefused(limit)) = self.defect else { return Box::pin(outcome) };
+        let Some(Defect::LateIsRejected(limit)) = self.defect else { return Box::pin(outcome) };
         Box::pin(
             async move { SimRuntime::timeout(limit, outcome).await.unwrap_or(Err(ProposeError::NoQuorum)) },
         )
@@ -574,10 +591,10 @@ impl samyama_replica::writer::ProposalLog for SimLog {
     }
 }
 
-/// Waits until `is_so` returns true. Returns false if that does not happen within `limit`.
-pub async fn until(limit: Duration, mut is_so: impl FnMut() -> bool + Send) -> bool {
+/// Waits until `condition` returns true. Returns false if that does not happen within `limit`.
+pub async fn until(limit: Duration, mut condition: impl FnMut() -> bool + Send) -> bool {
     let waiting = async {
-        while !is_so() {
+        while !condition() {
             sleep(Duration::from_millis(10)).await;
         }
     };

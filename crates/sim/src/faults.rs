@@ -15,7 +15,7 @@ use crate::platform::runtime::sleep;
 use crate::setup::{Fault, LinkQuality};
 
 /// Injects faults until the task is dropped.
-pub async fn break_things(cluster: Arc<Cluster>) {
+pub async fn inject_faults(cluster: Arc<Cluster>) {
     // The first fault comes before half of the time is over, because a run in which nothing breaks proves
     // nothing.
     let mut within = cluster.setup.safety / 2;
@@ -23,12 +23,12 @@ pub async fn break_things(cluster: Arc<Cluster>) {
         sleep(cluster.world.delay(cluster.setup.between_faults).min(within)).await;
         within = Duration::MAX;
         let Some(fault) = cluster.world.pick(&cluster.setup.faults).copied() else { return };
-        inflict(&cluster, fault).await;
+        inject(&cluster, fault).await;
     }
 }
 
 /// Injects one fault. Another task heals it later.
-pub async fn inflict(cluster: &Arc<Cluster>, fault: Fault) {
+pub async fn inject(cluster: &Arc<Cluster>, fault: Fault) {
     let world = &cluster.world;
     let ids = cluster.ids();
     // In half of the cases the fault hits the leader.
@@ -42,9 +42,9 @@ pub async fn inflict(cluster: &Arc<Cluster>, fault: Fault) {
         Fault::PowerLossEverywhere => end(cluster, &ids, End::PowerLost),
         Fault::Stop => stop(cluster, victim).await,
         Fault::Pause => {
-            if let Some(life) = cluster.life(victim) {
-                life.pause();
-                later(cluster, Duration::from_millis(500), move |_| life.go_on());
+            if let Some(process) = cluster.process(victim) {
+                process.pause();
+                later(cluster, Duration::from_millis(500), move |_| process.resume());
             }
         }
         Fault::BadLinks => worsen_links(cluster),
@@ -53,9 +53,9 @@ pub async fn inflict(cluster: &Arc<Cluster>, fault: Fault) {
             let asked = |running: Running| async move {
                 drop(running.member.trigger_snapshot().await);
             };
-            aside(cluster, victim, asked);
+            spawn_on_node(cluster, victim, asked);
         }
-        Fault::GivenUp => give_up(cluster),
+        Fault::PresumedDead => fake_leader_exit(cluster),
         Fault::Isolate | Fault::Halves | Fault::OneWay | Fault::DeafOrMute | Fault::Bridge => {
             cut(cluster, cuts_of(cluster, fault, victim));
         }
@@ -79,8 +79,8 @@ fn cuts_of(cluster: &Arc<Cluster>, fault: Fault, victim: MemberId) -> Vec<(Membe
         // For `Bridge`, the victim is the node between the groups. For `Halves`, it belongs to one of them.
         _ => {
             let split = if fault == Fault::Bridge { others } else { ids };
-            let (one, other): (Vec<_>, Vec<_>) = split.into_iter().partition(|_| world.chance(0.5));
-            pairs(&one, &other)
+            let (left, other): (Vec<_>, Vec<_>) = split.into_iter().partition(|_| world.chance(0.5));
+            pairs(&left, &other)
         }
     }
 }
@@ -109,7 +109,7 @@ fn break_disk(cluster: &Arc<Cluster>, fault: Fault, victim: MemberId) {
 }
 
 /// Runs work on a node concurrently with other faults.
-fn aside<F: Future<Output = ()> + Send + 'static>(
+fn spawn_on_node<F: Future<Output = ()> + Send + 'static>(
     cluster: &Arc<Cluster>,
     node: MemberId,
     work: impl FnOnce(Running) -> F + Send + 'static,
@@ -120,13 +120,13 @@ fn aside<F: Future<Output = ()> + Send + 'static>(
     }));
 }
 
-fn others(ids: &[MemberId], but: MemberId) -> Vec<MemberId> {
-    ids.iter().copied().filter(|id| *id != but).collect()
+fn others(ids: &[MemberId], except: MemberId) -> Vec<MemberId> {
+    ids.iter().copied().filter(|id| *id != except).collect()
 }
 
 /// Returns both directions of every link between two groups.
-fn pairs(one: &[MemberId], other: &[MemberId]) -> Vec<(MemberId, MemberId)> {
-    one.iter().flat_map(|a| other.iter().flat_map(|b| [(*a, *b), (*b, *a)])).collect()
+fn pairs(left: &[MemberId], other: &[MemberId]) -> Vec<(MemberId, MemberId)> {
+    left.iter().flat_map(|a| other.iter().flat_map(|b| [(*a, *b), (*b, *a)])).collect()
 }
 
 /// Undoes something after a random time with this mean.
@@ -161,7 +161,7 @@ fn start_when_down(cluster: &Arc<Cluster>, victim: MemberId) {
     drop(world.spawn(async move {
         for _ in 0..20 {
             sleep(timeout + Duration::from_millis(50)).await;
-            if cluster.life(victim).is_none() {
+            if cluster.process(victim).is_none() {
                 cluster.start(victim);
                 return;
             }
@@ -171,12 +171,12 @@ fn start_when_down(cluster: &Arc<Cluster>, victim: MemberId) {
 
 /// Isolates the leader. The others believe that its process has exited, as when a firewall refuses their
 /// connections.
-fn give_up(cluster: &Arc<Cluster>) {
+fn fake_leader_exit(cluster: &Arc<Cluster>) {
     let Some(leader) = cluster.leader() else { return };
     let others = others(&cluster.ids(), leader);
     cut(cluster, pairs(&[leader], &others));
     for other in others {
-        aside(cluster, other, move |running| async move {
+        spawn_on_node(cluster, other, move |running| async move {
             let mut members = running.replicas.iter().flat_map(Replicas::members).collect::<Vec<_>>();
             members.push(running.member);
             join_all(members.iter().map(|member| member.peer_is_gone(leader))).await;
@@ -190,7 +190,7 @@ async fn stop(cluster: &Arc<Cluster>, victim: MemberId) {
         if hands_over && leadership_of(&running).is_some() {
             drop(running.member.transfer_leadership(None, Duration::from_secs(1)).await);
         }
-        running.life.leave();
+        running.process.leave();
         running.member.shutdown().await;
         for other in &running.background {
             other.shutdown().await;
@@ -210,7 +210,7 @@ fn transfer(cluster: &Arc<Cluster>, victim: MemberId) {
     let handing = move |running: Running| async move {
         drop(running.member.transfer_leadership(to, Duration::from_secs(1)).await);
     };
-    aside(cluster, leader, handing);
+    spawn_on_node(cluster, leader, handing);
 }
 
 fn worsen_links(cluster: &Arc<Cluster>) {
@@ -220,10 +220,10 @@ fn worsen_links(cluster: &Arc<Cluster>) {
             if world.chance(0.5) {
                 let delay = Duration::from_millis(world.between(1, 60));
                 let loss = world.between(0, 300) as f64 / 1000.0;
-                let doubling = world.between(0, 300) as f64 / 1000.0;
-                cluster.network.set_mood(*from, *to, LinkQuality { delay, loss, doubling });
+                let duplication = world.between(0, 300) as f64 / 1000.0;
+                cluster.network.set_link_quality(*from, *to, LinkQuality { delay, loss, duplication });
             }
         }
     }
-    later(cluster, Duration::from_millis(1_500), |cluster| cluster.network.forget_moods());
+    later(cluster, Duration::from_millis(1_500), |cluster| cluster.network.reset_link_quality());
 }

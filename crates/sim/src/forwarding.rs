@@ -15,7 +15,7 @@ use samyama_replica::state::ReplicaState;
 use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
 use samyama_replica::submit::{self, AttemptError, Leader, Resolution, Submission};
 
-use crate::cluster::{Cluster, Running, Silence};
+use crate::cluster::{Cluster, NoResponse, Running};
 use crate::history::ClientOutcome;
 use crate::plans::keyed_statement;
 use crate::platform::runtime::sleep;
@@ -74,9 +74,9 @@ pub async fn pay_anywhere(
     cluster: Arc<Cluster>,
     running: Running,
     steps: Vec<Arc<Statement>>,
-    gives_up: bool,
+    rolls_back: bool,
 ) -> ClientReply {
-    let mut payment = Payment { member: ForwardMember { cluster, running }, steps, gives_up };
+    let mut payment = Payment { member: ForwardMember { cluster, running }, steps, rolls_back };
     submit::commit(&mut payment).await.map(|index| Done { rows: Vec::new(), index })
 }
 
@@ -88,7 +88,7 @@ struct ForwardMember {
 
 impl ForwardMember {
     fn own(&self) -> MemberId {
-        self.running.life.node
+        self.running.process.node
     }
 
     /// Makes one attempt to run the write on the current leader.
@@ -98,7 +98,7 @@ impl ForwardMember {
             Some(node) if node == self.own() => {
                 let note = submission.earlier_note();
                 let done = write_here(self.running.clone(), write.statement(note)).await;
-                done.map_err(|attempt_error| of_own_writer(attempt_error, note.is_some()))
+                done.map_err(|attempt_error| local_outcome(attempt_error, note.is_some()))
             }
             Some(node) => {
                 let note = submission.note(self.keys());
@@ -117,15 +117,15 @@ impl ForwardMember {
     {
         match self.cluster.ask(self.own(), node, work).await {
             Ok(attempt) => attempt,
-            Err(Silence::Refused) => Err(AttemptError::NotDone),
-            Err(Silence::Broken) => Err(AttemptError::Unknown),
+            Err(NoResponse::Refused) => Err(AttemptError::NotDone),
+            Err(NoResponse::Broken) => Err(AttemptError::Unknown),
         }
     }
 }
 
 /// If this member's own writer does not know the outcome, it can only be found out with a key. Without one, the
 /// client is told that the outcome is unknown.
-fn of_own_writer(attempt_error: AttemptError<ClientOutcome>, has_key: bool) -> AttemptError<ClientOutcome> {
+fn local_outcome(attempt_error: AttemptError<ClientOutcome>, has_key: bool) -> AttemptError<ClientOutcome> {
     if attempt_error == AttemptError::Unknown && !has_key {
         AttemptError::Final(ClientOutcome::Unknown)
     } else {
@@ -175,7 +175,7 @@ struct Payment {
     member: ForwardMember,
     steps: Vec<Arc<Statement>>,
     /// Whether the client rolls back instead of committing.
-    gives_up: bool,
+    rolls_back: bool,
 }
 
 impl Leader for Payment {
@@ -204,15 +204,15 @@ impl Leader for Payment {
 
 impl submit::Transaction for Payment {
     async fn commit(&mut self, note: ForwardNote) -> Result<LogIndex, AttemptError<ClientOutcome>> {
-        let (steps, gives_up) = (self.steps.clone(), self.gives_up);
+        let (steps, rolls_back) = (self.steps.clone(), self.rolls_back);
         let done = match self.leader() {
             None => Err(AttemptError::NotDone),
             Some(node) if node == self.member.own() => {
-                let done = pay_here(self.member.running.clone(), steps, gives_up, None).await;
-                done.map_err(|attempt_error| of_own_writer(attempt_error, false))
+                let done = pay_here(self.member.running.clone(), steps, rolls_back, None).await;
+                done.map_err(|attempt_error| local_outcome(attempt_error, false))
             }
             Some(node) => {
-                self.member.ask(node, move |there| pay_here(there, steps, gives_up, Some(note.key))).await
+                self.member.ask(node, move |there| pay_here(there, steps, rolls_back, Some(note.key))).await
             }
         };
         done.map(|done| done.index)

@@ -30,7 +30,7 @@ pub enum ClientOutcome {
 
 /// A request that a client has sent.
 #[derive(Clone, Copy, Debug)]
-pub struct Asked {
+pub struct RequestStart {
     /// The time of the request, in nanoseconds.
     at: u64,
     /// The highest log index that any client had seen by then.
@@ -39,7 +39,7 @@ pub struct Asked {
 
 /// The content of the graph at the end of a run.
 #[derive(Debug, Default)]
-pub struct Final {
+pub struct FinalState {
     pub serials: Vec<i64>,
     pub paid: Vec<i64>,
     pub bulk: BTreeMap<i64, u64>,
@@ -87,12 +87,12 @@ impl History {
         Arc::new(History { world, records: Mutex::default() })
     }
 
-    pub fn ask(&self) -> Asked {
-        Asked { at: now(), floor: self.records.lock().floor }
+    pub fn ask(&self) -> RequestStart {
+        RequestStart { at: now(), floor: self.records.lock().floor }
     }
 
     /// Records a response that depends on this log index, and checks that the index is not too low.
-    pub fn told(&self, asked: Asked, what: &str, index: LogIndex) {
+    pub fn record_index(&self, asked: RequestStart, what: &str, index: LogIndex) {
         if index < asked.floor {
             self.world.find(format!(
                 "a client saw index {index} in {what}, but index {} had been seen before the request",
@@ -103,7 +103,7 @@ impl History {
         records.floor = records.floor.max(index);
     }
 
-    pub fn wrote(&self, serial: i64, outcome: ClientOutcome) {
+    pub fn record_write(&self, serial: i64, outcome: ClientOutcome) {
         self.records.lock().writes.insert(serial, outcome);
     }
 
@@ -111,15 +111,15 @@ impl History {
         self.records.lock().payments.insert(serial, outcome);
     }
 
-    pub fn wrote_bulk(&self, serial: i64, outcome: ClientOutcome) {
+    pub fn record_bulk(&self, serial: i64, outcome: ClientOutcome) {
         self.records.lock().bulks.insert(serial, outcome);
     }
 
     /// Records an increment, with the number returned to its client.
-    pub fn counted(&self, name: &str, told: Result<i64, ClientOutcome>) {
+    pub fn record_increment(&self, name: &str, record_index: Result<i64, ClientOutcome>) {
         let mut records = self.records.lock();
         let counter = records.counters.entry(name.to_owned()).or_default();
-        match told {
+        match record_index {
             Ok(number) => {
                 if !counter.given.insert(number) {
                     drop(records);
@@ -143,7 +143,13 @@ impl History {
     }
 
     /// Records an operation on a register.
-    pub fn operated(&self, key: &str, asked: Asked, call: RegisterCall, outcome: ClientOutcome) {
+    pub fn record_operation(
+        &self,
+        key: &str,
+        asked: RequestStart,
+        call: RegisterCall,
+        outcome: ClientOutcome,
+    ) {
         if outcome == ClientOutcome::Never {
             return;
         }
@@ -154,7 +160,7 @@ impl History {
 
     /// Checks the serial numbers that a reader has seen. Everything that had been acknowledged when it asked
     /// must be among them.
-    pub fn saw(&self, acknowledged: &BTreeSet<i64>, seen: &[i64]) {
+    pub fn check_read(&self, acknowledged: &BTreeSet<i64>, seen: &[i64]) {
         let set: BTreeSet<i64> = seen.iter().copied().collect();
         if set.len() != seen.len() {
             self.world.find("a reader saw a write twice");
@@ -190,7 +196,7 @@ impl History {
 
     /// Checks everything that can only be checked at the end. Returns the number of register operations whose
     /// order was checked.
-    pub fn check(&self, last: &Final, expected_total: i64) -> usize {
+    pub fn check(&self, last: &FinalState, expected_total: i64) -> usize {
         let records = self.records.lock();
         let mut problems = Vec::new();
         check_serials("write", &records.writes, &last.serials, &mut problems);
@@ -236,18 +242,23 @@ pub fn bulk_rows(serial: i64) -> u64 {
     50 + serial.unsigned_abs() * 37 % 1_500
 }
 
-fn check_serials(what: &str, told: &BTreeMap<i64, ClientOutcome>, found: &[i64], problems: &mut Vec<String>) {
+fn check_serials(
+    what: &str,
+    record_index: &BTreeMap<i64, ClientOutcome>,
+    found: &[i64],
+    problems: &mut Vec<String>,
+) {
     let mut times: BTreeMap<i64, u64> = BTreeMap::new();
     found.iter().for_each(|serial| *times.entry(*serial).or_default() += 1);
     for (serial, times) in &times {
         if *times > 1 {
             problems.push(format!("{what} {serial} exists {times} times"));
         }
-        if !told.contains_key(serial) {
+        if !record_index.contains_key(serial) {
             problems.push(format!("{what} {serial} exists but was never written"));
         }
     }
-    for (serial, outcome) in told {
+    for (serial, outcome) in record_index {
         let is_there = times.contains_key(serial);
         if *outcome == ClientOutcome::Done && !is_there {
             problems.push(format!("{what} {serial} was acknowledged and is lost"));
@@ -259,11 +270,11 @@ fn check_serials(what: &str, told: &BTreeMap<i64, ClientOutcome>, found: &[i64],
 }
 
 fn check_bulks(
-    told: &BTreeMap<i64, ClientOutcome>,
+    record_index: &BTreeMap<i64, ClientOutcome>,
     found_rows: &BTreeMap<i64, u64>,
     problems: &mut Vec<String>,
 ) {
-    for (serial, outcome) in told {
+    for (serial, outcome) in record_index {
         let found = found_rows.get(serial).copied().unwrap_or(0);
         let is_whole = found == bulk_rows(*serial);
         match outcome {

@@ -9,7 +9,7 @@
 //! # A run
 //!
 //! 1. [`run`] runs a seed. [`setup`] draws the settings of the run, and [`cluster`] starts the nodes.
-//! 2. Each start of a node creates a [`life`]. Its tasks run on the simulated [`runtime`] and [`host`], and
+//! 2. Each start of a node creates a [`process`]. Its tasks run on the simulated [`runtime`] and [`host`], and
 //!    use the simulated [`disk`] and [`network`]. A crash drops all tasks of the process together.
 //!    In half of the runs a node has two Raft groups ([`background`]).
 //! 3. [`clients`] send statements, whose plans come from [`plans`]. [`sessions`] stands in for the

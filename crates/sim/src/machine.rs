@@ -11,7 +11,7 @@ use samyama_replica::state_machine::Machine;
 
 use crate::invariants::{Event, OracleEntry};
 use crate::oracle::Oracle;
-use crate::platform::life::Life;
+use crate::platform::process::SimProcess;
 
 /// The states of the nodes are compared at log indexes that are multiples of this.
 const COMPARED_EVERY: LogIndex = 16;
@@ -19,7 +19,7 @@ const COMPARED_EVERY: LogIndex = 16;
 pub struct Observed {
     inner: Machine,
     replica: Arc<ReplicaState>,
-    life: Arc<Life>,
+    process: Arc<SimProcess>,
     oracle: Arc<Oracle>,
     /// If set, one in this many entries is lost before it is applied. This is an injected bug that the checks
     /// must find.
@@ -32,12 +32,12 @@ impl Observed {
     pub fn new(
         inner: Machine,
         replica: Arc<ReplicaState>,
-        life: Arc<Life>,
+        process: Arc<SimProcess>,
         oracle: Arc<Oracle>,
         loses: Option<u64>,
     ) -> Self {
-        oracle.see(&Event::Installed { node: life.node, last: None });
-        Observed { inner, replica, life, oracle, loses, is_recovering: false }
+        oracle.observe(&Event::Installed { node: process.node, last: None });
+        Observed { inner, replica, process, oracle, loses, is_recovering: false }
     }
 
     /// Reports the current state.
@@ -47,26 +47,26 @@ impl Observed {
         }
         let published = self.replica.published();
         let (fingerprint, number) = (published.view.fingerprint(), published.view.transaction_number());
-        let (node, index) = (self.life.node, published.index);
+        let (node, index) = (self.process.node, published.index);
         let mut table = Vec::new();
         if let Err(error) = self.replica.keys.lock().write(&mut table) {
-            self.life.world.find(format!("the keys of node {node} cannot be written: {error}"));
+            self.process.world.find(format!("the keys of node {node} cannot be written: {error}"));
         }
         let keys = crc32c::crc32c(&table);
-        self.life.world.note(|| {
+        self.process.world.note(|| {
             format!("apply {node}: {number} transactions at {index}, {fingerprint:032x} {keys:08x}")
         });
-        self.oracle.see(&Event::State { node, index, fingerprint, number, keys });
+        self.oracle.observe(&Event::State { node, index, fingerprint, number, keys });
         let (view, history) = (&published.view, &*self.replica.history.lock());
-        self.oracle.see(&Event::History { node, view, history, is_installed });
+        self.oracle.observe(&Event::History { node, view, history, is_installed });
     }
 
     fn lose_some(&self, batch: &mut [CommittedEntry]) {
         let Some(one_in) = self.loses else { return };
         for entry in batch.iter_mut().filter(|entry| !entry.payload.is_empty()) {
-            if self.life.world.between(1, one_in) == 1 {
+            if self.process.world.between(1, one_in) == 1 {
                 entry.payload = Bytes::new();
-                self.life.world.count("entries lost before apply");
+                self.process.world.count("entries lost before apply");
             }
         }
     }
@@ -76,14 +76,14 @@ impl Observed {
         self.lose_some(&mut batch);
         let outcomes = self.inner.apply(batch);
         for (entry, outcome) in seen.into_iter().zip(&outcomes) {
-            self.life.world.note(|| {
+            self.process.world.note(|| {
                 let OracleEntry { index, leader, crc } = entry;
                 format!(
                     "apply {}: {index} of {}/{} {crc:08x} {outcome:?}",
-                    self.life.node, leader.term, leader.node
+                    self.process.node, leader.term, leader.node
                 )
             });
-            self.oracle.see(&Event::Applied { node: self.life.node, entry, outcome: outcome.clone() });
+            self.oracle.observe(&Event::Applied { node: self.process.node, entry, outcome: outcome.clone() });
         }
         self.state(false);
         outcomes
@@ -103,7 +103,7 @@ impl StateMachine for Observed {
             outcomes.extend(self.apply_together(entries));
             entries = rest;
         }
-        self.life.world.count_many("entries applied", outcomes.len() as u64);
+        self.process.world.count_many("entries applied", outcomes.len() as u64);
         outcomes
     }
 
@@ -127,7 +127,7 @@ impl StateMachine for Observed {
     }
 
     fn snapshot_source(&self) -> Box<dyn SnapshotSource> {
-        self.life.world.count("snapshots begun");
+        self.process.world.count("snapshots begun");
         self.inner.snapshot_source()
     }
 
@@ -137,9 +137,9 @@ impl StateMachine for Observed {
 
     fn install(&mut self, staged: StagedState, last: Option<LogIndex>) {
         self.inner.install(staged, last);
-        self.life.world.count("snapshots installed");
-        self.life.world.note(|| format!("apply {}: a snapshot up to {last:?}", self.life.node));
-        self.oracle.see(&Event::Installed { node: self.life.node, last });
+        self.process.world.count("snapshots installed");
+        self.process.world.note(|| format!("apply {}: a snapshot up to {last:?}", self.process.node));
+        self.oracle.observe(&Event::Installed { node: self.process.node, last });
         self.state(true);
     }
 }

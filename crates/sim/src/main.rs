@@ -85,11 +85,11 @@ fn show(seed: u64, trace: Option<&str>) -> bool {
     let mut total = Total::default();
     total.add(&report);
     print!("{total}");
-    tell(&report);
+    check_scenario(&report);
     report.findings.is_empty()
 }
 
-fn tell(report: &Report) {
+fn check_scenario(report: &Report) {
     for finding in &report.findings {
         println!("seed {}: {finding}", report.seed);
     }
@@ -100,11 +100,11 @@ fn tell(report: &Report) {
 
 /// Returns where two traces begin to differ, with the last line that they share. Returns None if they are
 /// equal.
-fn first_difference(one: &[u8], other: &[u8]) -> Option<String> {
-    if one == other {
+fn first_difference(left: &[u8], other: &[u8]) -> Option<String> {
+    if left == other {
         return None;
     }
-    let (mut ours, mut theirs) = (one.split(|byte| *byte == b'\n'), other.split(|byte| *byte == b'\n'));
+    let (mut ours, mut theirs) = (left.split(|byte| *byte == b'\n'), other.split(|byte| *byte == b'\n'));
     let (mut number, mut before) = (0_u64, String::new());
     loop {
         number += 1;
@@ -185,7 +185,7 @@ fn note(sum: &Mutex<(Total, u64)>, report: &Report, is_twice: bool, began: Insta
     }
     if !report.findings.is_empty() {
         sum.1 += 1;
-        tell(report);
+        check_scenario(report);
     }
     if !io::stderr().is_terminal() {
         return;

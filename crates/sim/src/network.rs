@@ -16,13 +16,13 @@ use openraft_rt_sim::SimRuntime;
 use parking_lot::Mutex;
 use samyama_raft::log::Vote;
 use samyama_raft::messages::{Request, Response};
-use samyama_raft::network::{Answerer, CallError, CallFuture, Channel, GroupRequest, Transport};
+use samyama_raft::network::{CallError, CallFuture, Channel, GroupRequest, PeerHandler, Transport};
 use samyama_raft::{GroupId, MemberId};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::invariants::Event;
 use crate::oracle::Oracle;
-use crate::platform::life::Life;
+use crate::platform::process::SimProcess;
 use crate::platform::runtime::{now, sleep, sleep_until};
 use crate::setup::{Defect, LinkQuality, Setup};
 use crate::world::World;
@@ -30,15 +30,15 @@ use crate::world::World;
 type CallReply = oneshot::Sender<Result<Bytes, CallError>>;
 
 /// The process of a node that handles requests.
-struct Station {
-    life: Arc<Life>,
-    answerer: Answerer,
+struct Endpoint {
+    process: Arc<SimProcess>,
+    peer_handler: PeerHandler,
 }
 
 /// A connection on which requests are handled in order.
 struct OrderedConnection {
     /// The process that serves it.
-    life: Arc<Life>,
+    process: Arc<SimProcess>,
     requests: mpsc::UnboundedSender<SentRequest>,
     /// The time at which the last request arrives. Later ones must not overtake it.
     last_arrival: Instant,
@@ -54,12 +54,12 @@ struct SentRequest {
 #[derive(Default)]
 struct NetworkState {
     /// The newest process of each node.
-    stations: BTreeMap<MemberId, Station>,
+    endpoints: BTreeMap<MemberId, Endpoint>,
     /// The directions that faults have cut.
     blocked: BTreeSet<(MemberId, MemberId)>,
     /// Link directions degraded by a fault.
-    moods: BTreeMap<(MemberId, MemberId), LinkQuality>,
-    /// Whether a direction is open after the phase with faults. These entries override `blocked` and `moods`.
+    degraded_links: BTreeMap<(MemberId, MemberId), LinkQuality>,
+    /// Whether a direction is open after the phase with faults. These entries override `blocked` and `degraded_links`.
     settled: BTreeMap<(MemberId, MemberId), bool>,
     connections: BTreeMap<(MemberId, MemberId, Channel), OrderedConnection>,
 }
@@ -68,7 +68,7 @@ pub struct Network {
     world: Arc<World>,
     oracle: Arc<Oracle>,
     /// The default link quality.
-    usual: LinkQuality,
+    default_quality: LinkQuality,
     /// Whether the requests of one connection are handled in order.
     is_ordered: bool,
     /// The group whose log the oracle checks.
@@ -80,14 +80,25 @@ pub struct Network {
 
 impl Network {
     pub fn new(world: Arc<World>, oracle: Arc<Oracle>, setup: &Setup) -> Arc<Network> {
-        let Setup { mood: usual, is_ordered, group: checked, .. } = *setup;
+        let Setup { link_quality: default_quality, is_ordered, group: checked, .. } = *setup;
         let exaggerates = setup.defect == Some(Defect::UnkeptPromises);
-        Arc::new(Network { world, oracle, usual, is_ordered, checked, exaggerates, state: Mutex::default() })
+        Arc::new(Network {
+            world,
+            oracle,
+            default_quality,
+            is_ordered,
+            checked,
+            exaggerates,
+            state: Mutex::default(),
+        })
     }
 
     /// Connects a new process of a node, which handles requests from now on.
-    pub fn enter(&self, life: &Arc<Life>, answerer: Answerer) {
-        self.state.lock().stations.insert(life.node, Station { life: Arc::clone(life), answerer });
+    pub fn enter(&self, process: &Arc<SimProcess>, peer_handler: PeerHandler) {
+        self.state
+            .lock()
+            .endpoints
+            .insert(process.node, Endpoint { process: Arc::clone(process), peer_handler });
     }
 
     /// Removes all nodes and their connections.
@@ -108,8 +119,8 @@ impl Network {
         self.state.lock().blocked.clear();
     }
 
-    pub fn set_mood(&self, from: MemberId, to: MemberId, mood: LinkQuality) {
-        self.state.lock().moods.insert((from, to), mood);
+    pub fn set_link_quality(&self, from: MemberId, to: MemberId, link_quality: LinkQuality) {
+        self.state.lock().degraded_links.insert((from, to), link_quality);
     }
 
     /// Connects these nodes with each other without loss, and cuts them off from all others. Faults that have
@@ -124,16 +135,16 @@ impl Network {
         }
     }
 
-    pub fn forget_moods(&self) {
-        self.state.lock().moods.clear();
+    pub fn reset_link_quality(&self) {
+        self.state.lock().degraded_links.clear();
     }
 
-    fn mood(&self, from: MemberId, to: MemberId) -> LinkQuality {
+    fn link_quality(&self, from: MemberId, to: MemberId) -> LinkQuality {
         let state = self.state.lock();
         if state.settled.contains_key(&(from, to)) {
-            return LinkQuality { loss: 0.0, doubling: 0.0, ..self.usual };
+            return LinkQuality { loss: 0.0, duplication: 0.0, ..self.default_quality };
         }
-        state.moods.get(&(from, to)).copied().unwrap_or(self.usual)
+        state.degraded_links.get(&(from, to)).copied().unwrap_or(self.default_quality)
     }
 
     pub fn is_cut(&self, from: MemberId, to: MemberId) -> bool {
@@ -143,13 +154,13 @@ impl Network {
     }
 
     /// Returns the time that a message takes, or None if it is lost.
-    fn set_out(&self, from: MemberId, to: MemberId, mood: LinkQuality) -> Option<Duration> {
-        let delay = self.world.delay(mood.delay);
+    fn transit_time(&self, from: MemberId, to: MemberId, link_quality: LinkQuality) -> Option<Duration> {
+        let delay = self.world.delay(link_quality.delay);
         if self.is_cut(from, to) {
             self.world.count("messages stopped by a cut");
             return None;
         }
-        if self.world.chance(mood.loss) {
+        if self.world.chance(link_quality.loss) {
             self.world.count("messages lost");
             return None;
         }
@@ -159,7 +170,7 @@ impl Network {
     /// Sends a request, and perhaps a second copy of it.
     fn send(
         self: &Arc<Self>,
-        from: &Arc<Life>,
+        from: &Arc<SimProcess>,
         to: MemberId,
         channel: Channel,
         asked: GroupRequest,
@@ -168,13 +179,13 @@ impl Network {
         if from.is_over() {
             return;
         }
-        let mood = self.mood(from.node, to);
+        let link_quality = self.link_quality(from.node, to);
         self.world.note(|| format!("net {}->{to} {channel:?} {}", from.node, describe_request(&asked.bytes)));
-        let Some(delay) = self.set_out(from.node, to, mood) else { return self.lose(reply) };
-        if self.world.chance(mood.doubling) {
+        let Some(delay) = self.transit_time(from.node, to, link_quality) else { return self.lose(reply) };
+        if self.world.chance(link_quality.duplication) {
             self.world.count("messages duplicated");
             let (unheard, _) = oneshot::channel();
-            let late = delay + self.world.delay(mood.delay * 4);
+            let late = delay + self.world.delay(link_quality.delay * 4);
             let second = SentRequest { from: from.node, asked: asked.clone(), reply: unheard };
             self.deliver_later(to, channel, second, late);
         }
@@ -212,37 +223,46 @@ impl Network {
             self.world.count("messages stopped by a cut");
             return self.lose(sent.reply);
         }
-        let station =
-            self.state.lock().stations.get(&to).map(|s| (Arc::clone(&s.life), Arc::clone(&s.answerer)));
-        let Some((life, answerer)) = station.filter(|(life, _)| !life.is_over()) else {
+        let endpoint = self
+            .state
+            .lock()
+            .endpoints
+            .get(&to)
+            .map(|s| (Arc::clone(&s.process), Arc::clone(&s.peer_handler)));
+        let Some((process, peer_handler)) = endpoint.filter(|(process, _)| !process.is_over()) else {
             drop(sent.reply.send(Err(CallError::Unreachable("refused".into()))));
             return;
         };
         self.world.count("messages delivered");
         if self.is_ordered {
-            let requests = self.connection(sent.from, channel, &life, &answerer);
+            let requests = self.connection(sent.from, channel, &process, &peer_handler);
             drop(requests.send(sent));
             return;
         }
-        let (network, there) = (Arc::clone(self), Arc::clone(&life));
-        life.adopt(Box::pin(async move {
-            network.serve(&there, &answerer, sent).await;
+        let (network, there) = (Arc::clone(self), Arc::clone(&process));
+        process.adopt(Box::pin(async move {
+            network.serve(&there, &peer_handler, sent).await;
         }));
     }
 
     /// Lets a node answer a request.
-    async fn serve(self: &Arc<Self>, life: &Arc<Life>, answerer: &Answerer, arrived: SentRequest) {
+    async fn serve(
+        self: &Arc<Self>,
+        process: &Arc<SimProcess>,
+        peer_handler: &PeerHandler,
+        arrived: SentRequest,
+    ) {
         let SentRequest { from, asked, reply } = arrived;
         // Only the group whose log is checked counts.
         let promise = promise_asked_for(&asked.bytes).filter(|_| asked.group == self.checked);
-        let mut answer = answerer(from, asked.group, asked.bytes).await;
+        let mut answer = peer_handler(from, asked.group, asked.bytes).await;
         if self.exaggerates {
             answer = exaggerated(answer);
         }
-        if let Some(vote) = promise.filter(|_| is_promise(&answer) && !life.is_over()) {
-            self.oracle.see(&Event::Promised { node: life.node, vote });
+        if let Some(vote) = promise.filter(|_| is_promise(&answer) && !process.is_over()) {
+            self.oracle.observe(&Event::Promised { node: process.node, vote });
         }
-        self.answer(life, from, answer, reply);
+        self.answer(process, from, answer, reply);
     }
 
     /// Returns the connection to this process of a node. Opens it if there is none.
@@ -250,36 +270,40 @@ impl Network {
         self: &Arc<Self>,
         from: MemberId,
         channel: Channel,
-        life: &Arc<Life>,
-        answerer: &Answerer,
+        process: &Arc<SimProcess>,
+        peer_handler: &PeerHandler,
     ) -> mpsc::UnboundedSender<SentRequest> {
-        let key = (from, life.node, channel);
+        let key = (from, process.node, channel);
         if let Some(connection) = self.state.lock().connections.get(&key)
-            && Arc::ptr_eq(&connection.life, life)
+            && Arc::ptr_eq(&connection.process, process)
         {
             return connection.requests.clone();
         }
         let (requests, mut arrived) = mpsc::unbounded_channel::<SentRequest>();
-        let connection =
-            OrderedConnection { life: Arc::clone(life), requests: requests.clone(), last_arrival: now() };
+        let connection = OrderedConnection {
+            process: Arc::clone(process),
+            requests: requests.clone(),
+            last_arrival: now(),
+        };
         self.state.lock().connections.insert(key, connection);
-        let (network, there, answerer) = (Arc::clone(self), Arc::clone(life), Arc::clone(answerer));
-        life.adopt(Box::pin(async move {
+        let (network, there, peer_handler) =
+            (Arc::clone(self), Arc::clone(process), Arc::clone(peer_handler));
+        process.adopt(Box::pin(async move {
             while let Some(arrived) = arrived.recv().await {
-                network.serve(&there, &answerer, arrived).await;
+                network.serve(&there, &peer_handler, arrived).await;
             }
         }));
         requests
     }
 
     /// Sends a response.
-    fn answer(self: &Arc<Self>, from: &Arc<Life>, to: MemberId, answer: Bytes, reply: CallReply) {
+    fn answer(self: &Arc<Self>, from: &Arc<SimProcess>, to: MemberId, answer: Bytes, reply: CallReply) {
         if from.is_over() {
             return;
         }
-        let mood = self.mood(from.node, to);
-        self.world.note(|| format!("net {}->{to} answers {}", from.node, describe_answer(&answer)));
-        let Some(delay) = self.set_out(from.node, to, mood) else { return self.lose(reply) };
+        let link_quality = self.link_quality(from.node, to);
+        self.world.note(|| format!("net {}->{to} answers {}", from.node, describe_response(&answer)));
+        let Some(delay) = self.transit_time(from.node, to, link_quality) else { return self.lose(reply) };
         let (network, from) = (Arc::clone(self), from.node);
         drop(self.world.spawn(async move {
             sleep(delay).await;
@@ -338,20 +362,20 @@ fn describe_request(request: &Bytes) -> String {
     }
 }
 
-fn describe_answer(answer: &Bytes) -> String {
+fn describe_response(answer: &Bytes) -> String {
     Response::decode(answer.clone()).map_or_else(|error| format!("unreadable: {error}"), |a| format!("{a:?}"))
 }
 
 /// The network as one process of a node uses it.
-pub struct Wire {
+pub struct SimTransport {
     pub network: Arc<Network>,
-    pub life: Arc<Life>,
+    pub process: Arc<SimProcess>,
 }
 
-impl Transport for Wire {
+impl Transport for SimTransport {
     fn call(&self, to: MemberId, channel: Channel, request: GroupRequest, ttl: Duration) -> CallFuture {
         let (reply, answer) = oneshot::channel();
-        self.network.send(&self.life, to, channel, request, reply);
+        self.network.send(&self.process, to, channel, request, reply);
         Box::pin(async move {
             match SimRuntime::timeout(ttl, answer).await {
                 Ok(Ok(answer)) => answer,

@@ -17,9 +17,9 @@ impl Oracle {
         Arc::new(Oracle { world, invariants: Mutex::new(invariants::all(nodes)) })
     }
 
-    pub fn see(&self, event: &Event) {
+    pub fn observe(&self, event: &Event) {
         for invariant in self.invariants.lock().iter_mut() {
-            if let Err(what) = invariant.see(event) {
+            if let Err(what) = invariant.observe(event) {
                 self.world.find(format!("{}: {what}", invariant.name()));
             }
         }

@@ -38,7 +38,7 @@ impl Drop for Watch {
 }
 
 /// Returns a panic that has not been described yet. The node has contained it, but it is a bug all the same.
-pub fn untold() -> Option<String> {
+pub fn unreported() -> Option<String> {
     let seen = LAST.with(|last| std::mem::take(&mut *last.borrow_mut()));
     (!seen.is_empty()).then_some(seen)
 }

@@ -33,7 +33,11 @@ pub type Attempt = Result<Done, AttemptError<ClientOutcome>>;
 pub type ClientReply = Result<Done, SubmitError<ClientOutcome>>;
 
 fn check_leads(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
-    if running.member.leader_now() == Some(running.life.node) { Ok(()) } else { Err(AttemptError::NotDone) }
+    if running.member.leader_now() == Some(running.process.node) {
+        Ok(())
+    } else {
+        Err(AttemptError::NotDone)
+    }
 }
 
 /// Runs an auto-commit write in the writer of this node, as a session does.
@@ -71,7 +75,7 @@ fn refused(refusal: &Refusal) -> AttemptError<ClientOutcome> {
 
 /// Returns the first response to a write that was done before under the same key.
 fn repeated(running: &Running, applied: &AppliedTransaction) -> Attempt {
-    let world = &running.life.world;
+    let world = &running.process.world;
     if applied.is_abandoned {
         return Err(AttemptError::Failed(ClientOutcome::Never));
     }
@@ -86,16 +90,16 @@ fn repeated(running: &Running, applied: &AppliedTransaction) -> Attempt {
     Ok(Done { rows, index: applied.index })
 }
 
-/// Runs an explicit transaction in the writer of this node, as a session does. With `gives_up` it is rolled
+/// Runs an explicit transaction in the writer of this node, as a session does. With `rolls_back` it is rolled
 /// back.
 pub async fn pay_here(
     running: Running,
     steps: Vec<Arc<Statement>>,
-    gives_up: bool,
+    rolls_back: bool,
     forward: Option<ForwardKey>,
 ) -> Attempt {
     check_leads(&running)?;
-    let world = Arc::clone(&running.life.world);
+    let world = Arc::clone(&running.process.world);
     let mut held = HeldTransaction::new(None, running.writer.clone());
     for (number, statement) in steps.into_iter().enumerate() {
         match running.writer.run(JobKind::Step { statement, transaction: held.take() }).await {
@@ -111,7 +115,7 @@ pub async fn pay_here(
         world.find("a statement of a transaction succeeded and the transaction is gone");
         return Err(AttemptError::Failed(ClientOutcome::Never));
     };
-    if gives_up {
+    if rolls_back {
         drop(HeldTransaction::new(Some(transaction), running.writer.clone()));
         return Err(AttemptError::Failed(ClientOutcome::Never));
     }
@@ -132,7 +136,7 @@ pub async fn read_here(
     let leased = if may_lease { running.member.leased_index() } else { None };
     let point = match leased {
         Some(point) => {
-            running.life.world.count("reads on a lease");
+            running.process.world.count("reads on a lease");
             point
         }
         None => running.gate.read_index(READ_TIMEOUT).await.ok()?,
@@ -159,7 +163,7 @@ pub fn rows_of(statement: &Statement, running: &Running) -> Option<Rows> {
     match read {
         Ok(_) => Some(rows),
         Err(error) => {
-            running.life.world.find(format!("a read failed: {error}"));
+            running.process.world.find(format!("a read failed: {error}"));
             None
         }
     }

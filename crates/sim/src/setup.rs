@@ -26,7 +26,7 @@ pub enum Defect {
     /// their node.
     LocalReads,
     /// A proposal that has no outcome after this time counts as rejected, so its statements run again.
-    LateIsRefused(Duration),
+    LateIsRejected(Duration),
     /// A member that sends a client's write again draws another key for it.
     AnotherKeyEachTime,
     /// A member that has lost the leader assumes that the write was not done, and may tell its client so.
@@ -66,7 +66,7 @@ pub struct Setup {
     pub disk_latency: Duration,
     pub name_order: NameOrder,
     /// How links behave without a fault.
-    pub mood: LinkQuality,
+    pub link_quality: LinkQuality,
     /// Whether the requests of one connection are handled in order.
     pub is_ordered: bool,
     /// The probability that a task which could run lets the others run first.
@@ -107,7 +107,7 @@ impl Setup {
         if faults.is_empty() {
             faults.push(Fault::PowerLoss);
         }
-        let (loss, doubling) = if world.chance(0.5) {
+        let (loss, duplication) = if world.chance(0.5) {
             (world.between(0, 50) as f64 / 1000.0, world.between(0, 100) as f64 / 1000.0)
         } else {
             (0.0, 0.0)
@@ -129,10 +129,10 @@ impl Setup {
             snapshot_chunk_bytes: [512, 4096, 1 << 20][world.between(0, 2) as usize],
             disk_latency: Duration::from_micros([50, 200, 1_000, 5_000][world.between(0, 3) as usize]),
             name_order: if world.chance(0.3) { NameOrder::Any } else { NameOrder::Journal },
-            mood: LinkQuality {
+            link_quality: LinkQuality {
                 delay: Duration::from_micros([100, 500, 2_000][world.between(0, 2) as usize]),
                 loss,
-                doubling,
+                duplication,
             },
             is_ordered: world.chance(0.5),
             give_way: [0.0, 0.0, 0.05, 0.3][world.between(0, 3) as usize],
@@ -191,7 +191,7 @@ impl Setup {
             snapshot_chunk_bytes: 1 << 20,
             disk_latency: Duration::from_micros(200),
             name_order: NameOrder::Journal,
-            mood: LinkQuality { delay: Duration::from_micros(300), loss: 0.0, doubling: 0.0 },
+            link_quality: LinkQuality { delay: Duration::from_micros(300), loss: 0.0, duplication: 0.0 },
             is_ordered: true,
             give_way: 0.0,
             overruns: 0.0,
@@ -245,7 +245,7 @@ pub enum Fault {
     /// The links between one node and all others are cut.
     Isolate,
     /// The leader is isolated, and the others believe that its process has exited.
-    GivenUp,
+    PresumedDead,
     /// The links between two halves of the cluster are cut.
     Halves,
     /// One direction of one link is cut.
@@ -273,7 +273,7 @@ impl Fault {
     pub fn likelihood(self, nodes: u64) -> f64 {
         use Fault::*;
         match self {
-            Isolate | GivenUp | Halves | OneWay | DeafOrMute | BadLinks | Transfer if nodes == 1 => 0.0,
+            Isolate | PresumedDead | Halves | OneWay | DeafOrMute | BadLinks | Transfer if nodes == 1 => 0.0,
             Bridge if nodes < 5 => 0.0,
             Kill | PowerLoss | CrashInsideCall => 0.5,
             Isolate | Pause | Halves => 0.4,
@@ -291,7 +291,7 @@ impl Fault {
             Stop => "fault: stop",
             Pause => "fault: pause",
             Isolate => "fault: isolated node",
-            GivenUp => "fault: leader presumed dead",
+            PresumedDead => "fault: leader presumed dead",
             Halves => "fault: two halves",
             OneWay => "fault: one-way cut",
             DeafOrMute => "fault: deaf or mute leader",
@@ -314,7 +314,7 @@ pub const FAULTS: &[Fault] = &[
     Fault::Stop,
     Fault::Pause,
     Fault::Isolate,
-    Fault::GivenUp,
+    Fault::PresumedDead,
     Fault::Halves,
     Fault::OneWay,
     Fault::DeafOrMute,
@@ -335,5 +335,5 @@ pub struct LinkQuality {
     /// The probability that a message is lost.
     pub loss: f64,
     /// The probability that a request arrives twice.
-    pub doubling: f64,
+    pub duplication: f64,
 }

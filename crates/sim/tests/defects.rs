@@ -68,10 +68,7 @@ fn an_entry_that_one_node_does_not_apply_is_found() {
 
 #[test]
 fn reads_that_do_not_ask_the_leader_are_found() {
-    assert_found(
-        Defect::LocalReads,
-        &["is not linearizable", "did not see it", "a client saw index"],
-    );
+    assert_found(Defect::LocalReads, &["is not linearizable", "did not see it", "a client saw index"]);
 }
 
 #[test]
@@ -84,16 +81,16 @@ fn calling_an_unknown_outcome_certain_is_found() {
         "is not linearizable",
         "partially applied",
     ];
-    assert_found(Defect::LateIsRefused(Duration::from_millis(30)), &expected);
+    assert_found(Defect::LateIsRejected(Duration::from_millis(30)), &expected);
 }
 
 #[test]
-fn asking_again_under_another_key_is_found() {
+fn retrying_under_another_key_is_found() {
     assert_found(Defect::AnotherKeyEachTime, &DONE_TWICE_OR_DENIED);
 }
 
 #[test]
-fn taking_a_lost_write_for_not_done_is_found() {
+fn treating_an_unknown_outcome_as_failed_is_found() {
     assert_found_from(52, Defect::UnknownIsNotDone, &DONE_TWICE_OR_DENIED);
 }
 

@@ -11,9 +11,9 @@ use openraft_rt::AsyncRuntime;
 use openraft_rt_sim::SimRuntime;
 use samyama_raft::{Change, GroupId, Member, MemberId};
 use samyama_sim::cluster::{Cluster, End, Running, until};
-use samyama_sim::faults::inflict;
+use samyama_sim::faults::inject;
 use samyama_sim::platform::runtime::{Simulated, now, sleep};
-use samyama_sim::run::{begin, conclude, run_story};
+use samyama_sim::run::{begin, conclude, run_scenario};
 use samyama_sim::setup::{Fault, Setup};
 
 const CHECKED: GroupId = GroupId(5);
@@ -34,15 +34,19 @@ fn setup(nodes: u64, further_groups: u32) -> Setup {
 
 /// Runs a scenario under several seeds. Afterwards every group must accept a write, and all nodes must apply
 /// it.
-fn tell<F: Future<Output = ()> + Send + 'static>(seeds: u64, setup: &Setup, story: fn(Arc<Cluster>) -> F) {
+fn check_scenario<F: Future<Output = ()> + Send + 'static>(
+    seeds: u64,
+    setup: &Setup,
+    scenario: fn(Arc<Cluster>) -> F,
+) {
     for seed in 1..=seeds {
         let setup = setup.clone();
-        let report = run_story(seed, false, move |world| async move {
+        let report = run_scenario(seed, false, move |world| async move {
             let workload = begin(&world, setup).await.unwrap();
             let cluster = &workload.cluster;
-            let go = |client| world.spawn(Arc::clone(&workload).go(client));
-            let clients: Vec<_> = (0..cluster.setup.clients).map(go).collect();
-            story(Arc::clone(cluster)).await;
+            let run_client = |client| world.spawn(Arc::clone(&workload).run_client(client));
+            let clients: Vec<_> = (0..cluster.setup.clients).map(run_client).collect();
+            scenario(Arc::clone(cluster)).await;
             workload.end();
             join_all(clients).await;
             conclude(&workload).await;
@@ -73,7 +77,7 @@ async fn leader(cluster: &Cluster, group: GroupId) -> MemberId {
 }
 
 /// Retries an operation on the group's leader until it succeeds.
-async fn insist<R: Send + 'static, E: std::fmt::Debug + Send + 'static, F>(
+async fn retry_on_leader<R: Send + 'static, E: std::fmt::Debug + Send + 'static, F>(
     cluster: &Cluster,
     group: GroupId,
     work: impl FnOnce(Member<Simulated>) -> F + Clone + Send + 'static,
@@ -97,7 +101,7 @@ where
 
 /// Writes to a group, and waits until all running nodes have applied that. Their checksums then cover every earlier write.
 async fn write_everywhere(cluster: &Cluster, group: GroupId) {
-    let (index, _) = insist(cluster, group, |member| member.propose(Bytes::new())).await;
+    let (index, _) = retry_on_leader(cluster, group, |member| member.propose(Bytes::new())).await;
     let has_it = |(_, running): &(MemberId, Running)| *member(running, group).applied().borrow() >= index;
     assert!(until(TIMEOUT, || cluster.all_running().iter().all(has_it)).await, "group {group} stays behind");
 }
@@ -110,7 +114,7 @@ async fn move_leader(cluster: &Cluster, group: GroupId, to: MemberId) {
         }
     };
     while leader(cluster, group).await != to {
-        insist(cluster, group, hand_over).await;
+        retry_on_leader(cluster, group, hand_over).await;
     }
 }
 
@@ -122,12 +126,12 @@ async fn lead_all_from(cluster: &Cluster, node: MemberId) -> Vec<GroupId> {
 }
 
 async fn change(cluster: &Cluster, group: GroupId, step: Change) {
-    insist(cluster, group, move |member| member.change_members(step)).await;
+    retry_on_leader(cluster, group, move |member| member.change_members(step)).await;
 }
 
 #[test]
 fn groups_lose_their_leaders_one_by_one_and_together() {
-    tell(3, &setup(3, 1), |cluster| async move {
+    check_scenario(3, &setup(3, 1), |cluster| async move {
         let groups = [others(&cluster), vec![CHECKED]].concat();
         for victims in [vec![1], vec![2], vec![3], vec![1, 2, 3]] {
             // Each node leads one of the three groups.
@@ -142,7 +146,7 @@ fn groups_lose_their_leaders_one_by_one_and_together() {
 
 #[test]
 fn a_node_that_leads_forty_groups_dies() {
-    tell(2, &setup(3, 38), |cluster| async move {
+    check_scenario(2, &setup(3, 38), |cluster| async move {
         let groups = lead_all_from(&cluster, 1).await;
         assert_eq!(groups.len(), 40);
         sleep(Duration::from_millis(200)).await;
@@ -157,7 +161,7 @@ fn a_node_that_leads_forty_groups_dies() {
 #[test]
 fn a_silent_leader_is_replaced_after_150_to_300_ms() {
     for nodes in [3, 5] {
-        tell(4, &setup(nodes, 1), |cluster| async move {
+        check_scenario(4, &setup(nodes, 1), |cluster| async move {
             let groups = lead_all_from(&cluster, 1).await;
             sleep(Duration::from_secs(2)).await;
             cluster.ids()[1..].iter().for_each(|other| cluster.network.block(1, *other));
@@ -179,8 +183,8 @@ fn a_silent_leader_is_replaced_after_150_to_300_ms() {
 }
 
 #[test]
-fn a_follower_that_alone_does_not_hear_the_leader_deposes_nobody() {
-    tell(3, &setup(3, 1), |cluster| async move {
+fn an_isolated_follower_does_not_depose_the_leader() {
+    check_scenario(3, &setup(3, 1), |cluster| async move {
         let groups = lead_all_from(&cluster, 1).await;
         sleep(Duration::from_secs(2)).await;
         let terms = || -> Vec<_> {
@@ -196,7 +200,7 @@ fn a_follower_that_alone_does_not_hear_the_leader_deposes_nobody() {
 
 #[test]
 fn the_members_of_one_group_change_while_another_is_under_load() {
-    tell(2, &setup(3, 1), |cluster| async move {
+    check_scenario(2, &setup(3, 1), |cluster| async move {
         let term = || cluster.running(1).unwrap().member.status().term;
         let (group, before) = (others(&cluster)[1], term());
         for id in cluster.ids() {
@@ -212,12 +216,12 @@ fn the_members_of_one_group_change_while_another_is_under_load() {
 /// The next leader once completed an interrupted demotion as a removal, and the node could not be promoted again.
 #[test]
 fn leases_and_members_survive_leaders_that_are_lost_while_the_voters_change() {
-    tell(4, &setup(5, 0), |cluster| async move {
+    check_scenario(4, &setup(5, 0), |cluster| async move {
         for id in 1..=3 {
             for step in [Change::Demote { id }, Change::Promote { id, instead_of: None }] {
                 let disturb = async {
                     sleep(Duration::from_micros(cluster.world.between(1_000, 5_000))).await;
-                    inflict(&cluster, Fault::GivenUp).await;
+                    inject(&cluster, Fault::PresumedDead).await;
                     sleep(Duration::from_millis(400)).await;
                     cluster.network.unblock_all();
                 };
@@ -231,8 +235,8 @@ fn leases_and_members_survive_leaders_that_are_lost_while_the_voters_change() {
 #[test]
 fn a_write_takes_one_round_trip() {
     let mut distant = Setup { clients: 0, ..setup(2, 0) };
-    distant.mood.delay = Duration::from_millis(3);
-    tell(1, &distant, |cluster| async move {
+    distant.link_quality.delay = Duration::from_millis(3);
+    check_scenario(1, &distant, |cluster| async move {
         let write = |member: Member<Simulated>| async move {
             let began = now();
             for _ in 0..200 {
@@ -242,20 +246,20 @@ fn a_write_takes_one_round_trip() {
             }
             Ok::<_, samyama_raft::ProposeError>((now() - began) / 200)
         };
-        let mean = insist(&cluster, CHECKED, write).await;
+        let mean = retry_on_leader(&cluster, CHECKED, write).await;
         assert!(mean < Duration::from_millis(9), "a write takes {mean:?}, and a round trip 6 ms");
     });
 }
 
 #[test]
 fn writes_do_not_wait_for_the_disk_of_their_leader() {
-    tell(2, &setup(3, 1), |cluster| async move {
+    check_scenario(2, &setup(3, 1), |cluster| async move {
         let group = others(&cluster)[1];
         write_everywhere(&cluster, group).await;
         cluster.drive(leader(&cluster, group).await).unwrap().hang(Duration::from_secs(1));
         sleep(Duration::from_millis(50)).await;
         let began = now();
-        insist(&cluster, group, |member| member.propose(Bytes::new())).await;
+        retry_on_leader(&cluster, group, |member| member.propose(Bytes::new())).await;
         assert!(now() - began < Duration::from_millis(100), "a write took {:?}", now() - began);
     });
 }

@@ -18,8 +18,8 @@ fn leasing(nodes: u64) -> Setup {
         leases: 0.9,
         clock_rates: vec![1.0, 1.1, 1.0, 1.1, 1.05],
         faults: vec![
-            Fault::GivenUp,
-            Fault::GivenUp,
+            Fault::PresumedDead,
+            Fault::PresumedDead,
             Fault::Pause,
             Fault::Kill,
             Fault::Transfer,

@@ -7,7 +7,7 @@ fn op(begin: u64, end: u64, call: RegisterCall) -> Operation {
 }
 
 #[test]
-fn what_overlaps_may_come_in_either_order() {
+fn concurrent_operations_may_be_reordered() {
     let history = [
         op(0, 10, RegisterCall::Write(1)),
         op(2, 4, RegisterCall::Read(None)),
@@ -17,7 +17,7 @@ fn what_overlaps_may_come_in_either_order() {
 }
 
 #[test]
-fn a_read_that_goes_back_is_found() {
+fn a_stale_read_is_found() {
     let history = [
         op(0, 10, RegisterCall::Write(1)),
         op(2, 4, RegisterCall::Read(Some(1))),
@@ -50,7 +50,7 @@ fn an_operation_of_unknown_end_may_take_effect_late_or_never() {
 }
 
 #[test]
-fn an_exchange_says_whether_it_found_what_it_looked_for() {
+fn compare_and_set_results_are_checked() {
     let exchange = |done| RegisterCall::Exchange { old: 1, new: 2, done: Some(done) };
     assert!(
         check(&[

@@ -10,17 +10,17 @@ use samyama_raft::{Change, GroupId, MemberId};
 use samyama_sim::cluster::{Cluster, End, until};
 use samyama_sim::platform::runtime::{now, sleep};
 use samyama_sim::run::moves::{LARGE_BYTES, begin, conclude, operator, served, settles, write, write_bytes};
-use samyama_sim::run::run_story;
+use samyama_sim::run::run_scenario;
 use samyama_sim::setup::Setup;
 
 const GROUP: GroupId = GroupId(1);
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-fn tell<F: Future<Output = ()> + Send + 'static>(nodes: u64, story: fn(Arc<Cluster>) -> F) {
+fn check_scenario<F: Future<Output = ()> + Send + 'static>(nodes: u64, scenario: fn(Arc<Cluster>) -> F) {
     for seed in 1..=3 {
-        let report = run_story(seed, false, move |world| async move {
+        let report = run_scenario(seed, false, move |world| async move {
             let cluster = begin(&world, Setup { has_moves: true, ..Setup::plain(nodes) }).await.unwrap();
-            story(Arc::clone(&cluster)).await;
+            scenario(Arc::clone(&cluster)).await;
             conclude(&cluster).await;
         });
         assert!(report.findings.is_empty(), "seed {seed}: {:#?}", report.findings);
@@ -51,8 +51,8 @@ fn state(cluster: &Cluster, node: MemberId) -> Option<ReplicaStatus> {
 }
 
 #[test]
-fn a_database_visits_every_node_and_comes_back_to_its_founders() {
-    tell(3, |cluster| async move {
+fn a_database_visits_every_node_and_comes_back_to_its_initial_members() {
+    check_scenario(3, |cluster| async move {
         for primaries in [&[1][..], &[2], &[3], &[1, 2, 3], &[2], &[1]] {
             place(&cluster, primaries).await;
             settles(&cluster).await;
@@ -62,7 +62,7 @@ fn a_database_visits_every_node_and_comes_back_to_its_founders() {
 
 #[test]
 fn a_database_that_was_moved_while_it_was_stopped_gets_a_leader() {
-    tell(3, |cluster| async move {
+    check_scenario(3, |cluster| async move {
         place(&cluster, &[1]).await;
         settles(&cluster).await;
         operator::change(&cluster, |list| list.databases.get_mut(&GROUP).unwrap().is_stopped = true).await;
@@ -74,7 +74,7 @@ fn a_database_that_was_moved_while_it_was_stopped_gets_a_leader() {
 /// Node 1 misses its removal and counts nodes 2 and 3 as voters. They have deleted their replicas, and have new ones.
 #[test]
 fn empty_replicas_do_not_elect_a_node_that_has_missed_its_removal() {
-    tell(5, |cluster| async move {
+    check_scenario(5, |cluster| async move {
         place(&cluster, &[2, 1, 3]).await;
         settles(&cluster).await;
         cluster.crash(1, End::Killed);
@@ -91,7 +91,7 @@ fn empty_replicas_do_not_elect_a_node_that_has_missed_its_removal() {
 
 #[test]
 fn a_returning_node_does_not_lead_while_it_replays_the_time_when_it_was_the_only_voter() {
-    tell(3, |cluster| async move {
+    check_scenario(3, |cluster| async move {
         place(&cluster, &[1]).await;
         settles(&cluster).await;
         for _ in 0..6 {
@@ -106,7 +106,7 @@ fn a_returning_node_does_not_lead_while_it_replays_the_time_when_it_was_the_only
 /// A replica behind its tombstone does not vote. If the majority needed it, no leader could be elected to bring it up to date.
 #[test]
 fn a_returning_node_is_promoted_only_when_it_can_vote() {
-    tell(3, |cluster| async move {
+    check_scenario(3, |cluster| async move {
         place(&cluster, &[1]).await;
         settles(&cluster).await;
         for _ in 0..12 {
@@ -132,7 +132,7 @@ fn a_returning_node_is_promoted_only_when_it_can_vote() {
 
 #[test]
 fn a_replica_that_differs_is_quarantined_until_it_is_rebuilt() {
-    tell(3, |cluster| async move {
+    check_scenario(3, |cluster| async move {
         // The first of them leads.
         for victim in [1, 2] {
             place(&cluster, &[1, 2, 3]).await;
@@ -158,7 +158,7 @@ fn a_replica_that_differs_is_quarantined_until_it_is_rebuilt() {
 /// A secondary asks for no votes, so nothing but the heartbeats between the nodes can wake its leader.
 #[test]
 fn a_secondary_that_restarts_catches_up_with_an_idle_leader() {
-    tell(3, |cluster| async move {
+    check_scenario(3, |cluster| async move {
         place_primary_and_secondary(&cluster).await;
         for _ in 0..10 {
             settles(&cluster).await;
@@ -175,7 +175,7 @@ fn a_secondary_that_restarts_catches_up_with_an_idle_leader() {
 
 #[test]
 fn the_only_primary_of_an_idle_database_does_not_wait_for_a_dead_secondary() {
-    tell(3, |cluster| async move {
+    check_scenario(3, |cluster| async move {
         place_primary_and_secondary(&cluster).await;
         settles(&cluster).await;
         let primary = served(&cluster.running(1).unwrap(), GROUP).unwrap();

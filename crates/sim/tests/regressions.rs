@@ -49,7 +49,7 @@ fn a_writer_that_is_full_waits_for_what_is_in_flight() {
 /// A leader that is isolated rejects proposals immediately. The writer reopened immediately and proposed
 /// again, so that it and consensus kept two processors busy until the next election.
 #[test]
-fn a_writer_whose_proposals_are_refused_pauses() {
+fn a_writer_whose_proposals_are_rejected_pauses() {
     let setup = Setup {
         faults: vec![Fault::Isolate, Fault::Halves],
         between_faults: Duration::from_millis(400),

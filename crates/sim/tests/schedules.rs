@@ -13,7 +13,7 @@ use samyama_raft::MemberId;
 use samyama_sim::clients::Workload;
 use samyama_sim::cluster::{Cluster, End, until};
 use samyama_sim::platform::runtime::{now, sleep};
-use samyama_sim::run::{begin, conclude, run_story};
+use samyama_sim::run::{begin, conclude, run_scenario};
 use samyama_sim::setup::Setup;
 use samyama_sim::world::World;
 
@@ -21,15 +21,15 @@ const SEEDS: std::ops::RangeInclusive<u64> = 1..=8;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs a scenario under each seed. The test fails if a seed finds something.
-fn tell<F>(setup: Setup, story: impl Fn(Arc<Workload>) -> F + Clone + Send + Sync + 'static)
+fn check_scenario<F>(setup: Setup, scenario: impl Fn(Arc<Workload>) -> F + Clone + Send + Sync + 'static)
 where
     F: Future<Output = ()> + Send + 'static,
 {
     for seed in SEEDS {
-        let (setup, story) = (setup.clone(), story.clone());
-        let report = run_story(seed, false, move |world: Arc<World>| async move {
+        let (setup, scenario) = (setup.clone(), scenario.clone());
+        let report = run_scenario(seed, false, move |world: Arc<World>| async move {
             let Some(workload) = begin(&world, setup).await else { return };
-            story(Arc::clone(&workload)).await;
+            scenario(Arc::clone(&workload)).await;
             conclude(&workload).await;
         });
         assert!(report.findings.is_empty(), "seed {seed}: {:#?}", report.findings);
@@ -48,8 +48,8 @@ async fn leader(cluster: &Arc<Cluster>, among: &[MemberId]) -> Option<MemberId> 
 }
 
 /// Cuts all links between two groups of nodes.
-fn cut(cluster: &Cluster, one: &[MemberId], other: &[MemberId]) {
-    for a in one {
+fn cut(cluster: &Cluster, left: &[MemberId], other: &[MemberId]) {
+    for a in left {
         for b in other {
             cluster.network.block(*a, *b);
             cluster.network.block(*b, *a);
@@ -58,12 +58,12 @@ fn cut(cluster: &Cluster, one: &[MemberId], other: &[MemberId]) {
 }
 
 /// Returns the nodes that are not in `out`.
-fn but(ids: &[MemberId], out: &[MemberId]) -> Vec<MemberId> {
+fn except(ids: &[MemberId], out: &[MemberId]) -> Vec<MemberId> {
     ids.iter().copied().filter(|id| !out.contains(id)).collect()
 }
 
 /// Lets a minority try to write. It cannot commit the write, which is left in its logs.
-async fn write_in_vain(workload: &Arc<Workload>, nodes: &[MemberId], timeout: Duration) {
+async fn write_on_minority(workload: &Arc<Workload>, nodes: &[MemberId], timeout: Duration) {
     use openraft_rt::AsyncRuntime;
     let writing = workload.write_at(nodes);
     if openraft_rt_sim::SimRuntime::timeout(timeout, writing).await.is_ok() {
@@ -74,12 +74,12 @@ async fn write_in_vain(workload: &Arc<Workload>, nodes: &[MemberId], timeout: Du
 /// openraft#2080: an old leader can reach only one node, the bridge, which can reach all others. It keeps the
 /// bridge from voting forever, unless it steps down.
 #[test]
-fn a_leader_that_sees_only_the_bridge_gives_way() {
-    tell(Setup::plain(5), |workload| async move {
+fn a_leader_that_sees_only_the_bridge_steps_down() {
+    check_scenario(Setup::plain(5), |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(old) = leader(cluster, &ids).await else { return };
-        let rest = but(&ids, &[old]);
+        let rest = except(&ids, &[old]);
         let (bridge, gone) = (rest[0], rest[3]);
         cluster.crash(gone, End::Killed);
         cut(cluster, &[old], &[rest[1], rest[2]]);
@@ -95,15 +95,15 @@ fn a_leader_that_sees_only_the_bridge_gives_way() {
 
 /// openraft#1828: a follower comes back after all entries that it needs next were purged.
 #[test]
-fn a_follower_behind_a_purged_log_is_brought_up() {
+fn a_follower_behind_a_purged_log_catches_up() {
     let setup = Setup { snapshot_entries: 10, snapshot_chunk_bytes: 512, ..Setup::plain(3) };
-    tell(setup, |workload| async move {
+    check_scenario(setup, |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(leads) = leader(cluster, &ids).await else { return };
-        let away = but(&ids, &[leads])[0];
+        let away = except(&ids, &[leads])[0];
         cluster.crash(away, End::PowerLost);
-        let others = but(&ids, &[away]);
+        let others = except(&ids, &[away]);
         for _ in 0..100 {
             workload.write_at(&others).await;
         }
@@ -129,14 +129,14 @@ fn a_follower_behind_a_purged_log_is_brought_up() {
 /// openraft#1808, without the change of the members: a node that was brought up to date by a snapshot knows
 /// the other members. So it must not consider itself a majority when it is alone after a restart.
 #[test]
-fn a_node_that_came_by_snapshot_is_no_majority_by_itself() {
+fn a_node_restored_from_a_snapshot_is_not_a_majority_alone() {
     let setup = Setup { snapshot_entries: 10, ..Setup::plain(3) };
-    tell(setup, |workload| async move {
+    check_scenario(setup, |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(leads) = leader(cluster, &ids).await else { return };
-        let away = but(&ids, &[leads])[0];
-        let others = but(&ids, &[away]);
+        let away = except(&ids, &[leads])[0];
+        let others = except(&ids, &[away]);
         cluster.crash(away, End::PowerLost);
         for _ in 0..60 {
             workload.write_at(&others).await;
@@ -150,7 +150,7 @@ fn a_node_that_came_by_snapshot_is_no_majority_by_itself() {
         cluster.crash(away, End::PowerLost);
         cut(cluster, &[away], &others);
         cluster.start(away);
-        write_in_vain(&workload, &[away], Duration::from_secs(3)).await;
+        write_on_minority(&workload, &[away], Duration::from_secs(3)).await;
     });
 }
 
@@ -158,21 +158,21 @@ fn a_node_that_came_by_snapshot_is_no_majority_by_itself() {
 /// node leads in a later term and crashes too, and the first one comes back. The entries that were left
 /// behind may be committed or lost, but nothing that was committed may be lost.
 #[test]
-fn entries_that_fallen_leaders_left_behind() {
-    tell(Setup::plain(5), |workload| async move {
+fn uncommitted_entries_of_crashed_leaders() {
+    check_scenario(Setup::plain(5), |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         for _ in 0..6 {
             let Some(first) = leader(cluster, &ids).await else { return };
-            let friend = but(&ids, &[first])[0];
-            let others = but(&ids, &[first, friend]);
+            let friend = except(&ids, &[first])[0];
+            let others = except(&ids, &[first, friend]);
             cut(cluster, &[first, friend], &others);
-            write_in_vain(&workload, &[first], Duration::from_millis(120)).await;
+            write_on_minority(&workload, &[first], Duration::from_millis(120)).await;
             cluster.crash(first, End::PowerLost);
             cluster.crash(friend, End::PowerLost);
             let Some(second) = leader(cluster, &others).await else { return };
-            cut(cluster, &[second], &but(&others, &[second]));
-            write_in_vain(&workload, &[second], Duration::from_millis(80)).await;
+            cut(cluster, &[second], &except(&others, &[second]));
+            write_on_minority(&workload, &[second], Duration::from_millis(80)).await;
             cluster.crash(second, End::PowerLost);
             cluster.network.unblock_all();
             cluster.start(first);
@@ -189,29 +189,29 @@ fn entries_that_fallen_leaders_left_behind() {
 #[test]
 fn two_of_five_commit_nothing() {
     let mut setup = Setup::plain(5);
-    setup.mood.doubling = 0.5;
+    setup.link_quality.duplication = 0.5;
     setup.is_ordered = false;
-    tell(setup, |workload| async move {
+    check_scenario(setup, |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(old) = leader(cluster, &ids).await else { return };
-        let few = [old, but(&ids, &[old])[0]];
-        cut(cluster, &few, &but(&ids, &few));
-        write_in_vain(&workload, &few, Duration::from_secs(2)).await;
-        workload.write_at(&but(&ids, &few)).await;
+        let few = [old, except(&ids, &[old])[0]];
+        cut(cluster, &few, &except(&ids, &few));
+        write_on_minority(&workload, &few, Duration::from_secs(2)).await;
+        workload.write_at(&except(&ids, &few)).await;
     });
 }
 
 /// openraft#2088: the leader transfers leadership to a node that cannot be reached. It has already stopped
 /// accepting writes.
 #[test]
-fn leadership_handed_to_nobody_is_taken_up_again() {
-    tell(Setup::plain(3), |workload| async move {
+fn the_cluster_recovers_from_a_failed_leadership_transfer() {
+    check_scenario(Setup::plain(3), |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         let Some(old) = leader(cluster, &ids).await else { return };
-        let lost = but(&ids, &[old])[0];
-        cut(cluster, &[lost], &but(&ids, &[lost]));
+        let lost = except(&ids, &[old])[0];
+        cut(cluster, &[lost], &except(&ids, &[lost]));
         let handing = cluster.visit(old, 0.0, move |running| {
             Box::pin(async move {
                 drop(running.member.transfer_leadership(Some(lost), Duration::from_secs(1)).await);
@@ -219,7 +219,7 @@ fn leadership_handed_to_nobody_is_taken_up_again() {
         });
         let _ = handing.await;
         use openraft_rt::AsyncRuntime;
-        let able = but(&ids, &[lost]);
+        let able = except(&ids, &[lost]);
         if openraft_rt_sim::SimRuntime::timeout(TIMEOUT, workload.write_at(&able)).await.is_err() {
             cluster.world.find(format!("no write in {TIMEOUT:?} after a transfer to an unreachable node"));
         }
@@ -230,13 +230,13 @@ fn leadership_handed_to_nobody_is_taken_up_again() {
 /// time. It rejects new ones. After the repair it works again, and each of its proposals has taken effect on
 /// all nodes or on none.
 #[test]
-fn a_leader_that_is_cut_off_answers_in_bounded_time() {
-    tell(Setup::plain(3), |workload| async move {
+fn an_isolated_leader_responds_in_bounded_time() {
+    check_scenario(Setup::plain(3), |workload| async move {
         let cluster = &workload.cluster;
         let ids = cluster.ids();
         for _ in 0..3 {
             let Some(old) = leader(cluster, &ids).await else { return };
-            let others = but(&ids, &[old]);
+            let others = except(&ids, &[old]);
             cut(cluster, &[old], &others);
             // If no other node becomes leader, the abandoned writes are committed after the repair. Otherwise
             // they are lost.

@@ -4,7 +4,7 @@
 use std::sync::{Arc, Weak};
 
 use samyama_sim::report::Total;
-use samyama_sim::run::{Options, begin, conclude, run_seed, run_story};
+use samyama_sim::run::{Options, begin, conclude, run_scenario, run_seed};
 use samyama_sim::setup::Setup;
 
 const SEEDS: std::ops::RangeInclusive<u64> = 9_001..=9_010;
@@ -47,7 +47,7 @@ fn tracing_changes_nothing() {
 #[test]
 fn a_run_is_freed_when_it_has_ended() {
     let mut observed = Weak::new();
-    let report = run_story(1, false, |world| {
+    let report = run_scenario(1, false, |world| {
         observed = Arc::downgrade(&world);
         async move { conclude(&begin(&world, Setup::plain(3)).await.unwrap()).await }
     });

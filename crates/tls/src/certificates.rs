@@ -75,7 +75,7 @@ struct Seen {
     /// As of the last load attempt.
     loaded: Stamps,
     /// As of the last check.
-    looked: Stamps,
+    checked: Stamps,
 }
 
 /// The certificate that a node presents on new connections.
@@ -93,7 +93,7 @@ impl Certificates {
     pub fn load(files: Files) -> Result<Self, TlsError> {
         let stamps = files.stamps();
         let loaded = ArcSwap::from_pointee(files.load()?);
-        Ok(Self { files, loaded, seen: Mutex::new(Seen { loaded: stamps, looked: stamps }) })
+        Ok(Self { files, loaded, seen: Mutex::new(Seen { loaded: stamps, checked: stamps }) })
     }
 
     /// Returns the configuration for a new connection of a client.
@@ -121,8 +121,8 @@ impl Certificates {
     pub fn look(&self) -> Option<Result<(), TlsError>> {
         let stamps = self.files.stamps();
         let mut seen = self.seen.lock();
-        let is_settled = seen.looked == stamps;
-        seen.looked = stamps;
+        let is_settled = seen.checked == stamps;
+        seen.checked = stamps;
         if seen.loaded == stamps || !is_settled {
             return None;
         }

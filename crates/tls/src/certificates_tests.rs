@@ -12,18 +12,18 @@ use crate::{Issued, Trust, client_configuration, make_authority, make_certificat
 const DAY_S: i64 = 24 * 60 * 60;
 
 /// A directory with the files of a node and of the CA that has signed its certificate.
-struct Place {
+struct Fixture {
     directory: TempDir,
     authority: Issued,
 }
 
-impl Place {
+impl Fixture {
     fn new() -> Self {
-        let place =
+        let fixture =
             Self { directory: TempDir::new().unwrap(), authority: make_authority("test", 365).unwrap() };
-        place.write("authority.pem", &place.authority.certificate);
-        place.renew(90);
-        place
+        fixture.write("authority.pem", &fixture.authority.certificate);
+        fixture.renew(90);
+        fixture
     }
 
     fn path(&self, name: &str) -> PathBuf {
@@ -60,7 +60,7 @@ impl Place {
     }
 
     /// Performs a handshake in memory, and returns the server's certificate.
-    fn greet(
+    fn handshake(
         &self,
         certificates: &Certificates,
         trust: &Trust,
@@ -89,107 +89,108 @@ fn about_days(certificates: &Certificates, days: i64) -> bool {
 }
 
 #[test]
-fn clients_accept_whom_they_trust_under_the_right_name() {
-    let place = Place::new();
-    let certificates = place.load().unwrap();
-    let ours = Trust::Authorities(place.path("authority.pem"));
+fn clients_verify_the_ca_and_the_host_name() {
+    let fixture = Fixture::new();
+    let certificates = fixture.load().unwrap();
+    let ours = Trust::Authorities(fixture.path("authority.pem"));
     for host in ["db.example.org", "10.0.0.1"] {
-        place.greet(&certificates, &ours, host).unwrap();
+        fixture.handshake(&certificates, &ours, host).unwrap();
     }
-    let stranger = place.greet(&certificates, &ours, "other.example.org").unwrap_err();
+    let stranger = fixture.handshake(&certificates, &ours, "other.example.org").unwrap_err();
     assert!(matches!(stranger, Error::InvalidCertificate(_)), "{stranger}");
-    place.write("authority.pem", &make_authority("another", 1).unwrap().certificate);
-    let unknown = place.greet(&certificates, &ours, "db.example.org").unwrap_err();
+    fixture.write("authority.pem", &make_authority("another", 1).unwrap().certificate);
+    let unknown = fixture.handshake(&certificates, &ours, "db.example.org").unwrap_err();
     assert!(matches!(unknown, Error::InvalidCertificate(_)), "{unknown}");
-    place.greet(&certificates, &Trust::Anybody, "other.example.org").unwrap();
+    fixture.handshake(&certificates, &Trust::Anybody, "other.example.org").unwrap();
 }
 
 #[test]
 fn a_renewed_certificate_is_used_once_both_files_are_there() {
-    let place = Place::new();
-    let certificates = place.load().unwrap();
-    let greet = || place.greet(&certificates, &Trust::Anybody, "db.example.org").unwrap();
-    let first = greet();
+    let fixture = Fixture::new();
+    let certificates = fixture.load().unwrap();
+    let handshake = || fixture.handshake(&certificates, &Trust::Anybody, "db.example.org").unwrap();
+    let first = handshake();
     assert!(about_days(&certificates, 90));
     assert!(certificates.look().is_none(), "nothing has changed");
 
-    let renewed = place.issue(200);
-    place.write("node.pem", &renewed.certificate);
+    let renewed = fixture.issue(200);
+    fixture.write("node.pem", &renewed.certificate);
     assert!(certificates.look().is_none(), "the key may not be written yet");
-    place.write("node.key", &renewed.key);
+    fixture.write("node.key", &renewed.key);
     assert!(certificates.look().is_none());
-    assert_eq!(greet(), first);
+    assert_eq!(handshake(), first);
     certificates.look().expect("the files have settled").unwrap();
-    assert_ne!(greet(), first);
+    assert_ne!(handshake(), first);
     assert!(about_days(&certificates, 200));
     assert!(certificates.look().is_none(), "they are loaded once");
 }
 
 #[test]
 fn the_old_certificate_stays_while_the_new_files_are_wrong() {
-    let place = Place::new();
-    let certificates = place.load().unwrap();
-    let look_twice = || certificates.look().or_else(|| certificates.look());
-    place.write("node.pem", &place.issue(200).certificate);
-    let error = look_twice().unwrap().unwrap_err().to_string();
+    let fixture = Fixture::new();
+    let certificates = fixture.load().unwrap();
+    let check_twice = || certificates.look().or_else(|| certificates.look());
+    fixture.write("node.pem", &fixture.issue(200).certificate);
+    let error = check_twice().unwrap().unwrap_err().to_string();
     assert!(error.contains("node.pem: does not match the private key in"), "{error}");
     assert!(about_days(&certificates, 90));
-    assert!(look_twice().is_none(), "it is reported once");
-    fs::remove_file(place.path("node.key")).unwrap();
-    let error = look_twice().unwrap().unwrap_err().to_string();
+    assert!(check_twice().is_none(), "it is reported once");
+    fs::remove_file(fixture.path("node.key")).unwrap();
+    let error = check_twice().unwrap().unwrap_err().to_string();
     assert!(error.contains("node.key: cannot be read: No such file"), "{error}");
-    place.renew(300);
-    look_twice().unwrap().unwrap();
+    fixture.renew(300);
+    check_twice().unwrap().unwrap();
     assert!(about_days(&certificates, 300));
 }
 
 #[test]
 fn errors_name_the_file_and_what_is_wrong() {
-    let place = Place::new();
-    let error = |place: &Place| place.load().err().expect("it is rejected").to_string();
-    let mode = |mode| fs::set_permissions(place.path("node.key"), fs::Permissions::from_mode(mode)).unwrap();
+    let fixture = Fixture::new();
+    let error = |fixture: &Fixture| fixture.load().err().expect("it is rejected").to_string();
+    let mode =
+        |mode| fs::set_permissions(fixture.path("node.key"), fs::Permissions::from_mode(mode)).unwrap();
     mode(0o644);
-    assert!(error(&place).contains("node.key: other users can read this private key (mode 644)"));
+    assert!(error(&fixture).contains("node.key: other users can read this private key (mode 644)"));
     mode(0o400);
-    place.load().unwrap();
-    let key = fs::read_to_string(place.path("node.key")).unwrap();
-    place.write("node.key", &place.authority.certificate);
-    assert!(error(&place).contains("node.key: contains no readable private key"));
-    place.write("node.key", &key);
-    place.write("node.pem", &key);
-    assert!(error(&place).contains("node.pem: contains no certificate"));
-    place.write("node.pem", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
-    assert!(error(&place).contains("node.pem: contains a certificate that cannot be read"));
+    fixture.load().unwrap();
+    let key = fs::read_to_string(fixture.path("node.key")).unwrap();
+    fixture.write("node.key", &fixture.authority.certificate);
+    assert!(error(&fixture).contains("node.key: contains no readable private key"));
+    fixture.write("node.key", &key);
+    fixture.write("node.pem", &key);
+    assert!(error(&fixture).contains("node.pem: contains no certificate"));
+    fixture.write("node.pem", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n");
+    assert!(error(&fixture).contains("node.pem: contains a certificate that cannot be read"));
 }
 
 #[test]
 fn nodes_use_only_certificates_that_the_others_accept() {
-    let place = Place::new();
-    let load = || place.load_with(Some("authority.pem"));
-    assert!(place.load().unwrap().between_nodes().is_none());
+    let fixture = Fixture::new();
+    let load = || fixture.load_with(Some("authority.pem"));
+    assert!(fixture.load().unwrap().between_nodes().is_none());
     let certificates = load().unwrap();
     let present = || certificates.between_nodes().unwrap().0;
     let before = present();
     assert!(certificates.look().is_none());
 
-    place.write("authority.pem", &make_authority("another", 1).unwrap().certificate);
+    fixture.write("authority.pem", &make_authority("another", 1).unwrap().certificate);
     let error = load().err().expect("the node has a certificate from the old CA").to_string();
     assert!(error.contains("authority.pem: does not accept this node's own certificate"), "{error}");
     assert!(certificates.look().is_none());
     assert!(certificates.look().expect("the files have settled").is_err());
     assert!(Arc::ptr_eq(&present(), &before), "the old files stay in use");
 
-    place.write("authority.pem", &place.authority.certificate);
+    fixture.write("authority.pem", &fixture.authority.certificate);
     assert!(certificates.look().is_none());
     certificates.look().expect("the files have settled").unwrap();
     assert!(!Arc::ptr_eq(&present(), &before));
 }
 
 #[test]
-fn a_certificate_ends_with_its_authority() {
-    let place = Place::new();
-    place.renew(4_000);
-    assert!(about_days(&place.load().unwrap(), 365));
+fn a_certificate_expires_with_its_ca() {
+    let fixture = Fixture::new();
+    fixture.renew(4_000);
+    assert!(about_days(&fixture.load().unwrap(), 365));
     let ended = make_authority("ended", 0).unwrap();
     let refused = make_certificate(&ended, "node", &["a".into()], 10).unwrap_err();
     assert!(refused.to_string().contains("has expired"), "{refused}");

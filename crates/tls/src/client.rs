@@ -39,7 +39,9 @@ pub fn client_configuration(trust: &Trust) -> Result<ClientConfig, TlsError> {
     let builder = match trust {
         Trust::System => builder.with_platform_verifier().map_err(|error| TlsError::new(&system, error))?,
         Trust::Authorities(file) => builder.with_root_certificates(read_authorities(file)?),
-        Trust::Anybody => builder.dangerous().with_custom_certificate_verifier(Arc::new(Everybody(provider))),
+        Trust::Anybody => {
+            builder.dangerous().with_custom_certificate_verifier(Arc::new(AcceptAnyCertificate(provider)))
+        }
     };
     Ok(builder.with_no_client_auth())
 }
@@ -64,9 +66,9 @@ pub fn explain(error: &io::Error) -> String {
 
 /// Accepts every certificate, but still verifies that the server has its private key.
 #[derive(Debug)]
-struct Everybody(Arc<CryptoProvider>);
+struct AcceptAnyCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for Everybody {
+impl ServerCertVerifier for AcceptAnyCertificate {
     fn verify_server_cert(
         &self,
         _certificate: &CertificateDer<'_>,

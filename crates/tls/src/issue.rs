@@ -13,7 +13,7 @@ use crate::certificates::expiry;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// New certificates are backdated by this much to allow for clock skew.
-const CLOCKS_DIFFER: Duration = Duration::from_secs(60 * 60);
+const CLOCK_SKEW: Duration = Duration::from_secs(60 * 60);
 
 /// A certificate and its private key, both as PEM.
 #[derive(Clone, Debug)]
@@ -51,22 +51,22 @@ pub fn make_certificate(
     hosts: &[String],
     days: u32,
 ) -> Result<Issued, IssueError> {
-    let of_authority = CertificateDer::from_pem_slice(authority.certificate.as_bytes())
+    let ca_error = CertificateDer::from_pem_slice(authority.certificate.as_bytes())
         .map_err(|error| IssueError::Authority(format!("is not valid PEM: {error}")))?;
-    let authority_ends = expiry(&of_authority).map_err(IssueError::Authority)?;
-    let authority_ends = Duration::from_secs(authority_ends.try_into().unwrap_or_default());
-    if authority_ends <= now() {
+    let ca_expiry = expiry(&ca_error).map_err(IssueError::Authority)?;
+    let ca_expiry = Duration::from_secs(ca_expiry.try_into().unwrap_or_default());
+    if ca_expiry <= now() {
         return Err(IssueError::Authority("has expired: create a new CA".into()));
     }
     let parameters = CertificateParams::new(hosts)?;
-    let mut parameters = valid_for(parameters, authority_ends.min(now() + DAY * days));
+    let mut parameters = valid_for(parameters, ca_expiry.min(now() + DAY * days));
     parameters.distinguished_name = named(name);
     parameters.use_authority_key_identifier_extension = true;
     parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     // Nodes are servers for their clients, and clients of each other.
     parameters.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-    let issuer = Issuer::from_ca_cert_der(&of_authority, KeyPair::from_pem(&authority.key)?)?;
+    let issuer = Issuer::from_ca_cert_der(&ca_error, KeyPair::from_pem(&authority.key)?)?;
     let key = new_key()?;
     let certificate = parameters.signed_by(&key, &issuer)?;
     Ok(Issued { certificate: certificate.pem(), key: key.serialize_pem() })
@@ -91,7 +91,7 @@ fn named(name: &str) -> DistinguishedName {
 /// Sets the period for which a certificate is valid. `end` is a time since 1970.
 fn valid_for(mut parameters: CertificateParams, end: Duration) -> CertificateParams {
     let epoch = date_time_ymd(1970, 1, 1);
-    parameters.not_before = epoch + now().saturating_sub(CLOCKS_DIFFER);
+    parameters.not_before = epoch + now().saturating_sub(CLOCK_SKEW);
     parameters.not_after = epoch + end;
     parameters
 }

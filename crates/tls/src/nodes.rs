@@ -36,7 +36,7 @@ pub(crate) fn node_configurations(
     key: &PrivateKeyDer<'static>,
 ) -> Result<NodeConfigurations, TlsError> {
     let wrong = |error: Error| TlsError::new(authorities, error);
-    let cryptography = quick_cryptography();
+    let cryptography = fast_provider();
     let nodes = Arc::new(NodeTls {
         authorities: read_authorities(authorities)?,
         cryptography: Arc::clone(&cryptography),
@@ -69,7 +69,7 @@ pub(crate) fn node_configurations(
 
 /// Returns a provider with cheap handshakes, because unauthenticated clients can trigger many. Clients may
 /// also choose P-384, which takes a millisecond and a half.
-fn quick_cryptography() -> Arc<CryptoProvider> {
+fn fast_provider() -> Arc<CryptoProvider> {
     let usual = cryptography();
     Arc::new(CryptoProvider { kx_groups: vec![X25519], ..(*usual).clone() })
 }
@@ -202,7 +202,7 @@ mod tests {
 
     #[test]
     fn a_long_chain_is_rejected_before_it_is_parsed() {
-        let nodes = NodeTls { authorities: RootCertStore::empty(), cryptography: quick_cryptography() };
+        let nodes = NodeTls { authorities: RootCertStore::empty(), cryptography: fast_provider() };
         let error = |length| nodes.check_own(&vec![CertificateDer::from(vec![0]); length]).unwrap_err();
         assert!(matches!(error(5), Error::InvalidCertificate(_)));
         assert!(error(6).to_string().contains("at most 4 intermediate"));

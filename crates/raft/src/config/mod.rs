@@ -42,7 +42,7 @@ impl FromStr for LogStore {
     fn from_str(name: &str) -> Result<Self, String> {
         let all = [LogStore::Files, LogStore::RocksDb];
         all.into_iter()
-            .find(|one| one.to_string() == name)
+            .find(|store| store.to_string() == name)
             .ok_or_else(|| format!("unknown log backend `{name}`"))
     }
 }

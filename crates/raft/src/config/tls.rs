@@ -48,7 +48,7 @@ impl PeerTls {
     }
 
     /// Logs periodically that a connection is not encrypted.
-    pub(crate) fn note_plain(&self, peer: MemberId, why: &str) {
+    pub(crate) fn record_plain(&self, peer: MemberId, why: &str) {
         if let Some(suppressed) = self.plain.due() {
             tracing::warn!(
                 peer,

@@ -15,7 +15,7 @@ use openraft::entry::EntryPayload;
 use openraft::storage::{EntryResponder, RaftStateMachine, Snapshot, SnapshotMeta};
 use openraft::{AsyncRuntime, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics::{self, PanicId};
 use samyama_base::watch;
 
@@ -23,7 +23,7 @@ use super::convert::*;
 use super::snapshot_head::SnapshotHead;
 use super::snapshots::{SnapshotData, SnapshotFile, SnapshotStore};
 use super::types::*;
-use crate::disk::is_no_room;
+use crate::disk::is_no_space;
 use crate::entry_trace::EntryTraces;
 use crate::log::LogId;
 use crate::membership::ClusterMembership;
@@ -39,7 +39,7 @@ const BATCH_BYTES_MAX: usize = 1 << 20;
 /// How often shutdown checks whether the last batch has been applied.
 const CLOSE_RETRY: Duration = Duration::from_millis(2);
 /// How soon a snapshot is retried after the disk was full.
-const NO_ROOM_RETRY: Duration = Duration::from_secs(5);
+const NO_SPACE_RETRY: Duration = Duration::from_secs(5);
 /// How soon a snapshot is retried after it panicked. It may panic again, and each attempt takes longer the
 /// larger the graph is.
 const PANICKED_RETRY: Duration = Duration::from_secs(60);
@@ -89,7 +89,7 @@ fn apply_batch(
     panicked: Option<&OnceLock<PanicId>>,
 ) -> io::Result<(Vec<Applied>, Replaced)> {
     let apply = || {
-        failpoints::pass(Place::Apply);
+        failpoints::pass(Failpoint::Apply);
         let replaced = machine.keep_state();
         (machine.apply(batch), replaced)
     };
@@ -165,7 +165,7 @@ impl<T: Runtime> Machine<T> {
         })
     }
 
-    fn note_installed(&mut self, meta: &Meta, file: Option<SnapshotFile>, ids_max: u64) {
+    fn record_installed(&mut self, meta: &Meta, file: Option<SnapshotFile>, ids_max: u64) {
         self.cluster_membership.restore(meta.last_membership.membership(), ids_max);
         self.last_applied = meta.last_log_id;
         self.membership = meta.last_membership.clone();
@@ -218,7 +218,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
                     EntryPayload::Normal(proposal) => proposal.0,
                     EntryPayload::Blank => bytes::Bytes::new(),
                     EntryPayload::Membership(membership) => {
-                        self.cluster_membership.note_committed(&membership);
+                        self.cluster_membership.record_committed(&membership);
                         self.membership = OMembership::<T>::new(Some(entry.log_id), membership);
                         bytes::Bytes::new()
                     }
@@ -302,7 +302,7 @@ impl<T: Runtime> RaftStateMachine<Cfg<T>> for Machine<T> {
         let last = meta.last_log_id.map(|id| id.index());
         self.inner.with_pooled::<T, _>(move |machine| machine.install(staged, last)).await?;
         let ids_max = file.head()?.ids_max;
-        self.note_installed(meta, Some(file), ids_max);
+        self.record_installed(meta, Some(file), ids_max);
         Ok(())
     }
 
@@ -367,7 +367,7 @@ impl<T: Runtime> SnapshotBuilder<T> {
             let guard = Arc::clone(&self.building).lock_owned().await;
             let building = offloaded::<T, _>(move || {
                 let _guard = guard;
-                failpoints::pass(Place::SnapshotBuild);
+                failpoints::pass(Failpoint::SnapshotBuild);
                 store.write(&head, |out| source.write(out))
             });
             let built = building.await.and_then(|built| match built {
@@ -395,11 +395,11 @@ impl<T: Runtime> SnapshotBuilder<T> {
                 }
                 // The node does not have to stop when the disk is full: the log has its own reserved space,
                 // and space may be freed.
-                Err(error) if is_no_room(&error) => {
+                Err(error) if is_no_space(&error) => {
                     tracing::error!(
                         "no space for a snapshot; the log will grow until a retry succeeds: {error}"
                     );
-                    T::Rt::sleep(NO_ROOM_RETRY).await;
+                    T::Rt::sleep(NO_SPACE_RETRY).await;
                 }
                 Err(error) => return Err(error),
             }

@@ -20,11 +20,11 @@ use openraft::raft::{
 use openraft::storage::Snapshot;
 use openraft::{AnyError, OptionalSend, RPCTypes};
 use parking_lot::Mutex;
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 
 use super::convert::*;
 use super::replicate::{AppendOutcome, replicate};
-use super::snapshots::{RECEIVED_DAMAGED, SnapshotData};
+use super::snapshots::{RECEIVED_CORRUPT, SnapshotData};
 use super::types::*;
 use crate::election::timer::ElectionTimer;
 use crate::entry_trace::EntryTraces;
@@ -53,7 +53,7 @@ pub(crate) struct Network<T> {
     /// the snapshot.
     pub(crate) sending: Sending,
     /// Set when a peer reports this node's snapshot as corrupt.
-    pub(crate) is_snapshot_damaged: Arc<AtomicBool>,
+    pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
     pub(crate) runtime: PhantomData<T>,
 }
 
@@ -102,8 +102,8 @@ impl<T: Runtime> Peer<T> {
     async fn call(&self, channel: Channel, request: Request, ttl: Duration) -> Result<Response, CallError> {
         let Network { transport, group, .. } = &self.network;
         let request = GroupRequest { group: *group, bytes: request.encode() };
-        let answer = transport.call(self.to, channel, request, ttl).await?;
-        Response::decode(answer).map_err(|error| CallError::Broken(error.to_string()))
+        let reply = transport.call(self.to, channel, request, ttl).await?;
+        Response::decode(reply).map_err(|error| CallError::Broken(error.to_string()))
     }
 
     fn rpc_error(&self, error: CallError, kind: RPCTypes, ttl: Duration) -> RPCError<Cfg<T>> {
@@ -127,8 +127,8 @@ impl<T: Runtime> Peer<T> {
         ttl: Duration,
     ) -> Result<Response, RPCError<Cfg<T>>> {
         match self.call(channel, request, ttl).await {
-            Ok(Response::Refused(why)) => Err(self.rpc_error(CallError::Broken(why), kind, ttl)),
-            Ok(answer) => Ok(answer),
+            Ok(Response::Rejected(why)) => Err(self.rpc_error(CallError::Broken(why), kind, ttl)),
+            Ok(reply) => Ok(reply),
             Err(error) => Err(self.rpc_error(error, kind, ttl)),
         }
     }
@@ -158,12 +158,12 @@ impl<T: Runtime> Peer<T> {
         snapshot: Snapshot<LeaderId, u64, MemberRecord, SnapshotData>,
         ttl: Duration,
     ) -> Result<crate::log::Vote, CallError> {
-        let outcome = self.send_pieces(sender, snapshot, ttl).await;
+        let outcome = self.send_chunks(sender, snapshot, ttl).await;
         self.network.sending.lock().remove(&self.to);
         outcome
     }
 
-    async fn send_pieces(
+    async fn send_chunks(
         &self,
         sender: crate::log::Vote,
         snapshot: Snapshot<LeaderId, u64, MemberRecord, SnapshotData>,
@@ -191,9 +191,9 @@ impl<T: Runtime> Peer<T> {
                 // installed.
                 Response::SnapshotChunk { received } if received == offset + len => offset = received,
                 Response::SnapshotDone { vote } => return Ok(vote),
-                Response::Refused(why) => {
-                    if why.starts_with(RECEIVED_DAMAGED) {
-                        self.network.is_snapshot_damaged.store(true, Ordering::Relaxed);
+                Response::Rejected(why) => {
+                    if why.starts_with(RECEIVED_CORRUPT) {
+                        self.network.is_snapshot_corrupt.store(true, Ordering::Relaxed);
                     }
                     return Err(CallError::Broken(why));
                 }
@@ -221,11 +221,11 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         let channel = if rpc.entries.is_empty() { Channel::Heartbeat } else { self.channel };
         let last = rpc.entries.last().map(|entry| entry.log_id.index());
         if last.is_some() {
-            failpoints::pass(Place::Replication);
+            failpoints::pass(Failpoint::Replication);
         }
         let (vote, committed) = (vote::<T>(&rpc.vote), rpc.leader_commit.as_ref().map(log_id::<T>));
         let lease = &self.network.leases.own;
-        lease.note_commit_sent(committed.map_or(0, |id| id.index));
+        lease.record_commit_sent(committed.map_or(0, |id| id.index));
         let begun = lease.begin_request(vote.leader);
         let request = Request::Append {
             vote,
@@ -238,10 +238,10 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
             Response::AppendSuccess { promise_ms } => {
                 if let Some(begun) = begun.filter(|_| promise_ms > 0) {
                     let promised = Duration::from_millis(promise_ms.into());
-                    lease.note_promise(self.to, vote.leader, begun, promised);
+                    lease.record_promise(self.to, vote.leader, begun, promised);
                 }
                 if let Some(last) = last {
-                    self.network.traces.note_follower(self.to, last);
+                    self.network.traces.record_follower(self.to, last);
                 }
                 Ok(AppendEntriesResponse::Success)
             }
@@ -300,7 +300,7 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         self.network
             .leases
             .own
-            .note_commit_sent(snapshot.meta.last_log_id.as_ref().map_or(0, |id| id.index()));
+            .record_commit_sent(snapshot.meta.last_log_id.as_ref().map_or(0, |id| id.index()));
         let sending = std::pin::pin!(self.send_snapshot(vote::<T>(&sender), snapshot, option.hard_ttl()));
         let cancel = std::pin::pin!(cancel);
         match futures_util::future::select(sending, cancel).await {
@@ -319,15 +319,15 @@ impl<T: Runtime> RaftNetworkV2<Cfg<T>> for Peer<T> {
         rpc: TransferLeaderRequest<Cfg<T>>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<Cfg<T>>, RPCError<Cfg<T>>> {
-        self.network.timer.note_transfer(T::now());
+        self.network.timer.record_transfer(T::now());
         let ttl = option.hard_ttl();
         let from = vote::<T>(rpc.from_leader());
         // The receiver treats this request as a release from its promise.
-        self.network.leases.own.give_up(from.leader);
+        self.network.leases.own.relinquish(from.leader);
         let request =
             Request::Transfer { from, to: *rpc.to_node_id(), last: rpc.last_log_id().map(log_id::<T>) };
         match self.ask(Channel::Heartbeat, request, RPCTypes::TransferLeader, ttl).await? {
-            Response::TransferTaken => Ok(Ok(())),
+            Response::TransferAccepted => Ok(Ok(())),
             Response::TransferVoteChanged { expected, actual } => {
                 Ok(Err(openraft::raft::TransferLeaderError::VoteChanged {
                     expected: open_vote::<T>(expected),

@@ -53,8 +53,8 @@ pub(super) fn replicate<T: Runtime>(
             };
             match sent {
                 Either::Left(outcome) => {
-                    let goes_on = matches!(&outcome, Ok(Ok(matched)) if *matched == last);
-                    return Some((outcome, goes_on.then_some((peer, requests, option, delay))));
+                    let should_continue = matches!(&outcome, Ok(Ok(matched)) if *matched == last);
+                    return Some((outcome, should_continue.then_some((peer, requests, option, delay))));
                 }
                 Either::Right(next) => request = next,
             }

@@ -10,7 +10,7 @@ use openraft::raft::{
 };
 use openraft::storage::Snapshot;
 use openraft::{AsyncRuntime, ReadPolicy};
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use tokio::sync::{Mutex, oneshot};
 
 use super::apply::meta_of;
@@ -77,13 +77,13 @@ impl<T: Runtime> Server<T> {
     }
 
     pub(crate) async fn answer(&self, request: Request) -> Response {
-        match self.try_answer(request).await {
+        match self.try_handle(request).await {
             Ok(answer) => answer,
-            Err(why) => Response::Refused(why),
+            Err(why) => Response::Rejected(why),
         }
     }
 
-    async fn try_answer(&self, request: Request) -> Result<Response, String> {
+    async fn try_handle(&self, request: Request) -> Result<Response, String> {
         match request {
             Request::Append { vote, previous, committed, entries, wants_promise } => {
                 // If the disk is full, entries are rejected here. Accepted entries must be written in order,
@@ -116,14 +116,14 @@ impl<T: Runtime> Server<T> {
                     }
                 })
             }
-            Request::Vote { vote, last, transfer } => self.answer_vote(vote, last, transfer, false).await,
-            Request::PreVote { vote, last, transfer } => self.answer_vote(vote, last, transfer, true).await,
-            Request::Transfer { from, to, last } => self.answer_transfer(from, to, last).await,
+            Request::Vote { vote, last, transfer } => self.handle_vote(vote, last, transfer, false).await,
+            Request::PreVote { vote, last, transfer } => self.handle_vote(vote, last, transfer, true).await,
+            Request::Transfer { from, to, last } => self.handle_transfer(from, to, last).await,
             Request::SnapshotChunk(chunk) => self.receive(chunk).await.map_err(|error| error.to_string()),
-            Request::Room => Ok(Response::Room { has_room: self.log.shortage().is_none() }),
-            // `Member::answerer` has handled it, because only the task for membership changes may do this.
+            Request::Space => Ok(Response::Space { has_room: self.log.shortage().is_none() }),
+            // `Member::peer_handler` has handled it, because only the task for membership changes may do this.
             Request::Moved { .. } => Err("address changes are not handled here".into()),
-            // `Member::answerer` has handled these, because they need node-wide state.
+            // `Member::peer_handler` has handled these, because they need node-wide state.
             Request::Beat { .. }
             | Request::Report
             | Request::Crashing
@@ -148,11 +148,12 @@ impl<T: Runtime> Server<T> {
     fn shortage_for(&self, entries: &[LogEntry]) -> Option<Arc<str>> {
         self.log.shortage()?;
         let is_new = |entry: &LogEntry| self.log.id_at(entry.id.index) != Some(entry.id);
-        let mut needing_room = entries.iter().filter(|entry| entry.kind != EntryKind::Blank && is_new(entry));
-        needing_room.find_map(|entry| self.log.shortage_for(&entry.payload, self.frees_space))
+        let mut needing_space =
+            entries.iter().filter(|entry| entry.kind != EntryKind::Blank && is_new(entry));
+        needing_space.find_map(|entry| self.log.shortage_for(&entry.payload, self.frees_space))
     }
 
-    async fn answer_vote(
+    async fn handle_vote(
         &self,
         candidate: Vote,
         last: Option<crate::log::LogId>,
@@ -171,7 +172,7 @@ impl<T: Runtime> Server<T> {
         })
     }
 
-    async fn answer_transfer(
+    async fn handle_transfer(
         &self,
         from: Vote,
         to: u64,
@@ -182,7 +183,7 @@ impl<T: Runtime> Server<T> {
         let request = TransferLeaderRequest::new(open_vote::<T>(from), to, last.map(open_log_id::<T>));
         let response = self.raft.handle_transfer_leader(request).await.map_err(|error| error.to_string())?;
         Ok(match response {
-            Ok(()) => Response::TransferTaken,
+            Ok(()) => Response::TransferAccepted,
             Err(TransferLeaderError::VoteChanged { expected, actual }) => Response::TransferVoteChanged {
                 expected: vote_of::<T>(&expected),
                 actual: vote_of::<T>(&actual),
@@ -261,7 +262,7 @@ async fn install<T: Runtime>(
 ) -> io::Result<Response> {
     // This is offloaded, because reading and flushing a large snapshot takes seconds.
     let (file, head) = offloaded::<T, _>(move || {
-        failpoints::pass(Place::SnapshotInstall);
+        failpoints::pass(Failpoint::SnapshotInstall);
         received.finish(check)
     })
     .await??;

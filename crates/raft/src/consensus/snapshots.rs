@@ -20,7 +20,7 @@ use crate::threads::{Mutex, MutexGuard};
 use crate::{Decode, StagedState};
 
 /// The prefix of a peer's error when a fully received snapshot cannot be read.
-pub(crate) const RECEIVED_DAMAGED: &str = "the received snapshot is corrupt";
+pub(crate) const RECEIVED_CORRUPT: &str = "the received snapshot is corrupt";
 
 /// The content of a snapshot as openraft passes it on.
 pub struct SnapshotData {
@@ -73,7 +73,7 @@ impl SnapshotStore {
         }
         disk.sync_directory()?;
         let store = SnapshotStore { disk, cluster, newest_bytes: Arc::default(), is_closed: Arc::default() };
-        store.note_newest()?;
+        store.record_newest()?;
         Ok(store)
     }
 
@@ -127,7 +127,7 @@ impl SnapshotStore {
             Ok(()) => Ok(SnapshotFile { name, content: file, store: self.clone() }),
             Err(error) => {
                 // The caller needs the first error, not one from cleaning up.
-                let _ = self.remove_if_there(&temporary);
+                let _ = self.remove_if_exists(&temporary);
                 Err(io::Error::new(error.kind(), format!("{}: {error}", self.disk.describe(&temporary))))
             }
         }
@@ -135,12 +135,12 @@ impl SnapshotStore {
 
     /// Creates an empty file, replacing any existing one.
     fn create(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        self.remove_if_there(name)?;
+        self.remove_if_exists(name)?;
         let _names = self.lock()?;
         self.disk.open(name)
     }
 
-    fn remove_if_there(&self, name: &str) -> io::Result<()> {
+    fn remove_if_exists(&self, name: &str) -> io::Result<()> {
         let names = self.lock()?;
         if self.disk.list()?.iter().any(|other| other == name) {
             // Freeing a large file is slow. That happens when the file is closed, without the lock.
@@ -156,15 +156,15 @@ impl SnapshotStore {
         let finished = {
             let _names = self.lock()?;
             self.disk.rename(temporary, name)?;
-            self.note_newest()?
+            self.record_newest()?
         };
         self.disk.sync_directory()?;
-        finished.iter().skip(2).try_for_each(|old| self.remove_if_there(old))?;
+        finished.iter().skip(2).try_for_each(|old| self.remove_if_exists(old))?;
         self.disk.sync_directory()
     }
 
     /// Records the size of the newest snapshot, and returns the names of all, newest first.
-    fn note_newest(&self) -> io::Result<Vec<String>> {
+    fn record_newest(&self) -> io::Result<Vec<String>> {
         let names = self.names()?;
         if let Some(name) = names.first() {
             self.newest_bytes.store(self.disk.open(name)?.len()?, Ordering::Relaxed);
@@ -187,12 +187,12 @@ impl SnapshotStore {
     /// Reads the header of the file `name`, and checks that it matches this cluster and the name.
     fn read_head(&self, name: &str, input: &mut dyn Read) -> io::Result<SnapshotHead> {
         let (cluster, head) = read_head(input)?;
-        let damaged = |what: String| Err(io::Error::new(io::ErrorKind::InvalidData, what));
+        let corrupt = |what: String| Err(io::Error::new(io::ErrorKind::InvalidData, what));
         if cluster != self.cluster {
-            return damaged("it belongs to another cluster".into());
+            return corrupt("it belongs to another cluster".into());
         }
         if Self::name(&head) != name {
-            return damaged(format!("it was renamed: its header identifies it as {}", Self::name(&head)));
+            return corrupt(format!("it was renamed: its header identifies it as {}", Self::name(&head)));
         }
         Ok(head)
     }
@@ -221,11 +221,11 @@ impl SnapshotStore {
     /// Any I/O error.
     pub(crate) fn copy(&self, file: &SnapshotFile) -> io::Result<Receiving> {
         let (mut receiving, len) = (self.receive(&file.name)?, file.content.len()?);
-        let mut piece = vec![0; Sequential::PIECE_BYTES];
+        let mut chunk = vec![0; Sequential::CHUNK_BYTES];
         while receiving.received < len {
-            let count = piece.len().min((len - receiving.received) as usize);
-            file.content.read_exact_at(&mut piece[..count], receiving.received)?;
-            receiving.put(receiving.received, &piece[..count])?;
+            let count = chunk.len().min((len - receiving.received) as usize);
+            file.content.read_exact_at(&mut chunk[..count], receiving.received)?;
+            receiving.put(receiving.received, &chunk[..count])?;
         }
         Ok(receiving)
     }
@@ -238,7 +238,7 @@ impl SnapshotFile {
     /// When the snapshot is corrupt.
     pub(crate) fn head(&self) -> io::Result<SnapshotHead> {
         let mut input = SnapshotInput::of(&self.content)?;
-        self.store.read_head(&self.name, &mut input).map_err(|error| self.refuse(input.offset, error))
+        self.store.read_head(&self.name, &mut input).map_err(|error| self.reject(input.offset, error))
     }
 
     /// Reads and verifies the state in the snapshot.
@@ -249,7 +249,7 @@ impl SnapshotFile {
         let mut input = SnapshotInput::of(&self.content)?;
         let head = self.store.read_head(&self.name, &mut input);
         let decoded = head.and_then(|_| decode(&mut input));
-        decoded.map_err(|error| self.refuse(input.offset, error))
+        decoded.map_err(|error| self.reject(input.offset, error))
     }
 
     /// Writes the whole file, unchecked.
@@ -262,11 +262,11 @@ impl SnapshotFile {
     /// # Errors
     /// Any I/O error.
     pub(crate) fn remove(&self) -> io::Result<()> {
-        self.store.remove_if_there(&self.name)?;
+        self.store.remove_if_exists(&self.name)?;
         self.store.disk.sync_directory()
     }
 
-    fn refuse(&self, offset: u64, error: io::Error) -> io::Error {
+    fn reject(&self, offset: u64, error: io::Error) -> io::Error {
         if !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof) {
             return io::Error::new(
                 error.kind(),
@@ -298,8 +298,8 @@ impl Receiving {
 
     /// Adds the next chunk. If it does not follow the last one, or the disk fails, the whole snapshot is
     /// discarded.
-    pub(crate) fn with(mut self, offset: u64, piece: &[u8]) -> io::Result<Self> {
-        match self.put(offset, piece) {
+    pub(crate) fn with(mut self, offset: u64, chunk: &[u8]) -> io::Result<Self> {
+        match self.put(offset, chunk) {
             Ok(()) => Ok(self),
             Err(error) => {
                 // The caller needs the first error, not one from cleaning up.
@@ -309,13 +309,13 @@ impl Receiving {
         }
     }
 
-    fn put(&mut self, offset: u64, piece: &[u8]) -> io::Result<()> {
+    fn put(&mut self, offset: u64, chunk: &[u8]) -> io::Result<()> {
         if offset != self.received {
             return Err(io::Error::other("snapshot chunk out of order: restart the transfer"));
         }
-        self.content.write_all_at(piece, offset)?;
-        self.received += piece.len() as u64;
-        self.unsynced += piece.len();
+        self.content.write_all_at(chunk, offset)?;
+        self.received += chunk.len() as u64;
+        self.unsynced += chunk.len();
         if self.unsynced >= Sequential::SYNC_BYTES {
             self.content.sync_data()?;
             self.unsynced = 0;
@@ -328,7 +328,7 @@ impl Receiving {
     /// # Errors
     /// Any I/O error.
     pub(crate) fn discard(self) -> io::Result<()> {
-        self.store.remove_if_there(&format!("{}.recv", self.name))
+        self.store.remove_if_exists(&format!("{}.recv", self.name))
     }
 
     /// Reads and verifies the complete snapshot, makes it durable, and gives it its final name. If it is
@@ -362,9 +362,9 @@ impl Receiving {
         let decoded = head.and_then(|head| decode(&mut input).map(|_| head));
         decoded.map_err(|error| {
             let (file, offset) = (self.store.disk.describe(&self.name), input.offset);
-            let is_damaged =
+            let is_corrupt =
                 matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof);
-            let what = if is_damaged { RECEIVED_DAMAGED } else { "could not read the received snapshot" };
+            let what = if is_corrupt { RECEIVED_CORRUPT } else { "could not read the received snapshot" };
             io::Error::new(error.kind(), format!("{what}: {file}, before offset {offset}: {error}"))
         })
     }
@@ -380,7 +380,7 @@ struct Sequential {
 }
 
 impl Sequential {
-    const PIECE_BYTES: usize = 1 << 20;
+    const CHUNK_BYTES: usize = 1 << 20;
     const SYNC_BYTES: usize = 2 << 20;
 
     fn put(&mut self) -> io::Result<()> {
@@ -404,9 +404,9 @@ impl Sequential {
 impl Write for Sequential {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         // A large record is not copied as a whole.
-        let bytes = &bytes[..bytes.len().min(Self::PIECE_BYTES)];
+        let bytes = &bytes[..bytes.len().min(Self::CHUNK_BYTES)];
         self.buffer.extend_from_slice(bytes);
-        if self.buffer.len() >= Self::PIECE_BYTES {
+        if self.buffer.len() >= Self::CHUNK_BYTES {
             self.put()?;
         }
         Ok(bytes.len())
@@ -422,26 +422,26 @@ struct SnapshotInput {
     file: Arc<dyn DiskFile>,
     len: u64,
     offset: u64,
-    piece: Vec<u8>,
-    /// The number of bytes of `piece` that were read already.
+    chunk: Vec<u8>,
+    /// The number of bytes of `chunk` that were read already.
     used: usize,
 }
 
 impl SnapshotInput {
     fn of(file: &Arc<dyn DiskFile>) -> io::Result<SnapshotInput> {
-        Ok(SnapshotInput { len: file.len()?, file: Arc::clone(file), offset: 0, piece: Vec::new(), used: 0 })
+        Ok(SnapshotInput { len: file.len()?, file: Arc::clone(file), offset: 0, chunk: Vec::new(), used: 0 })
     }
 }
 
 impl Read for SnapshotInput {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.used == self.piece.len() {
-            self.piece.resize((Sequential::PIECE_BYTES as u64).min(self.len - self.offset) as usize, 0);
-            self.file.read_exact_at(&mut self.piece, self.offset)?;
+        if self.used == self.chunk.len() {
+            self.chunk.resize((Sequential::CHUNK_BYTES as u64).min(self.len - self.offset) as usize, 0);
+            self.file.read_exact_at(&mut self.chunk, self.offset)?;
             self.used = 0;
         }
-        let count = buffer.len().min(self.piece.len() - self.used);
-        buffer[..count].copy_from_slice(&self.piece[self.used..self.used + count]);
+        let count = buffer.len().min(self.chunk.len() - self.used);
+        buffer[..count].copy_from_slice(&self.chunk[self.used..self.used + count]);
         self.used += count;
         self.offset += count as u64;
         Ok(count)
@@ -511,13 +511,13 @@ mod tests {
     }
 
     #[test]
-    fn every_flipped_bit_and_every_length_is_refused_by_name_and_offset() {
+    fn every_flipped_bit_and_every_length_is_rejected_by_name_and_offset() {
         let world = World::default();
         let file =
             SnapshotStore::open(world.disk("s"), [9; 16]).unwrap().write(&head(7), write_content).unwrap();
         let image = world.live();
         let whole = image.content("s", &file.name).unwrap().clone();
-        let refused = |content: Vec<u8>, what: &str| {
+        let rejected = |content: Vec<u8>, what: &str| {
             let mut image = Image::default();
             image.put("s", &file.name, content);
             let store = SnapshotStore::open(World::after(image).disk("s"), [9; 16]).unwrap();
@@ -530,15 +530,15 @@ mod tests {
         for bit in 0..whole.len() * 8 {
             let mut content = whole.clone();
             content[bit / 8] ^= 1 << (bit % 8);
-            refused(content, &format!("bit {bit} flipped"));
+            rejected(content, &format!("bit {bit} flipped"));
         }
         for len in 0..whole.len() {
-            refused(whole[..len].to_vec(), &format!("cut at {len}"));
+            rejected(whole[..len].to_vec(), &format!("cut at {len}"));
         }
     }
 
     #[test]
-    fn another_clusters_snapshot_and_a_renamed_one_are_refused() {
+    fn another_clusters_snapshot_and_a_renamed_one_are_rejected() {
         let world = World::default();
         let file =
             SnapshotStore::open(world.disk("s"), [9; 16]).unwrap().write(&head(7), write_content).unwrap();
@@ -555,7 +555,7 @@ mod tests {
     }
 
     #[test]
-    fn a_snapshot_without_room_leaves_nothing_behind() {
+    fn a_snapshot_without_space_leaves_nothing_behind() {
         let world = World::default();
         let store = SnapshotStore::open(world.disk("s"), [9; 16]).unwrap();
         store.write(&head(5), write_content).unwrap();

@@ -13,7 +13,7 @@ use futures_util::{Stream, TryStreamExt, stream};
 use openraft::entry::EntryPayload;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 
 use super::convert::*;
 use super::types::*;
@@ -92,7 +92,7 @@ impl<T: Runtime> RaftLogReader<Cfg<T>> for LogStore<T> {
         range: RB,
     ) -> impl Stream<Item = io::Result<OEntry<T>>> + OptionalSend {
         let store = self.clone();
-        let pieces = stream::try_unfold(range_of(&range), move |range| {
+        let chunks = stream::try_unfold(range_of(&range), move |range| {
             let store = store.clone();
             async move {
                 let entries = store.read(range.clone(), APPEND_BYTES_MAX).await?;
@@ -100,7 +100,7 @@ impl<T: Runtime> RaftLogReader<Cfg<T>> for LogStore<T> {
                 Ok::<_, io::Error>(next.map(|next| (stream::iter(entries.into_iter().map(Ok)), next)))
             }
         });
-        pieces.try_flatten()
+        chunks.try_flatten()
     }
 }
 
@@ -120,7 +120,7 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
     }
 
     async fn save_vote(&mut self, new: &OVote<T>) -> Result<(), io::Error> {
-        self.leases.own.note_vote(vote::<T>(new).leader);
+        self.leases.own.record_vote(vote::<T>(new).leader);
         // A committed vote belongs to a leader that was elected already.
         if !new.committed {
             self.leases.promises.wait_to_vote::<T>().await;
@@ -136,7 +136,7 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
 
     async fn save_committed(&mut self, committed: Option<OLogId<T>>) -> Result<(), io::Error> {
         if let Some(committed) = committed {
-            self.traces.note_committed(committed.index());
+            self.traces.record_committed(committed.index());
             self.log.save_committed(log_id::<T>(&committed));
         }
         Ok(())
@@ -151,23 +151,23 @@ impl<T: Runtime> RaftLogStorage<Cfg<T>> for LogStore<T> {
         I: IntoIterator<Item = OEntry<T>> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        failpoints::pass(Place::Consensus);
+        failpoints::pass(Failpoint::Consensus);
         let note = |entry: OEntry<T>| {
             if let EntryPayload::Membership(membership) = &entry.payload {
-                self.cluster_membership.note_known(membership);
-                self.leases.own.note_membership(log_id::<T>(&entry.log_id));
+                self.cluster_membership.record_known(membership);
+                self.leases.own.record_membership(log_id::<T>(&entry.log_id));
             }
             log_entry::<T>(entry)
         };
         let entries: Vec<_> = entries.into_iter().map(note).collect();
         let ends = entries.first().zip(entries.last()).map(|(first, last)| (first.id, last.id));
         if let Some((first, last)) = ends {
-            self.traces.note_appended(first.index, last.index, last.leader.term);
+            self.traces.record_appended(first.index, last.index, last.leader.term);
         }
         let traces = Arc::clone(&self.traces);
         let callback = FlushCallback::new(move |outcome| {
             if let (Some((_, last)), Ok(())) = (ends, &outcome) {
-                traces.note_flushed(last.index);
+                traces.record_flushed(last.index);
             }
             callback.io_completed(outcome.map_err(io::Error::other));
         });

@@ -87,6 +87,6 @@ pub fn read_whole(disk: &dyn Disk, name: &str) -> io::Result<Vec<u8>> {
 }
 
 /// Returns whether a call has failed for lack of space or of a free descriptor ([`OutOfFiles`]), and so may succeed later.
-pub(crate) fn is_no_room(error: &io::Error) -> bool {
+pub(crate) fn is_no_space(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }

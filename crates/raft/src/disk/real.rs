@@ -115,9 +115,9 @@ impl RealFile {
     fn append_zeros(&self, until: u64) -> io::Result<()> {
         let mut at = self.len()?;
         while at < until {
-            let piece = vec![0; (until - at).min(1 << 20) as usize];
-            self.write_all_at(&piece, at)?;
-            at += piece.len() as u64;
+            let chunk = vec![0; (until - at).min(1 << 20) as usize];
+            self.write_all_at(&chunk, at)?;
+            at += chunk.len() as u64;
         }
         self.sync_data()
     }

@@ -78,7 +78,7 @@ struct DiskState {
     /// The number of bytes that all files together may take, or None for no limit.
     capacity: Option<u64>,
     fault: Option<Fault>,
-    writes_refused: usize,
+    writes_rejected: usize,
 }
 
 /// A set of directories with a shared mutation log. Clones share state.
@@ -144,8 +144,8 @@ impl World {
     }
 
     /// Returns how many writes failed because there was no space.
-    pub(crate) fn writes_refused(&self) -> usize {
-        self.state.lock().writes_refused
+    pub(crate) fn writes_rejected(&self) -> usize {
+        self.state.lock().writes_rejected
     }
 }
 
@@ -158,7 +158,7 @@ impl DiskState {
         self.live.names.values().map(size).sum()
     }
 
-    fn check_room(&self, file: usize, end: u64) -> io::Result<()> {
+    fn check_space(&self, file: usize, end: u64) -> io::Result<()> {
         let reserved = self.reserved.get(&file).copied().unwrap_or(0);
         let more = end.saturating_sub(reserved.max(self.live.files[file].len() as u64));
         match self.capacity {
@@ -170,7 +170,7 @@ impl DiskState {
     }
 
     /// Counts down to the fault, and returns whether it happens now.
-    fn strikes(&mut self, is_sync: bool) -> bool {
+    fn triggers(&mut self, is_sync: bool) -> bool {
         let left = match &mut self.fault {
             Some(Fault::Write(left)) if !is_sync => left,
             Some(Fault::Sync(left)) if is_sync => left,
@@ -314,11 +314,11 @@ impl DiskFile for WorldFile {
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
         let mut state = self.world.state.lock();
-        if let Err(error) = state.check_room(self.file, offset + bytes.len() as u64) {
-            state.writes_refused += 1;
+        if let Err(error) = state.check_space(self.file, offset + bytes.len() as u64) {
+            state.writes_rejected += 1;
             return Err(error);
         }
-        let fails = state.strikes(false);
+        let fails = state.triggers(false);
         let written = if fails { &bytes[..bytes.len() / 2] } else { bytes };
         state.live.write(self.file, offset as usize, written);
         let (file, offset) = (self.file, offset as usize);
@@ -328,7 +328,7 @@ impl DiskFile for WorldFile {
 
     fn sync_data(&self) -> io::Result<()> {
         let mut state = self.world.state.lock();
-        if state.strikes(true) {
+        if state.triggers(true) {
             state.calls.push(Call::FailedSync { file: self.file });
             return Err(io::Error::other("input/output error"));
         }
@@ -338,7 +338,7 @@ impl DiskFile for WorldFile {
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {
         let mut state = self.world.state.lock();
-        state.check_room(self.file, bytes)?;
+        state.check_space(self.file, bytes)?;
         let reserved = state.reserved.entry(self.file).or_default();
         *reserved = bytes.max(*reserved);
         Ok(())
@@ -510,13 +510,13 @@ impl Volatile {
                 for at in 0..choices.len() {
                     // Three simple cases for each change: only this one is kept, all others are kept, and all
                     // earlier ones are kept.
-                    let mut one = none.clone();
-                    one[at] = newest[at];
+                    let mut only_this = none.clone();
+                    only_this[at] = newest[at];
                     let mut but_one = newest.clone();
                     but_one[at] = 0;
                     let mut torn = newest.clone();
                     torn[at..].fill(0);
-                    selections.extend([one, but_one, torn]);
+                    selections.extend([only_this, but_one, torn]);
                 }
                 while selections.len() < COMBINATIONS_MAX {
                     selections.push(choices.iter().map(|n| draw(*n)).collect());

@@ -36,10 +36,10 @@ pub struct Election {
 }
 
 #[derive(Default)]
-pub(crate) struct Elections(Mutex<Remembered>);
+pub(crate) struct Elections(Mutex<ElectionState>);
 
 #[derive(Default)]
-struct Remembered {
+struct ElectionState {
     /// Oldest first.
     changes: VecDeque<Election>,
     /// The reason for an election that this member started without waiting for the timeout.
@@ -55,16 +55,16 @@ impl Elections {
     }
 
     /// Records a leader change.
-    pub(crate) fn note(&self, at: Instant, term: Term, leader: Option<MemberId>, own: MemberId) {
-        let mut remembered = self.0.lock();
-        let membership_state = remembered.membership_state.take_if(|_| leader.is_some());
-        let otherwise = if remembered.has_known_leader { Reason::Silence } else { Reason::First };
+    pub(crate) fn record(&self, at: Instant, term: Term, leader: Option<MemberId>, own: MemberId) {
+        let mut state = self.0.lock();
+        let membership_state = state.membership_state.take_if(|_| leader.is_some());
+        let otherwise = if state.has_known_leader { Reason::Silence } else { Reason::First };
         let reason = (leader == Some(own)).then(|| membership_state.unwrap_or(otherwise));
-        remembered.has_known_leader |= leader.is_some();
-        if remembered.changes.len() == CHANGES_MAX {
-            remembered.changes.pop_front();
+        state.has_known_leader |= leader.is_some();
+        if state.changes.len() == CHANGES_MAX {
+            state.changes.pop_front();
         }
-        remembered.changes.push_back(Election { at, term, leader, reason });
+        state.changes.push_back(Election { at, term, leader, reason });
     }
 
     /// Returns the changes, oldest first.
@@ -81,24 +81,24 @@ mod tests {
     fn the_winner_knows_why_it_leads() {
         let (elections, now) = (Elections::default(), Instant::now());
         let newest = || elections.newest().last().and_then(|change| change.reason);
-        elections.note(now, 1, Some(1), 1);
+        elections.record(now, 1, Some(1), 1);
         assert_eq!(newest(), Some(Reason::First));
         // An election that another member wins changes nothing for the next one.
         elections.stand(Reason::ProcessEnded);
-        elections.note(now, 2, Some(2), 1);
+        elections.record(now, 2, Some(2), 1);
         assert_eq!(newest(), None);
-        elections.note(now, 3, Some(1), 1);
+        elections.record(now, 3, Some(1), 1);
         assert_eq!(newest(), Some(Reason::Silence));
         elections.stand(Reason::HandedOver);
-        elections.note(now, 3, None, 1);
-        elections.note(now, 4, Some(1), 1);
+        elections.record(now, 3, None, 1);
+        elections.record(now, 4, Some(1), 1);
         assert_eq!(newest(), Some(Reason::HandedOver));
     }
 
     #[test]
     fn only_the_newest_are_kept() {
         let (elections, now) = (Elections::default(), Instant::now());
-        (1..100).for_each(|term| elections.note(now, term, Some(term % 3), 1));
+        (1..100).for_each(|term| elections.record(now, term, Some(term % 3), 1));
         let terms: Vec<Term> = elections.newest().iter().map(|change| change.term).collect();
         assert_eq!(terms, (100 - CHANGES_MAX as Term..100).collect::<Vec<_>>());
     }

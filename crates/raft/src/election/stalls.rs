@@ -53,7 +53,7 @@ impl Stalls {
     }
 
     /// Records that the measuring task has woken, and when it should wake next.
-    fn note_wake(&self, now: Instant, next: Instant, margin_max: Duration) {
+    fn record_wake(&self, now: Instant, next: Instant, margin_max: Duration) {
         let mut state = self.0.lock();
         if let Some(due) =
             state.due.replace(next).filter(|due| now.saturating_duration_since(*due) >= STALL_MIN)
@@ -72,7 +72,7 @@ impl Stalls {
         let margin_max = Duration::from_millis(config.election_timeout_ms_max) * MARGIN_TIMEOUTS_MAX;
         loop {
             let now = T::now();
-            self.note_wake(now, now + interval, margin_max);
+            self.record_wake(now, now + interval, margin_max);
             T::Rt::sleep(interval).await;
         }
     }
@@ -86,7 +86,7 @@ impl Stalls {
         let interval = Duration::from_millis(50);
         let wake = |count| begin + (interval + late) * count;
         (0..=times)
-            .for_each(|count| self.note_wake(wake(count), wake(count) + interval, Duration::from_secs(1)));
+            .for_each(|count| self.record_wake(wake(count), wake(count) + interval, Duration::from_secs(1)));
         wake(times)
     }
 }

@@ -61,12 +61,12 @@ impl ElectionTimer {
     }
 
     /// Records a leadership transfer. The resulting election is intentional and causes no backoff.
-    pub(crate) fn note_transfer(&self, now: Instant) {
+    pub(crate) fn record_transfer(&self, now: Instant) {
         self.state.lock().transfer_until = now + self.timeout_max;
     }
 
     /// Records that the term has changed.
-    pub(crate) fn note_election(&self, now: Instant) {
+    pub(crate) fn record_election(&self, now: Instant) {
         let timeouts = if self.is_overloaded() { REPEAT_TIMEOUTS_OVERLOADED } else { REPEAT_TIMEOUTS };
         let mut state = self.state.lock();
         (state.started_at, state.term_began) = (now, Some(now));
@@ -115,14 +115,14 @@ mod tests {
         let backoffs = |now: &mut Instant, pause_ms| {
             [(); 5].map(|()| {
                 *now += ms(pause_ms);
-                timer.note_election(*now);
+                timer.record_election(*now);
                 timer.backoff(*now)
             })
         };
         assert_eq!(backoffs(&mut now, 2_000), [1; 5]);
         assert!(!timer.has_expired(now + ms(149)) && timer.has_expired(now + ms(150)));
-        timer.note_transfer(now);
-        timer.note_election(now + ms(10));
+        timer.record_transfer(now);
+        timer.record_election(now + ms(10));
         assert_eq!(timer.backoff(now + ms(10)), 1, "a transfer of leadership");
         assert_eq!(backoffs(&mut now, 500), [2, 4, 8, 8, 8]);
         assert!(!timer.has_expired(now + ms(1_199)) && timer.has_expired(now + ms(1_200)));

@@ -13,7 +13,7 @@ use crate::{Leadership, LogIndex, MemberId};
 /// The leader stops requesting promises once no read has needed a lease for this long.
 const WANTED_FOR: Duration = Duration::from_secs(10);
 /// Reads record their demand for a lease at most this often, to avoid cache line contention.
-const NOTE_WANTED_EVERY: Duration = Duration::from_secs(1);
+const RECORD_WANTED_EVERY: Duration = Duration::from_secs(1);
 
 /// The lease of this node, if it leads.
 pub(crate) struct Lease {
@@ -25,7 +25,7 @@ pub(crate) struct Lease {
     /// When a read last wanted a lease, in nanoseconds of the clock. 0 if none ever has.
     wanted_ns: AtomicU64,
     /// The highest commit index that this node has sent to peers.
-    told: AtomicU64,
+    commit_sent: AtomicU64,
     state: Mutex<LeaseState>,
 }
 
@@ -41,7 +41,7 @@ struct LeaseState {
     /// The leadership of the last vote of this node. Earlier ones are over.
     voted: Option<Leadership>,
     /// The leadership whose lease was relinquished.
-    given_up: Option<Leadership>,
+    relinquished: Option<Leadership>,
 }
 
 impl Lease {
@@ -52,10 +52,10 @@ impl Lease {
             bound_ns: BTreeMap::new(),
             membership: None,
             voted,
-            given_up: None,
+            relinquished: None,
         };
-        let (end_ns, wanted_ns, told) = Default::default();
-        Lease { id, is_allowed, clock, end_ns, wanted_ns, told, state: Mutex::new(state) }
+        let (end_ns, wanted_ns, commit_sent) = Default::default();
+        Lease { id, is_allowed, clock, end_ns, wanted_ns, commit_sent, state: Mutex::new(state) }
     }
 
     fn now_ns(&self) -> u64 {
@@ -70,7 +70,7 @@ impl Lease {
         }
         let now_ns = self.now_ns();
         let wanted_ns = self.wanted_ns.load(Ordering::Relaxed);
-        if wanted_ns == 0 || now_ns.saturating_sub(wanted_ns) > NOTE_WANTED_EVERY.as_nanos() as u64 {
+        if wanted_ns == 0 || now_ns.saturating_sub(wanted_ns) > RECORD_WANTED_EVERY.as_nanos() as u64 {
             self.wanted_ns.store(now_ns, Ordering::Relaxed);
         }
         (now_ns < self.end_ns.load(Ordering::SeqCst)).then(|| self.committed_elsewhere())
@@ -78,18 +78,18 @@ impl Lease {
 
     /// Returns the highest commit index that this node has sent to peers. It may not be applied here yet.
     pub(crate) fn committed_elsewhere(&self) -> LogIndex {
-        self.told.load(Ordering::SeqCst)
+        self.commit_sent.load(Ordering::SeqCst)
     }
 
     /// Records a commit index that is about to be sent to peers.
-    pub(crate) fn note_commit_sent(&self, committed: LogIndex) {
-        if self.told.load(Ordering::Relaxed) < committed {
-            self.told.fetch_max(committed, Ordering::SeqCst);
+    pub(crate) fn record_commit_sent(&self, committed: LogIndex) {
+        if self.commit_sent.load(Ordering::Relaxed) < committed {
+            self.commit_sent.fetch_max(committed, Ordering::SeqCst);
         }
     }
 
     /// Returns the current time if a request of this leadership should ask for a promise. Pass it to
-    /// [`Lease::note_promise`] with the response.
+    /// [`Lease::record_promise`] with the response.
     pub(crate) fn begin_request(&self, leadership: Leadership) -> Option<Duration> {
         let wanted_ns = self.wanted_ns.load(Ordering::Relaxed);
         if !self.is_allowed || wanted_ns == 0 {
@@ -97,11 +97,11 @@ impl Lease {
         }
         let now = (self.clock)();
         let is_wanted = (now.as_nanos() as u64).saturating_sub(wanted_ns) <= WANTED_FOR.as_nanos() as u64;
-        (is_wanted && self.state.lock().given_up != Some(leadership)).then_some(now)
+        (is_wanted && self.state.lock().relinquished != Some(leadership)).then_some(now)
     }
 
     /// Records a member's promise not to vote for this long. `sent_at` is when the request started.
-    pub(crate) fn note_promise(
+    pub(crate) fn record_promise(
         &self,
         member: MemberId,
         leadership: Leadership,
@@ -130,7 +130,7 @@ impl Lease {
     ) {
         let mut state = self.state.lock();
         let is_known = state.leadership == Some(leadership) && !state.voters.is_empty();
-        let is_over = state.voted > Some(leadership) || state.given_up == Some(leadership);
+        let is_over = state.voted > Some(leadership) || state.relinquished == Some(leadership);
         // This leader may have appended another membership since the caller read this one.
         let appended = state.membership.filter(|id| id.leader == leadership);
         if is_known || is_over || appended.is_some_and(|appended| membership != Some(appended)) {
@@ -138,7 +138,7 @@ impl Lease {
         }
         if state.leadership != Some(leadership) {
             state.bound_ns.clear();
-            self.told.fetch_max(applied, Ordering::SeqCst);
+            self.commit_sent.fetch_max(applied, Ordering::SeqCst);
         }
         state.leadership = Some(leadership);
         state.voters = voters();
@@ -146,7 +146,7 @@ impl Lease {
 
     /// Records that a membership is being appended to the log. The lease ends, because other voters may count
     /// from now on.
-    pub(crate) fn note_membership(&self, id: LogId) {
+    pub(crate) fn record_membership(&self, id: LogId) {
         let mut state = self.state.lock();
         state.membership = Some(id);
         state.voters.clear();
@@ -154,7 +154,7 @@ impl Lease {
     }
 
     /// Records that this node is about to store a vote. If it belongs to another leadership, the lease ends.
-    pub(crate) fn note_vote(&self, leadership: Leadership) {
+    pub(crate) fn record_vote(&self, leadership: Leadership) {
         let mut state = self.state.lock();
         state.voted = state.voted.max(Some(leadership));
         if state.leadership != Some(leadership) {
@@ -166,13 +166,13 @@ impl Lease {
     /// Ends the lease permanently, because this node is about to stop. Another process or this one may open
     /// the group again.
     pub(crate) fn close(&self) {
-        self.note_vote(Leadership { term: u64::MAX, node: u64::MAX });
+        self.record_vote(Leadership { term: u64::MAX, node: u64::MAX });
     }
 
     /// Permanently relinquishes the lease of a leadership, so that another node can take over immediately.
-    pub(crate) fn give_up(&self, leadership: Leadership) {
+    pub(crate) fn relinquish(&self, leadership: Leadership) {
         let mut state = self.state.lock();
-        state.given_up = Some(leadership);
+        state.relinquished = Some(leadership);
         state.leadership = None;
         self.end_ns.store(0, Ordering::SeqCst);
     }

@@ -47,7 +47,7 @@ fn leading(sets: &[&[MemberId]]) -> Lease {
 /// Simulates a member's promise in response to a request sent now.
 fn promise(lease: &Lease, from: MemberId) {
     let begun = lease.begin_request(leadership(3)).unwrap();
-    lease.note_promise(from, leadership(3), begun, Duration::from_millis(110));
+    lease.record_promise(from, leadership(3), begun, Duration::from_millis(110));
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn a_lease_lasts_as_long_as_a_majority_is_bound() {
     pass(1);
     assert_eq!(lease.read_index(), None, "node 2 is bound for 110 ms on its clock, which may be 100 ms here");
     promise(&lease, 4);
-    lease.note_commit_sent(17);
+    lease.record_commit_sent(17);
     assert_eq!(lease.read_index(), Some(17), "others may have seen that entry");
 }
 
@@ -74,7 +74,7 @@ fn old_and_new_voters_have_to_promise_while_the_members_change() {
     assert_eq!(lease.read_index(), None);
     promise(&lease, 5);
     assert_eq!(lease.read_index(), Some(10));
-    lease.note_membership(id(3, 12));
+    lease.record_membership(id(3, 12));
     assert_eq!(lease.read_index(), None, "another membership counts from now on");
     lease.lead(leadership(3), 12, Some(id(3, 11)), || voters(&[&[1, 2, 3]]));
     promise(&lease, 2);
@@ -96,7 +96,7 @@ fn a_leader_without_a_vote_needs_a_majority_of_others() {
 #[test]
 fn a_lease_ends_with_a_vote_for_another_or_when_it_is_given_up() {
     let endings: [fn(&Lease); 2] =
-        [|lease| lease.note_vote(leadership(4)), |lease| lease.give_up(leadership(3))];
+        [|lease| lease.record_vote(leadership(4)), |lease| lease.relinquish(leadership(3))];
     for ends in endings {
         let lease = leading(&[&[1, 2, 3]]);
         promise(&lease, 2);
@@ -105,9 +105,9 @@ fn a_lease_ends_with_a_vote_for_another_or_when_it_is_given_up() {
         ends(&lease);
         assert_eq!(lease.read_index(), None);
         // Late promises are ignored.
-        lease.note_promise(3, leadership(3), begun, Duration::from_secs(9));
+        lease.record_promise(3, leadership(3), begun, Duration::from_secs(9));
         lease.lead(leadership(3), 10, Some(id(1, 0)), || voters(&[&[1, 2, 3]]));
-        lease.note_promise(3, leadership(3), begun, Duration::from_secs(9));
+        lease.record_promise(3, leadership(3), begun, Duration::from_secs(9));
         assert_eq!(lease.read_index(), None);
     }
 }

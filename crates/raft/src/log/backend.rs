@@ -26,7 +26,7 @@ pub trait RaftLogBackend: Send {
     /// become durable with a later call. Purged data may be removed once the purge is durable.
     ///
     /// # Errors
-    /// [`WriteError::NoRoom`]: nothing is written, and the same call may succeed later.
+    /// [`WriteError::NoSpace`]: nothing is written, and the same call may succeed later.
     /// [`WriteError::Failed`]: the disk state is unknown, and no further calls are made.
     fn write(&mut self, records: &[(GroupId, LogRecord)]) -> Result<(), WriteError>;
 
@@ -67,7 +67,7 @@ pub trait EntryReader: Send + Sync {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WriteError {
     /// The disk is full. The message says what to do.
-    NoRoom(String),
+    NoSpace(String),
     /// A write or sync has failed. The message names the file and says what to do.
     Failed(String),
 }
@@ -124,7 +124,7 @@ pub struct Gauges {
     has_failed: AtomicBool,
     shortage: Mutex<Option<Arc<str>>>,
     /// How much can still be written during a shortage.
-    room_bytes: AtomicU64,
+    space_bytes: AtomicU64,
     /// When the current write and sync started. It is only displayed, so using the real clock does not affect
     /// simulations.
     writing_since: Mutex<Option<Instant>>,
@@ -133,11 +133,11 @@ pub struct Gauges {
 }
 
 impl Gauges {
-    pub fn note_write(&self, bytes: usize) {
+    pub fn record_write(&self, bytes: usize) {
         self.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
     }
 
-    pub fn note_fsync(&self) {
+    pub fn record_fsync(&self) {
         self.fsyncs.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -160,13 +160,13 @@ impl Gauges {
     }
 
     /// Records how much can still be written if the disk is full.
-    pub fn set_room(&self, bytes: u64) {
-        self.room_bytes.store(bytes, Ordering::Relaxed);
+    pub fn set_space(&self, bytes: u64) {
+        self.space_bytes.store(bytes, Ordering::Relaxed);
     }
 
-    /// Returns the value set by [`Gauges::set_room`].
-    pub fn room_bytes(&self) -> u64 {
-        self.room_bytes.load(Ordering::Relaxed)
+    /// Returns the value set by [`Gauges::set_space`].
+    pub fn space_bytes(&self) -> u64 {
+        self.space_bytes.load(Ordering::Relaxed)
     }
 
     /// Records the mostly idle groups whose old entries prevent compaction. They should take a snapshot and
@@ -198,7 +198,7 @@ impl Gauges {
     /// Records that the log has failed permanently. A shortage then ends, so that the next write hits the
     /// failure and stops the node. Otherwise a failure for which no write was waiting would look like a full
     /// disk forever.
-    pub(super) fn note_failure(&self) {
+    pub(super) fn record_failure(&self) {
         self.has_failed.store(true, Ordering::Release);
     }
 

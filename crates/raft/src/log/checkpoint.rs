@@ -1,6 +1,6 @@
 //! The state of a group's log apart from its entries. It is derived from the records written so far. The
 //! writer keeps a current one, recovery computes one, and each segment begins with one for every group. All
-//! three use [`Checkpoint::note`].
+//! three use [`Checkpoint::track`].
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
@@ -26,7 +26,7 @@ impl Checkpoint {
     }
 
     /// Updates the state for one more record.
-    pub(super) fn note(&mut self, record: &LogRecord) {
+    pub(super) fn track(&mut self, record: &LogRecord) {
         match record {
             LogRecord::Entry(entry) => self.last = Some(entry.id),
             LogRecord::Vote(vote) => self.vote = Some(*vote),

@@ -29,7 +29,7 @@ pub(super) struct Contents {
 }
 
 /// The write position in a newly started segment.
-pub(super) struct Begun {
+pub(super) struct SegmentStart {
     pub(super) offset: u64,
     /// The sequence number of the next record.
     pub(super) sequence: u64,
@@ -48,8 +48,8 @@ impl Contents {
     }
 
     /// Updates the contents for one more record, which begins at `offset` of the newest segment.
-    pub(super) fn note(&mut self, group: GroupId, record: &LogRecord, offset: u64) {
-        self.groups.entry(group).or_default().note(record);
+    pub(super) fn track(&mut self, group: GroupId, record: &LogRecord, offset: u64) {
+        self.groups.entry(group).or_default().track(record);
         let mut located = self.locations.lock();
         match record {
             LogRecord::Entry(entry) => {
@@ -95,7 +95,7 @@ impl Contents {
         first_sequence: u64,
         owner: &[u8; 24],
         records: &[(GroupId, LogRecord)],
-    ) -> io::Result<Begun> {
+    ) -> io::Result<SegmentStart> {
         let (mut bytes, mut offsets) = (Vec::new(), Vec::with_capacity(records.len()));
         for (count, (group, record)) in records.iter().enumerate() {
             let place = RecordPosition {
@@ -111,10 +111,10 @@ impl Contents {
         segment::begin(disk, &**spare, first_sequence, owner, &self.first_state(), &bytes)?;
         self.begin_segment(first_sequence, Arc::clone(spare), owner);
         for ((group, record), offset) in records.iter().zip(offsets) {
-            self.note(*group, record, offset);
+            self.track(*group, record, offset);
         }
         let offset = HEADER_BYTES + bytes.len() as u64;
-        Ok(Begun { offset, sequence: first_sequence + records.len() as u64 })
+        Ok(SegmentStart { offset, sequence: first_sequence + records.len() as u64 })
     }
 
     /// Yields the groups that still need entries of a segment.
@@ -129,10 +129,10 @@ impl Contents {
     /// Removes the segments that are no longer needed, wherever they are, and returns their names. All their
     /// entries are purged or are in a later segment, and every later segment begins with the state to which their
     /// other records led.
-    pub(super) fn take_superfluous(&mut self) -> Vec<String> {
+    pub(super) fn take_obsolete(&mut self) -> Vec<String> {
         let sealed = self.segments.iter().rev().skip(1).rev();
-        let superfluous = sealed.filter(|segment| self.needing(segment).next().is_none());
-        let gone: Vec<u64> = superfluous.map(|segment| segment.first_sequence).collect();
+        let obsolete = sealed.filter(|segment| self.needing(segment).next().is_none());
+        let gone: Vec<u64> = obsolete.map(|segment| segment.first_sequence).collect();
         self.segments.retain(|segment| gone.binary_search(&segment.first_sequence).is_err());
         gone.iter().for_each(|first_sequence| self.locations.lock().end_segment(*first_sequence));
         gone.into_iter().map(segment::name).collect()

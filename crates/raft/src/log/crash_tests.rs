@@ -30,23 +30,23 @@ const SNAPSHOTS: [&str; 2] = ["snapshots", "snapshots-7"];
 
 /// The content of one group's log, except for commit marks, which are written without a flush.
 #[derive(Clone, Debug, Default, PartialEq)]
-struct Held {
+struct GroupContent {
     entries: Vec<LogEntry>,
     purged: Option<LogId>,
     vote: Option<Vote>,
 }
 
 /// The log content of every group.
-type AllHeld = [Held; 2];
+type AllContent = [GroupContent; 2];
 
-fn all(logs: &[Log; 2]) -> AllHeld {
-    logs.each_ref().map(Held::of)
+fn all(logs: &[Log; 2]) -> AllContent {
+    logs.each_ref().map(GroupContent::of)
 }
 
-impl Held {
-    fn of(log: &Log) -> Held {
+impl GroupContent {
+    fn of(log: &Log) -> GroupContent {
         let entries = log.read(0..u64::MAX, usize::MAX).unwrap();
-        Held { entries, purged: log.ends().0, vote: log.vote() }
+        GroupContent { entries, purged: log.ends().0, vote: log.vote() }
     }
 
     fn last(&self) -> Option<LogId> {
@@ -66,7 +66,7 @@ struct Run {
     term: [u64; 2],
     committed: [Option<LogId>; 2],
     /// The state after each record. `held[0]` is the empty log.
-    held: Vec<AllHeld>,
+    held: Vec<AllContent>,
     /// The number of records that are known to be durable.
     acknowledged: Arc<AtomicUsize>,
     /// (calls made, records acknowledged, records requested), recorded whenever one of the last two changed.
@@ -88,11 +88,11 @@ impl Run {
             at: 0,
             term: [0; 2],
             committed: [None; 2],
-            held: vec![AllHeld::default()],
+            held: vec![AllContent::default()],
             acknowledged: Arc::default(),
             timeline: Vec::new(),
         };
-        run.note_time();
+        run.record_time();
         run
     }
 
@@ -102,7 +102,7 @@ impl Run {
         (self.random >> 33) % below
     }
 
-    fn now(&self) -> &Held {
+    fn now(&self) -> &GroupContent {
         &self.held.last().unwrap()[self.at]
     }
 
@@ -110,16 +110,16 @@ impl Run {
         &self.logs[self.at]
     }
 
-    fn note_time(&mut self) {
+    fn record_time(&mut self) {
         let now = (self.world.call_count(), self.acknowledged.load(Ordering::Relaxed), self.held.len() - 1);
         self.timeline.push(now);
     }
 
-    fn note(&mut self, change: impl FnOnce(&mut Held)) {
+    fn track(&mut self, change: impl FnOnce(&mut GroupContent)) {
         let mut held = self.held.last().unwrap().clone();
         change(&mut held[self.at]);
         self.held.push(held);
-        self.note_time();
+        self.record_time();
     }
 
     /// Returns a callback for the next `records` records. When it is called, they and all records before them
@@ -138,7 +138,7 @@ impl Run {
         let node = self.draw(3) + 1;
         let vote = Vote { leader: Leadership { term: self.term[self.at], node }, committed: true };
         self.log().save_vote(vote, self.callback(1)).unwrap();
-        self.note(|held| held.vote = Some(vote));
+        self.track(|held| held.vote = Some(vote));
     }
 
     fn append(&mut self) {
@@ -155,7 +155,7 @@ impl Run {
             })
             .collect();
         self.log().append(entries.clone(), self.callback(entries.len())).unwrap();
-        entries.into_iter().for_each(|entry| self.note(|held| held.entries.push(entry)));
+        entries.into_iter().for_each(|entry| self.track(|held| held.entries.push(entry)));
     }
 
     fn truncate(&mut self) {
@@ -164,7 +164,7 @@ impl Run {
         let index = from + self.draw(last.index - from);
         let keep = self.log().id_at(index);
         self.log().truncate_after(keep).unwrap();
-        self.note(|held| held.entries.retain(|entry| Some(entry.id) <= keep));
+        self.track(|held| held.entries.retain(|entry| Some(entry.id) <= keep));
     }
 
     fn commit(&mut self) {
@@ -183,7 +183,7 @@ impl Run {
         let head = SnapshotHead { last: Some(id), membership_id: None, membership: Bytes::new(), ids_max: 0 };
         self.snapshots[self.at].write(&head, |out| out.write_all(&[1; 1_500])).unwrap();
         self.log().purge(id).unwrap();
-        self.note(|held| {
+        self.track(|held| {
             held.purged = Some(id);
             held.entries.retain(|entry| entry.id.index > id.index);
         });
@@ -191,7 +191,7 @@ impl Run {
 
     fn flush(&mut self) {
         while self.writer.step() == WriteProgress::Wrote {
-            self.note_time();
+            self.record_time();
         }
     }
 
@@ -225,7 +225,7 @@ impl Run {
     }
 }
 
-fn open(world: &World) -> Result<([Log; 2], WriterLoop, Option<Repair>), DamageError> {
+fn open(world: &World) -> Result<([Log; 2], WriterLoop, Option<Repair>), CorruptionError> {
     let (node, writer, repair) = NodeLog::open(world.disk("log"), OWNER, OPTIONS)?;
     Ok((GROUPS.map(|group| node.group(group).unwrap()), writer, repair))
 }
@@ -236,15 +236,15 @@ fn append_one(log: &Log, writer: &mut WriterLoop, fill: u8) {
     let index = log.ends().1.map_or(0, |last| last.index + 1);
     let payload = Bytes::from(vec![fill; 40]);
     let entry = LogEntry { id: LogId { leader, index }, kind: EntryKind::Normal, payload };
-    let told = Arc::new(AtomicUsize::new(0));
-    let counter = Arc::clone(&told);
+    let notified = Arc::new(AtomicUsize::new(0));
+    let counter = Arc::clone(&notified);
     let callback = FlushCallback::new(move |outcome| {
         assert!(outcome.is_ok(), "appending after a recovery failed: {outcome:?}");
         counter.store(1, Ordering::Relaxed);
     });
     log.append(vec![entry], callback).unwrap();
     while writer.step() == WriteProgress::Wrote {}
-    assert_eq!(told.load(Ordering::Relaxed), 1, "an append was not acknowledged");
+    assert_eq!(notified.load(Ordering::Relaxed), 1, "an append was not acknowledged");
 }
 
 #[derive(Default)]
@@ -320,7 +320,7 @@ fn every_state_a_crash_may_leave_is_recovered_from() {
 }
 
 #[test]
-fn what_is_recovered_after_a_kill_survives_a_power_cut_that_follows() {
+fn data_recovered_after_a_kill_survives_a_power_failure() {
     let mut run = Run::new(7);
     run.go(150);
     let calls = run.world.calls();
@@ -340,7 +340,7 @@ fn what_is_recovered_after_a_kill_survives_a_power_cut_that_follows() {
 }
 
 #[test]
-fn a_commit_mark_never_stands_before_the_entry_it_names() {
+fn a_commit_mark_never_precedes_its_entry() {
     let world = World::default();
     let options = LogOptions { segment_bytes: 64 << 20, ..OPTIONS };
     let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, options).unwrap();
@@ -381,7 +381,7 @@ fn a_clean_stop_leaves_the_same_log_and_nothing_to_repair() {
 }
 
 #[test]
-fn what_a_failed_sync_lost_is_written_anew_at_the_next_start() {
+fn recovery_rewrites_data_after_a_failed_sync() {
     for nth in 0..12 {
         let mut run = Run::new(4);
         run.append();
@@ -391,7 +391,7 @@ fn what_a_failed_sync_lost_is_written_anew_at_the_next_start() {
         let failed = Arc::new(AtomicUsize::new(0));
         for number in 0..20_u8 {
             let counter = Arc::clone(&failed);
-            let told = FlushCallback::new(move |outcome| {
+            let notified = FlushCallback::new(move |outcome| {
                 // After one callback has failed, none may succeed.
                 let before = counter.fetch_add(usize::from(outcome.is_err()), Ordering::Relaxed);
                 assert!(before == 0 || outcome.is_err(), "acknowledged after a failed sync");
@@ -401,7 +401,7 @@ fn what_a_failed_sync_lost_is_written_anew_at_the_next_start() {
                 index: run.log().ends().1.unwrap().index + 1,
             };
             let payload = Bytes::from(vec![number; 300]);
-            run.log().append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], told).unwrap();
+            run.log().append(vec![LogEntry { id, kind: EntryKind::Normal, payload }], notified).unwrap();
             run.writer.step();
         }
         assert!(failed.load(Ordering::Relaxed) > 0, "the fault did not trigger");
@@ -411,12 +411,16 @@ fn what_a_failed_sync_lost_is_written_anew_at_the_next_start() {
         assert!(run.world.call_count() > calls, "recovery wrote nothing");
         let believed = all(&logs);
         let (after, ..) = open(&World::after(synced_only(&Image::default(), &run.world.calls()))).unwrap();
-        assert_eq!(all(&after), believed, "sync {nth} failed: entries recovered at the next startup were lost");
+        assert_eq!(
+            all(&after),
+            believed,
+            "sync {nth} failed: entries recovered at the next startup were lost"
+        );
     }
 }
 
 #[test]
-fn a_failed_write_stops_the_log_and_leaves_nothing_that_was_acknowledged_behind() {
+fn a_failed_write_stops_the_log_without_losing_acknowledged_entries() {
     for nth in 0..10 {
         let mut run = Run::new(5);
         run.append();
@@ -426,9 +430,9 @@ fn a_failed_write_stops_the_log_and_leaves_nothing_that_was_acknowledged_behind(
         run.world.set_fault(Some(Fault::Write(nth)));
         let outcomes = Arc::new(parking_lot::Mutex::new(BTreeMap::new()));
         for number in 0..30_u8 {
-            let told = Arc::clone(&outcomes);
+            let notified = Arc::clone(&outcomes);
             let callback = FlushCallback::new(move |outcome| {
-                told.lock().insert(number, outcome.err().map(|error| error.to_string()));
+                notified.lock().insert(number, outcome.err().map(|error| error.to_string()));
             });
             let id = LogId {
                 leader: run.now().vote.unwrap().leader,

@@ -3,20 +3,20 @@
 use std::io;
 
 use super::backend::WriteError;
-use crate::disk::{Disk, OutOfFiles, is_no_room};
+use crate::disk::{Disk, OutOfFiles, is_no_space};
 
 /// Classifies the error of a call that can be retried if the disk was full.
 pub(super) fn classify(disk: &dyn Disk, name: &str, error: &io::Error) -> WriteError {
     if OutOfFiles::is(error) {
-        return WriteError::NoRoom(format!(
+        return WriteError::NoSpace(format!(
             "{}: could not open a log file: {error}. This is not a disk failure. Writes are rejected until \
              file descriptors are available; reads continue. Raise the limit (`ulimit -n`, or LimitNOFILE \
              in systemd) before the next start",
             disk.describe("")
         ));
     }
-    if is_no_room(error) {
-        return WriteError::NoRoom(format!(
+    if is_no_space(error) {
+        return WriteError::NoSpace(format!(
             "{}: no space for the log ({error}). Writes are rejected until space is freed or the volume is \
              enlarged; reads continue, and no restart is needed",
             disk.describe("")

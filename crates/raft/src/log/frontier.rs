@@ -14,22 +14,22 @@ pub(super) struct Frontier {
 
 struct FrontierState {
     /// The writer has written, or is about to write, everything below this offset.
-    pen_until: u64,
+    writer_until: u64,
     /// The part that is being filled with zeros. The writer must not write there until the part is released.
     zeroing: Range<u64>,
 }
 
 impl Frontier {
     pub(super) fn at(offset: u64) -> Self {
-        let state = FrontierState { pen_until: offset, zeroing: 0..0 };
+        let state = FrontierState { writer_until: offset, zeroing: 0..0 };
         Frontier { state: Mutex::new(state), released: Condvar::new() }
     }
 
     /// Claims everything below `until` for the writer. Waits if a part of that is being filled with zeros.
     pub(super) fn advance(&self, until: u64) {
         let mut state = self.state.lock();
-        state.pen_until = state.pen_until.max(until);
-        while !state.zeroing.is_empty() && state.zeroing.start < state.pen_until {
+        state.writer_until = state.writer_until.max(until);
+        while !state.zeroing.is_empty() && state.zeroing.start < state.writer_until {
             self.released.wait(&mut state);
         }
     }
@@ -38,7 +38,7 @@ impl Frontier {
     /// None if nothing is left below `until`.
     pub(super) fn claim(&self, from: u64, until: u64, bytes_max: u64) -> Option<Range<u64>> {
         let mut state = self.state.lock();
-        let start = from.max(state.pen_until);
+        let start = from.max(state.writer_until);
         if start >= until {
             return None;
         }
@@ -71,7 +71,7 @@ mod tests {
     }
 
     #[test]
-    fn the_writer_waits_for_a_piece_that_is_being_zeroed_where_it_wants_to_write() {
+    fn the_writer_waits_for_a_chunk_that_is_being_zeroed_where_it_wants_to_write() {
         let frontier = Arc::new(Frontier::at(512));
         assert_eq!(frontier.claim(1024, 4096, 1024), Some(1024..2048));
         frontier.advance(1024);

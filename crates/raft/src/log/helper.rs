@@ -16,7 +16,7 @@ use crate::disk::{Disk, DiskFile};
 use crate::threads::{JoinHandle, Receiver, Sender, channel, spawn_thread};
 
 /// The number of zero bytes written with one call. The writer waits for at most one such call.
-const ZEROS_PIECE_BYTES: u64 = 256 << 10;
+const ZEROS_CHUNK_BYTES: u64 = 256 << 10;
 
 /// The spare file, or the reason why there is none.
 pub(super) type SpareResult = Result<Arc<dyn DiskFile>, WriteError>;
@@ -97,7 +97,7 @@ impl Helper {
                 let made = made.map_err(|error| classify(&*self.disk, "", &error));
                 match &made {
                     Ok(_) => self.gauges.set_shortage(None),
-                    Err(WriteError::NoRoom(why)) => self.gauges.set_shortage(Some(why.clone())),
+                    Err(WriteError::NoSpace(why)) => self.gauges.set_shortage(Some(why.clone())),
                     Err(WriteError::Failed(_)) => {}
                 }
                 drop(answer.send(made));
@@ -107,14 +107,14 @@ impl Helper {
 }
 
 fn fill_with_zeros(file: &dyn DiskFile, from: u64, until: u64, frontier: &Frontier) -> io::Result<()> {
-    let bytes = vec![0; ZEROS_PIECE_BYTES as usize];
+    let bytes = vec![0; ZEROS_CHUNK_BYTES as usize];
     let mut at = from;
-    while let Some(piece) = frontier.claim(at, until, ZEROS_PIECE_BYTES) {
-        let len = (piece.end - piece.start) as usize;
-        let written = file.write_all_at(&bytes[..len], piece.start);
+    while let Some(chunk) = frontier.claim(at, until, ZEROS_CHUNK_BYTES) {
+        let len = (chunk.end - chunk.start) as usize;
+        let written = file.write_all_at(&bytes[..len], chunk.start);
         frontier.release();
         written?;
-        at = piece.end;
+        at = chunk.end;
     }
     if at == from { Ok(()) } else { file.sync_data() }
 }

@@ -17,9 +17,9 @@ use bytes::Bytes;
 use super::backend::{EntryReader, RecoveredGroup, Repair};
 use super::format::LogRecord;
 use super::ledger::Ledger;
-use super::node::{NodeLog, NodeShared, awaited};
+use super::node::{NodeLog, NodeShared, flush_future};
 use super::queue::{CommitMark, FlushCallback, LogError, Queued, WriterLoop};
-use super::recovery::DamageError;
+use super::recovery::CorruptionError;
 use super::segments::LogOptions;
 use super::types::{LogEntry, LogId, Vote};
 use crate::disk::Disk;
@@ -28,7 +28,7 @@ use crate::threads::Mutex;
 use crate::{FreesSpace, GroupId, LogIndex};
 
 /// The number of entries whose memory is released with each append.
-const RELEASED_AT_ONCE: usize = 256;
+const RELEASED_PER_APPEND: usize = 256;
 /// Maximum attempts to read entries from disk while they are being replaced concurrently.
 const READS_MAX: usize = 5;
 
@@ -91,7 +91,7 @@ impl GroupState {
 
     /// Releases the memory of some old entries.
     fn release_garbage(&mut self) {
-        let count = self.garbage.len().min(RELEASED_AT_ONCE);
+        let count = self.garbage.len().min(RELEASED_PER_APPEND);
         self.garbage.drain(..count);
         if self.garbage.is_empty() {
             self.garbage = VecDeque::new();
@@ -150,15 +150,15 @@ impl Log {
     /// Opens the log of the system group in a directory. See [`NodeLog::open`].
     ///
     /// # Errors
-    /// [`DamageError`] if something that was acknowledged is missing or corrupt.
+    /// [`CorruptionError`] if something that was acknowledged is missing or corrupt.
     pub fn open(
         disk: Arc<dyn Disk>,
         owner: [u8; 24],
         options: LogOptions,
-    ) -> Result<(Log, WriterLoop, Option<Repair>), DamageError> {
+    ) -> Result<(Log, WriterLoop, Option<Repair>), CorruptionError> {
         let file = disk.describe("");
         let (node, writer, repair) = NodeLog::open(disk, owner, options)?;
-        let log = node.group(GroupId::SYSTEM).map_err(|source| DamageError::Io { file, source })?;
+        let log = node.group(GroupId::SYSTEM).map_err(|source| CorruptionError::Io { file, source })?;
         Ok((log, writer, repair))
     }
 
@@ -177,7 +177,7 @@ impl Log {
     /// Writes everything that was accepted before this call, and nothing after it. When the future resolves,
     /// the group can be reopened, even if clones of this log still exist.
     pub fn close(&self) -> impl Future<Output = ()> + Send + 'static + use<> {
-        let (callback, done) = awaited();
+        let (callback, done) = flush_future();
         let is_first = {
             let mut state = self.shared.state.lock();
             // If the log was closed before, the callback is dropped, and the future resolves too.
@@ -190,7 +190,7 @@ impl Log {
             // acknowledge them, so the group stays closed until the node starts again.
             if done.await && is_first {
                 let state = GroupState { is_closed: false, ..shared.state.lock().clone() };
-                shared.node.give_back(shared.group, state);
+                shared.node.store_closed(shared.group, state);
             }
         }
     }
@@ -235,15 +235,15 @@ impl Log {
         self.shorten_tail(&mut state);
         let until = state.ledger.last().map_or(0, |id| id.index + 1);
         let (shared, truncations) = (Arc::clone(&self.shared), self.shared.flushed.lock().truncations);
-        let noting = FlushCallback::new(move |outcome: Result<(), LogError>| {
+        let recording = FlushCallback::new(move |outcome: Result<(), LogError>| {
             let mut flushed = shared.flushed.lock();
             if outcome.is_ok() && flushed.truncations == truncations {
                 flushed.until = flushed.until.max(until);
             }
             drop(flushed);
-            callback.tell(outcome);
+            callback.notify(outcome);
         });
-        self.enqueue(&state, entries.into_iter().map(LogRecord::Entry).collect(), Some(noting))
+        self.enqueue(&state, entries.into_iter().map(LogRecord::Entry).collect(), Some(recording))
     }
 
     /// Evicts old entries from memory if there are too many. They can then be read from disk.
@@ -264,11 +264,11 @@ impl Log {
             gone += entry.payload.len();
             state.garbage.push_back(entry);
         }
-        self.note_gone(state, gone);
+        self.record_evicted(state, gone);
     }
 
     /// Accounts for entries evicted from `tail`.
-    fn note_gone(&self, state: &mut GroupState, bytes: usize) {
+    fn record_evicted(&self, state: &mut GroupState, bytes: usize) {
         state.tail_bytes -= bytes;
         self.shared.node.tail_bytes.fetch_sub(bytes, Ordering::Relaxed);
     }
@@ -296,7 +296,7 @@ impl Log {
         while let Some(entry) = state.tail.pop_back_if(|entry| entry.id.index >= keep) {
             gone += entry.payload.len();
         }
-        self.note_gone(&mut state, gone);
+        self.record_evicted(&mut state, gone);
         let mut flushed = self.shared.flushed.lock();
         *flushed = Flushed { until: flushed.until.min(keep), truncations: flushed.truncations + 1 };
         drop(flushed);
@@ -318,7 +318,7 @@ impl Log {
         let kept = state.tail.split_off(gone);
         let gone = std::mem::replace(&mut state.tail, kept);
         let bytes = gone.iter().map(|entry| entry.payload.len()).sum();
-        self.note_gone(&mut state, bytes);
+        self.record_evicted(&mut state, bytes);
         state.garbage.extend(gone);
         assert!(
             state.ledger.first_index() == id.index + 1,
@@ -401,7 +401,7 @@ impl Log {
     /// Returns the reason why a proposal should be rejected, or None if it may be appended. While the disk is
     /// full, only one that frees space may, and only if it leaves most of the reserved space to votes.
     pub fn shortage_for(&self, payload: &Bytes, frees_space: FreesSpace) -> Option<Arc<str>> {
-        let fits = || payload.len() as u64 * 4 <= self.shared.node.gauges.room_bytes();
+        let fits = || payload.len() as u64 * 4 <= self.shared.node.gauges.space_bytes();
         self.shortage().filter(|_| !(fits() && frees_space(payload)))
     }
 

@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_is_cut_to_what_is_there_and_to_a_size() {
+    fn a_range_is_clamped_to_the_log_and_a_size_limit() {
         let ledger = ledger();
         assert_eq!(ledger.find(&(0..u64::MAX), usize::MAX), 5..15);
         assert_eq!(ledger.find(&(0..7), usize::MAX), 5..7);

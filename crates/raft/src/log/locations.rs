@@ -32,10 +32,10 @@ impl Location {
 
 /// The locations of all unpurged entries. The writer updates them while readers use them.
 #[derive(Default)]
-pub(super) struct Locations(Mutex<Located>);
+pub(super) struct Locations(Mutex<LocationTable>);
 
 #[derive(Default)]
-pub(super) struct Located {
+pub(super) struct LocationTable {
     groups: BTreeMap<GroupId, GroupLocations>,
     /// The segments in use, numbered consecutively.
     segments: BTreeMap<u32, OpenSegment>,
@@ -79,12 +79,12 @@ struct OpenSegment {
 
 impl Locations {
     /// Locks the locations for an update.
-    pub(super) fn lock(&self) -> MutexGuard<'_, Located> {
+    pub(super) fn lock(&self) -> MutexGuard<'_, LocationTable> {
         self.0.lock()
     }
 }
 
-impl Located {
+impl LocationTable {
     /// Records that the following entries are in a new segment.
     pub(super) fn begin_segment(&mut self, first_sequence: u64, file: Arc<dyn DiskFile>, seed: u32) {
         self.segments.insert(self.next_segment, OpenSegment { first_sequence, file, seed });
@@ -96,7 +96,8 @@ impl Located {
         let mut segments = self.segments.values();
         let newest = segments.next_back();
         let older = segments.nth(turn % segments.len().max(1));
-        [newest, older].map(|one| one.map(|one| (one.first_sequence, Arc::clone(&one.file))))
+        [newest, older]
+            .map(|segment| segment.map(|segment| (segment.first_sequence, Arc::clone(&segment.file))))
     }
 
     /// Removes a segment that is no longer used.

@@ -20,9 +20,9 @@ mod checkpoint;
 mod close_tests;
 mod contents;
 #[cfg(test)]
-mod crash_tests;
+mod corruption_tests;
 #[cfg(test)]
-mod damage_tests;
+mod crash_tests;
 mod errors;
 mod format;
 mod frontier;
@@ -40,17 +40,17 @@ mod replay;
 #[cfg(feature = "rocksdb")]
 pub(crate) mod rocks;
 #[cfg(all(test, feature = "rocksdb"))]
-mod rocks_damage_tests;
+mod rocks_corruption_tests;
 #[cfg(feature = "rocksdb")]
-mod rocks_room;
+mod rocks_space;
 #[cfg(feature = "rocksdb")]
 mod rocks_witness;
-#[cfg(test)]
-mod room_tests;
 mod segment;
 mod segments;
 #[cfg(test)]
 mod shared_tests;
+#[cfg(test)]
+mod space_tests;
 mod tail;
 mod types;
 
@@ -61,19 +61,19 @@ pub use index::{DiskRead, EntryRead, Log, LogStatus};
 pub use ledger::Ledger;
 pub use node::NodeLog;
 pub use queue::{FlushCallback, LogError, WriteProgress, WriterLoop};
-pub use recovery::DamageError;
+pub use recovery::CorruptionError;
 pub use segments::LogOptions;
 pub use types::{EntryKind, LogEntry, LogId, Vote};
 
 /// Opens a log in segment files, and returns what it contains and its backend.
 ///
 /// # Errors
-/// [`DamageError`] if something that was acknowledged is missing or corrupt.
+/// [`CorruptionError`] if something that was acknowledged is missing or corrupt.
 pub(crate) fn open_segments(
     disk: std::sync::Arc<dyn crate::disk::Disk>,
     owner: [u8; 24],
     options: LogOptions,
-) -> Result<(Recovered, Box<dyn RaftLogBackend>), DamageError> {
+) -> Result<(Recovered, Box<dyn RaftLogBackend>), CorruptionError> {
     let (recovered, segments) = recovery::open(disk, owner, options)?;
     Ok((recovered, Box::new(segments)))
 }

@@ -13,7 +13,7 @@ use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, Repair};
 use super::format::LogRecord;
 use super::index::{GroupState, Log};
 use super::queue::{CommitMarks, FlushCallback, Queued, WriterLoop};
-use super::recovery::{self, DamageError};
+use super::recovery::{self, CorruptionError};
 use super::segments::LogOptions;
 use crate::GroupId;
 use crate::disk::Disk;
@@ -48,7 +48,7 @@ pub(super) struct NodeShared {
 struct Queue {
     sender: Sender<Queued>,
     /// Notified with every message, for a writer that runs as a task and must not block.
-    bell: Arc<Notify>,
+    wakeup: Arc<Notify>,
     /// Set by [`NodeLog::close`]. The writer then no longer waits for disk space.
     is_closing: Arc<AtomicBool>,
 }
@@ -66,24 +66,24 @@ impl NodeShared {
     pub(super) fn send(&self, queued: Queued) -> io::Result<()> {
         let Some(queue) = &self.queue else {
             if let Some(callback) = queued.callback {
-                callback.tell(Ok(()));
+                callback.notify(Ok(()));
             }
             return Ok(());
         };
         self.sent.fetch_add(1, Ordering::AcqRel);
         let sent = queue.sender.send(queued);
-        queue.bell.notify_one();
+        queue.wakeup.notify_one();
         sent.map_err(|_| io::Error::other("the log writer has stopped: the node must stop"))
     }
 
     /// Keeps the state of a group whose log was closed, so that it can be reopened.
-    pub(super) fn give_back(&self, group: GroupId, state: GroupState) {
+    pub(super) fn store_closed(&self, group: GroupId, state: GroupState) {
         self.groups.lock().insert(group, Some(state));
     }
 }
 
 /// Returns a callback, and a future that resolves with whether the records were written.
-pub(super) fn awaited() -> (FlushCallback, impl Future<Output = bool> + Send + 'static) {
+pub(super) fn flush_future() -> (FlushCallback, impl Future<Output = bool> + Send + 'static) {
     let (sender, done) = oneshot::channel();
     let callback = FlushCallback::new(move |outcome| {
         // The caller may have stopped waiting.
@@ -103,12 +103,12 @@ impl NodeLog {
     /// if there was one.
     ///
     /// # Errors
-    /// [`DamageError`] if something that was acknowledged is missing or corrupt.
+    /// [`CorruptionError`] if something that was acknowledged is missing or corrupt.
     pub fn open(
         disk: Arc<dyn Disk>,
         owner: [u8; 24],
         options: LogOptions,
-    ) -> Result<(NodeLog, WriterLoop, Option<Repair>), DamageError> {
+    ) -> Result<(NodeLog, WriterLoop, Option<Repair>), CorruptionError> {
         let (mut recovered, segments) = recovery::open(disk, owner, options)?;
         let repair = recovered.repair.take();
         let (log, writer) = NodeLog::over(recovered, Box::new(segments), options.memory_bytes_max);
@@ -126,9 +126,9 @@ impl NodeLog {
         let groups: BTreeMap<_, _> = groups.collect();
         let tail_bytes = groups.values().flatten().map(GroupState::tail_bytes).sum();
         let (sender, queue) = channel();
-        let (bell, is_closing) = (Arc::new(Notify::new()), Arc::<AtomicBool>::default());
+        let (wakeup, is_closing) = (Arc::new(Notify::new()), Arc::<AtomicBool>::default());
         let marks = CommitMarks::default();
-        let way = Queue { sender, bell: Arc::clone(&bell), is_closing: Arc::clone(&is_closing) };
+        let way = Queue { sender, wakeup: Arc::clone(&wakeup), is_closing: Arc::clone(&is_closing) };
         let shared = NodeShared {
             queue: Some(way),
             marks: Arc::clone(&marks),
@@ -139,7 +139,7 @@ impl NodeLog {
             memory_bytes_max,
             tail_bytes: AtomicUsize::new(tail_bytes),
         };
-        (NodeLog { shared: Arc::new(shared) }, WriterLoop::new(backend, queue, bell, marks, is_closing))
+        (NodeLog { shared: Arc::new(shared) }, WriterLoop::new(backend, queue, wakeup, marks, is_closing))
     }
 
     /// Opens the log of a group. It is empty if the group is new.
@@ -166,7 +166,7 @@ impl NodeLog {
     /// When the log of the group is open, or the writer has stopped.
     pub fn forget(&self, group: GroupId) -> io::Result<impl Future<Output = ()> + Send + 'static + use<>> {
         let mut groups = self.shared.groups.lock();
-        let (callback, done) = awaited();
+        let (callback, done) = flush_future();
         match groups.remove(&group) {
             Some(None) => {
                 groups.insert(group, None);
@@ -179,7 +179,7 @@ impl NodeLog {
                 let records = vec![LogRecord::Forget];
                 self.shared.send(Queued { group, records, callback: Some(callback), is_last: false })?;
             }
-            None => callback.tell(Ok(())),
+            None => callback.notify(Ok(())),
         }
         Ok(done.map(drop))
     }
@@ -192,7 +192,7 @@ impl NodeLog {
     /// Writes everything that was accepted before this call, and nothing after it. When the future resolves,
     /// another process or this one may open the directory, even if handles of this log still exist.
     pub fn close(&self) -> impl Future<Output = ()> + Send + 'static + use<> {
-        let (callback, done) = awaited();
+        let (callback, done) = flush_future();
         if let Some(queue) = &self.shared.queue {
             queue.is_closing.store(true, Ordering::Release);
         }

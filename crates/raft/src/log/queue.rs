@@ -13,7 +13,7 @@ use std::sync::mpsc::{RecvTimeoutError, TryRecvError};
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -29,7 +29,7 @@ const BATCH_BYTES_MAX: usize = 8 << 20;
 const COMMIT_MARK_DELAY: Duration = Duration::from_millis(100);
 /// How soon a batch is retried after the disk was full, and how often the writer checks whether the shortage
 /// has ended.
-const ROOM_RETRY: Duration = Duration::from_millis(250);
+const SPACE_RETRY: Duration = Duration::from_millis(250);
 /// How often an idle writer checks whether a shortage has begun.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -45,22 +45,22 @@ type FlushNotification = Box<dyn FnOnce(Result<(), LogError>) + Send>;
 pub struct FlushCallback(Option<FlushNotification>);
 
 impl FlushCallback {
-    pub fn new(tell: impl FnOnce(Result<(), LogError>) + Send + 'static) -> Self {
-        FlushCallback(Some(Box::new(tell)))
+    pub fn new(notify: impl FnOnce(Result<(), LogError>) + Send + 'static) -> Self {
+        FlushCallback(Some(Box::new(notify)))
     }
 
     /// Calls the callback with the outcome.
-    pub(super) fn tell(mut self, outcome: Result<(), LogError>) {
-        if let Some(tell) = self.0.take() {
-            tell(outcome);
+    pub(super) fn notify(mut self, outcome: Result<(), LogError>) {
+        if let Some(notify) = self.0.take() {
+            notify(outcome);
         }
     }
 }
 
 impl Drop for FlushCallback {
     fn drop(&mut self) {
-        if let Some(tell) = self.0.take() {
-            tell(Err(LogError("the log writer has exited".into())));
+        if let Some(notify) = self.0.take() {
+            notify(Err(LogError("the log writer has exited".into())));
         }
     }
 }
@@ -73,9 +73,9 @@ pub(crate) struct Flushed {
 
 impl Flushed {
     /// Calls the callbacks in order.
-    pub(crate) fn tell(self) {
+    pub(crate) fn notify(self) {
         for callback in self.callbacks {
-            callback.tell(self.outcome.clone());
+            callback.notify(self.outcome.clone());
         }
     }
 }
@@ -125,7 +125,7 @@ pub struct WriterLoop {
     backend: Box<dyn RaftLogBackend>,
     queue: Receiver<Queued>,
     /// Notified with every message, for a writer that runs as a task and must not block.
-    bell: Arc<Notify>,
+    wakeup: Arc<Notify>,
     marks: CommitMarks,
     /// The number of messages that were taken from the queue.
     taken: u64,
@@ -137,7 +137,7 @@ pub struct WriterLoop {
     is_closing: Arc<AtomicBool>,
     /// The error that ended the log. Every later callback gets it.
     failed: Option<LogError>,
-    /// See [`WriterLoop::hand_over_callbacks`].
+    /// See [`WriterLoop::delegate_callbacks`].
     flushed: Option<UnboundedSender<Flushed>>,
 }
 
@@ -145,17 +145,17 @@ impl WriterLoop {
     pub(super) fn new(
         backend: Box<dyn RaftLogBackend>,
         queue: Receiver<Queued>,
-        bell: Arc<Notify>,
+        wakeup: Arc<Notify>,
         marks: CommitMarks,
         is_closing: Arc<AtomicBool>,
     ) -> Self {
         let (taken, held, is_over, failed) = (0, None, false, None);
-        WriterLoop { backend, queue, bell, marks, taken, held, is_over, is_closing, failed, flushed: None }
+        WriterLoop { backend, queue, wakeup, marks, taken, held, is_over, is_closing, failed, flushed: None }
     }
 
     /// Delegates callbacks to the receiver. Each callback wakes a task, which costs a system call from the
     /// writer's thread and none from the thread of the tasks.
-    pub(crate) fn hand_over_callbacks(&mut self) -> UnboundedReceiver<Flushed> {
+    pub(crate) fn delegate_callbacks(&mut self) -> UnboundedReceiver<Flushed> {
         let (sender, receiver) = unbounded_channel();
         self.flushed = Some(sender);
         receiver
@@ -171,7 +171,7 @@ impl WriterLoop {
         let mut timeout = COMMIT_MARK_DELAY;
         while !self.is_over || self.held.is_some() {
             if let Some(held) = self.held.take() {
-                threads::sleep(ROOM_RETRY);
+                threads::sleep(SPACE_RETRY);
                 self.write(held);
                 continue;
             }
@@ -199,27 +199,27 @@ impl WriterLoop {
         threads::spawn_thread("samyama-log", move || self.run()).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    /// Runs as a task, whose thread is blocked during each flush. Awaits `goes_on` before each batch;
-    /// messages queued meanwhile join the batch. Returns the writer if `goes_on` returns false, and None when
+    /// Runs as a task, whose thread is blocked during each flush. Awaits `should_continue` before each batch;
+    /// messages queued meanwhile join the batch. Returns the writer if `should_continue` returns false, and None when
     /// the log is closed or dropped.
     pub async fn run_as_task<Rt: AsyncRuntime, F: Future<Output = bool>>(
         mut self,
-        goes_on: impl Fn() -> F,
+        should_continue: impl Fn() -> F,
     ) -> Option<Self> {
         let mut timeout = COMMIT_MARK_DELAY;
         loop {
-            if Rt::timeout(timeout, self.bell.notified()).await.is_err() {
+            if Rt::timeout(timeout, self.wakeup.notified()).await.is_err() {
                 self.write_mark();
                 timeout = self.idle_timeout();
             }
             loop {
-                if !goes_on().await {
+                if !should_continue().await {
                     return Some(self);
                 }
                 match self.step() {
                     WriteProgress::Wrote => timeout = COMMIT_MARK_DELAY,
                     WriteProgress::Idle if self.held.is_some() => {
-                        timeout = ROOM_RETRY;
+                        timeout = SPACE_RETRY;
                         break;
                     }
                     WriteProgress::Idle => break,
@@ -254,7 +254,7 @@ impl WriterLoop {
     /// Writes the newest commit marks and checks whether a shortage of disk space has ended. The writer
     /// calls this when nothing has queued for [`COMMIT_MARK_DELAY`].
     pub(super) fn write_mark(&mut self) {
-        self.look_around();
+        self.check_space();
         if self.held.is_none() && !self.is_over {
             self.write_batch(None);
         }
@@ -262,11 +262,11 @@ impl WriterLoop {
 
     /// Returns how long an idle writer sleeps between polls.
     fn idle_timeout(&self) -> Duration {
-        if self.backend.gauges().shortage().is_some() { ROOM_RETRY } else { POLL_INTERVAL }
+        if self.backend.gauges().shortage().is_some() { SPACE_RETRY } else { POLL_INTERVAL }
     }
 
     /// Checks whether a shortage of disk space has ended.
-    fn look_around(&mut self) {
+    fn check_space(&mut self) {
         if self.failed.is_none()
             && self.backend.gauges().shortage().is_some()
             && let Err(WriteError::Failed(why)) = self.backend.idle()
@@ -304,12 +304,12 @@ impl WriterLoop {
     }
 
     fn write(&mut self, batch: QueuedBatch) {
-        failpoints::pass(Place::Log);
+        failpoints::pass(Failpoint::Log);
         if self.failed.is_none() {
             match self.backend.gauges().while_writing(|| self.backend.write(&batch.records)) {
                 Ok(()) => {}
-                Err(WriteError::NoRoom(why)) if self.is_closing.load(Ordering::Acquire) => self.fail(&why),
-                Err(WriteError::NoRoom(_)) => {
+                Err(WriteError::NoSpace(why)) if self.is_closing.load(Ordering::Acquire) => self.fail(&why),
+                Err(WriteError::NoSpace(_)) => {
                     // None of the batch was written, and no later batch may be written before it.
                     self.held = Some(batch);
                     return;
@@ -324,15 +324,15 @@ impl WriterLoop {
             Flushed { callbacks: batch.callbacks, outcome: self.failed.clone().map_or(Ok(()), Err) };
         match &self.flushed {
             Some(sender) if !flushed.callbacks.is_empty() => {
-                sender.send(flushed).unwrap_or_else(|unsent| unsent.0.tell());
+                sender.send(flushed).unwrap_or_else(|unsent| unsent.0.notify());
             }
-            _ => flushed.tell(),
+            _ => flushed.notify(),
         }
     }
 
     fn fail(&mut self, why: &str) {
         tracing::error!("{why}");
         self.failed = Some(LogError(why.into()));
-        self.backend.gauges().note_failure();
+        self.backend.gauges().record_failure();
     }
 }

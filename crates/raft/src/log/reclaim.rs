@@ -38,14 +38,14 @@ impl Contents {
     /// # Errors
     /// When these entries cannot be read.
     pub(super) fn first_records(&self, segment_bytes: u64) -> io::Result<Vec<(GroupId, LogRecord)>> {
-        let (mut extents, mut room) = (self.extents(), segment_bytes / REPEATED_SHARE);
+        let (mut extents, mut space) = (self.extents(), segment_bytes / REPEATED_SHARE);
         // If there is not space for all groups, they take turns.
         extents.sort_by_key(|(_, extent)| Reverse(extent.oldest_age));
         let mut repeated = BTreeMap::new();
         for (group, Extent { range, bytes, oldest_age, .. }) in extents {
             let age_min = if bytes <= FEW_BYTES_MAX { 1 } else { REPEATED_AGE };
-            if oldest_age >= age_min && bytes <= room {
-                room -= bytes;
+            if oldest_age >= age_min && bytes <= space {
+                space -= bytes;
                 repeated.insert(group, self.locations.read(group, range)?);
             }
         }

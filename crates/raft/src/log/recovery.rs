@@ -29,7 +29,7 @@ use std::sync::Arc;
 
 use super::backend::{Recovered, Repair};
 use super::checkpoint::Checkpoint;
-use super::contents::{Begun, Contents};
+use super::contents::{Contents, SegmentStart};
 use super::format::{LogRecord, seed};
 use super::replay::Replay;
 use super::segment::{self, HEADER_BYTES};
@@ -40,20 +40,20 @@ use crate::disk::{Disk, DiskFile, read_whole};
 
 /// Why the log cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum DamageError {
+pub enum CorruptionError {
     #[error(
         "{file}, offset {offset}: the log is corrupt: {what}. Acknowledged writes may be missing, so this \
          node cannot start. If the other nodes are healthy, remove this one from the cluster and add a new \
          node with a new id and an empty directory; keep this directory for analysis. Otherwise `samyama \
          log salvage` recovers the remaining data"
     )]
-    Damaged { file: String, offset: u64, what: String },
+    Corrupt { file: String, offset: u64, what: String },
     #[error("{file}: {source}")]
     Io { file: String, source: io::Error },
 }
 
-impl From<DamageError> for io::Error {
-    fn from(error: DamageError) -> Self {
+impl From<CorruptionError> for io::Error {
+    fn from(error: CorruptionError) -> Self {
         io::Error::new(io::ErrorKind::InvalidData, error.to_string())
     }
 }
@@ -63,9 +63,9 @@ pub(super) fn open(
     disk: Arc<dyn Disk>,
     owner: [u8; 24],
     options: LogOptions,
-) -> Result<(Recovered, Segments), DamageError> {
+) -> Result<(Recovered, Segments), CorruptionError> {
     let reading = read(&*disk, &owner, options)?;
-    let in_directory = |source| DamageError::Io { file: disk.describe(""), source };
+    let in_directory = |source| CorruptionError::Io { file: disk.describe(""), source };
     let (recovered, position) = match reading {
         None => {
             let (file, contents) = begin_log(&*disk, &owner, options).map_err(in_directory)?;
@@ -91,7 +91,7 @@ fn begin_log(
 }
 
 /// The result of scanning the directory, before any repair.
-struct Reading {
+struct LogScan {
     replay: Replay,
     /// It has at least one segment.
     contents: Contents,
@@ -99,12 +99,12 @@ struct Reading {
     begins_in: BTreeMap<GroupId, u64>,
     /// The sequence number of the next record.
     sequence: u64,
-    newest: Newest,
+    newest: NewestSegment,
 }
 
 /// The end of the newest segment.
 #[derive(Default)]
-struct Newest {
+struct NewestSegment {
     /// The offset after the last valid record.
     offset: usize,
     /// The number of bytes after `offset` that must be overwritten with zeros.
@@ -116,16 +116,16 @@ struct Newest {
 }
 
 /// Reads all segments and checks them. Returns None if the directory is new.
-fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option<Reading>, DamageError> {
-    let names = disk.list().map_err(|source| DamageError::Io { file: disk.describe(""), source })?;
+fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option<LogScan>, CorruptionError> {
+    let names = disk.list().map_err(|source| CorruptionError::Io { file: disk.describe(""), source })?;
     let firsts: Vec<u64> = names.iter().filter_map(|name| segment::sequence_of(name)).collect();
     let (Some(&oldest), Some(&newest)) = (firsts.first(), firsts.last()) else { return Ok(None) };
-    let mut reading = Reading {
+    let mut reading = LogScan {
         replay: Replay::new(options.memory_bytes_max),
         contents: Contents::default(),
         begins_in: BTreeMap::new(),
         sequence: oldest,
-        newest: Newest::default(),
+        newest: NewestSegment::default(),
     };
     // For each segment after a gap: the error to report if data in the gap turns out to be needed.
     let mut gaps = BTreeMap::new();
@@ -133,49 +133,49 @@ fn read(disk: &dyn Disk, owner: &[u8; 24], options: LogOptions) -> Result<Option
         let name = segment::name(first);
         let file = disk.describe(&name);
         let bytes =
-            read_whole(disk, &name).map_err(|source| DamageError::Io { file: file.clone(), source })?;
-        let damaged = |offset: usize, what: String| DamageError::Damaged {
+            read_whole(disk, &name).map_err(|source| CorruptionError::Io { file: file.clone(), source })?;
+        let corrupt = |offset: usize, what: String| CorruptionError::Corrupt {
             file: file.clone(),
             offset: offset as u64,
             what,
         };
-        let header = segment::decode_header(&bytes, first, owner).map_err(|what| damaged(0, what))?;
+        let header = segment::decode_header(&bytes, first, owner).map_err(|what| corrupt(0, what))?;
         if !reading.contents.segments.is_empty() && !reading.newest.is_sealed {
             let what = format!("record {} cannot be read, and later segments exist", reading.sequence);
-            return Err(reading.damaged_at_end(disk, what));
+            return Err(reading.corrupt_at_end(disk, what));
         }
         let is_after_gap = reading.contents.segments.is_empty() || first != reading.sequence;
         if is_after_gap {
             gaps.insert(first, reading.describe_gap(disk, first));
         } else if header != reading.contents.first_state() {
-            return Err(damaged(0, "its header disagrees with the segments before it".into()));
+            return Err(corrupt(0, "its header disagrees with the segments before it".into()));
         }
-        let open = disk.open(&name).map_err(|source| DamageError::Io { file: file.clone(), source })?;
+        let open = disk.open(&name).map_err(|source| CorruptionError::Io { file: file.clone(), source })?;
         reading.contents.begin_segment(first, open, owner);
         if is_after_gap {
             reading.bridge(GroupId::SYSTEM, &header);
         }
         let scan = Scan::new(&bytes, seed(owner, first), first);
-        reading.read_segment(scan, is_after_gap, first == newest, damaged)?;
+        reading.read_segment(scan, is_after_gap, first == newest, corrupt)?;
     }
     if let Some(group) = reading.replay.incomplete(&reading.contents.groups) {
         let gap = reading.begins_in.get(&group).and_then(|first| gaps.remove(first));
         return Err(gap.unwrap_or_else(|| {
-            reading.damaged_at_end(disk, format!("Raft group {group} is missing entries"))
+            reading.corrupt_at_end(disk, format!("Raft group {group} is missing entries"))
         }));
     }
     let file = disk.describe(&segment::name(newest));
     let offset = reading.newest.offset as u64;
     let checked = reading.replay.check(&reading.contents.groups);
-    checked.map_err(|what| DamageError::Damaged { file, offset, what })?;
+    checked.map_err(|what| CorruptionError::Corrupt { file, offset, what })?;
     Ok(Some(reading))
 }
 
-impl Reading {
+impl LogScan {
     /// Returns an error about the end of what was read.
-    fn damaged_at_end(&self, disk: &dyn Disk, what: String) -> DamageError {
+    fn corrupt_at_end(&self, disk: &dyn Disk, what: String) -> CorruptionError {
         let last = self.contents.segments.last().map_or(0, |segment| segment.first_sequence);
-        DamageError::Damaged {
+        CorruptionError::Corrupt {
             file: disk.describe(&segment::name(last)),
             offset: self.newest.offset as u64,
             what,
@@ -183,15 +183,15 @@ impl Reading {
     }
 
     /// Returns the error for a missing segment before the one that begins with record `next`.
-    fn describe_gap(&self, disk: &dyn Disk, next: u64) -> DamageError {
+    fn describe_gap(&self, disk: &dyn Disk, next: u64) -> CorruptionError {
         if self.contents.segments.is_empty() {
             let what = format!("the log begins with record {next}, and the segments before it are missing");
-            return DamageError::Damaged { file: disk.describe(&segment::name(next)), offset: 0, what };
+            return CorruptionError::Corrupt { file: disk.describe(&segment::name(next)), offset: 0, what };
         }
         let due = self.sequence;
         let what =
             format!("the segment that begins with record {due} is missing; the next one begins with {next}");
-        self.damaged_at_end(disk, what)
+        self.corrupt_at_end(disk, what)
     }
 
     fn apply(&mut self, group: GroupId, record: LogRecord, offset: usize) {
@@ -199,7 +199,7 @@ impl Reading {
             self.begins_in
                 .insert(group, self.contents.segments.last().map_or(0, |segment| segment.first_sequence));
         }
-        self.contents.note(group, &record, offset as u64);
+        self.contents.track(group, &record, offset as u64);
         self.replay.apply(group, record);
     }
 
@@ -213,8 +213,8 @@ impl Reading {
         mut scan: Scan<'_>,
         is_after_gap: bool,
         is_newest: bool,
-        damaged: impl Fn(usize, String) -> DamageError,
-    ) -> Result<(), DamageError> {
+        corrupt: impl Fn(usize, String) -> CorruptionError,
+    ) -> Result<(), CorruptionError> {
         let (mut is_sealed, mut batch_offset) = (false, scan.offset());
         // After a gap, a group whose state is not at the beginning of the segment was deleted in the meantime.
         let others = self.contents.groups.keys().filter(|group| is_after_gap && **group != GroupId::SYSTEM);
@@ -222,7 +222,7 @@ impl Reading {
         while let Some((head, record)) = scan.next_record() {
             let at = scan.offset() - head.extent();
             if is_sealed {
-                return Err(damaged(at, "found records after the seal".into()));
+                return Err(corrupt(at, "found records after the seal".into()));
             }
             if head.batch_first == head.sequence {
                 batch_offset = at;
@@ -236,15 +236,15 @@ impl Reading {
             let state = self.contents.groups.get(&head.group);
             self.replay
                 .check_next(head.group, state, &record, is_after_gap)
-                .map_err(|what| damaged(at, what))?;
+                .map_err(|what| corrupt(at, what))?;
             self.apply(head.group, record, at);
         }
         let offset = scan.offset();
         unconfirmed.into_iter().for_each(|group| self.apply(group, LogRecord::Forget, offset));
         self.sequence = scan.sequence();
-        self.newest = Newest { offset, torn: 0, is_sealed, batch_offset, batch: Vec::new() };
+        self.newest = NewestSegment { offset, torn: 0, is_sealed, batch_offset, batch: Vec::new() };
         if is_newest {
-            self.newest.torn = scan.judge_tail().map_err(|what| damaged(offset, what))?;
+            self.newest.torn = scan.classify_tail().map_err(|what| corrupt(offset, what))?;
             self.newest.batch = scan.bytes_from(batch_offset).to_vec();
         }
         Ok(())
@@ -257,7 +257,7 @@ impl Reading {
         disk: &dyn Disk,
         owner: &[u8; 24],
         options: LogOptions,
-    ) -> Result<(Recovered, WritePosition), DamageError> {
+    ) -> Result<(Recovered, WritePosition), CorruptionError> {
         let newest = self.contents.segments.last().map_or(0, |segment| segment.first_sequence);
         let name = segment::name(newest);
         let file_name = disk.describe(&name);
@@ -266,22 +266,22 @@ impl Reading {
             offset: self.newest.offset as u64,
             bytes: self.newest.torn as u64,
         });
-        let io_error = |source| DamageError::Io { file: file_name.clone(), source };
+        let io_error = |source| CorruptionError::Io { file: file_name.clone(), source };
         let (file, begun) = self.open_tail(disk, &name, owner, options).map_err(io_error)?;
         let groups = self.replay.finish(&self.contents.groups);
-        let Begun { offset, sequence } = begun;
+        let SegmentStart { offset, sequence } = begun;
         let position = WritePosition { file, offset, sequence, contents: self.contents };
         Ok((Recovered { groups, repair }, position))
     }
 
-    /// Does the disk work of [`Reading::finish`]. Returns the file and the position where writing continues.
+    /// Does the disk work of [`LogScan::finish`]. Returns the file and the position where writing continues.
     fn open_tail(
         &mut self,
         disk: &dyn Disk,
         name: &str,
         owner: &[u8; 24],
         options: LogOptions,
-    ) -> io::Result<(Arc<dyn DiskFile>, Begun)> {
+    ) -> io::Result<(Arc<dyn DiskFile>, SegmentStart)> {
         let newest = &self.newest;
         let file = disk.open(name)?;
         file.write_all_at(&newest.batch, newest.batch_offset as u64)?;
@@ -289,7 +289,7 @@ impl Reading {
         file.sync_data()?;
         disk.sync_directory()?;
         if !newest.is_sealed {
-            return Ok((file, Begun { offset: newest.offset as u64, sequence: self.sequence }));
+            return Ok((file, SegmentStart { offset: newest.offset as u64, sequence: self.sequence }));
         }
         // The crash happened after the segment was sealed and before the next one was started.
         let file = segment::make_spare(disk, options.segment_bytes)?;

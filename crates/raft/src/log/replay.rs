@@ -63,8 +63,8 @@ impl Replay {
                     _ => Ok(()),
                 }
             }
-            LogRecord::State { state: told, .. } => match state {
-                Some(known) if known == told => Ok(()),
+            LogRecord::State { state: notified, .. } => match state {
+                Some(known) if known == notified => Ok(()),
                 None if is_after_gap => Ok(()),
                 _ => Err(format!("the state of Raft group {group} disagrees with the segments before it")),
             },

@@ -26,7 +26,7 @@ use samyama_bytes::{FormatError, ReadBytes, WriteBytes, to_borsh};
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, Recovered, RecoveredGroup, WriteError};
 use super::format::LogRecord;
-use super::rocks_room::FreeSpace;
+use super::rocks_space::FreeSpace;
 use super::rocks_witness::Witness;
 use super::types::{LogEntry, LogId, Vote};
 use crate::{GroupId, LogIndex};
@@ -45,7 +45,7 @@ pub(crate) struct RocksLog {
     gauges: Arc<Gauges>,
     sync: bool,
     witness: Witness,
-    room: FreeSpace,
+    space: FreeSpace,
     /// The number of batches so far. RocksDB's own sequence number can decrease after a column family was
     /// dropped.
     batches: u64,
@@ -119,8 +119,8 @@ impl RocksLog {
         let directory = Arc::new(Directory::create(path)?);
         let path = &directory.pinned_path();
         // RocksDB writes files when it opens a database.
-        let (room, gauges) = (FreeSpace(Arc::clone(&directory)), Arc::<Gauges>::default());
-        if let Err(WriteError::NoRoom(why) | WriteError::Failed(why)) = room.check(0, &gauges) {
+        let (space, gauges) = (FreeSpace(Arc::clone(&directory)), Arc::<Gauges>::default());
+        if let Err(WriteError::NoSpace(why) | WriteError::Failed(why)) = space.check(0, &gauges) {
             return Err(io::Error::new(io::ErrorKind::StorageFull, format!("{why}; then restart the node")));
         }
         let families = Db::list_cf(&options(), path).unwrap_or_else(|_| vec![DEFAULT.to_owned()]);
@@ -141,7 +141,7 @@ impl RocksLog {
             Some(found) if found == expected => {}
             Some(_) => return Err(other("the log belongs to another node, or has a different format")),
         }
-        let log = RocksLog { db: Arc::new(db), directory, gauges, sync, witness, room, batches };
+        let log = RocksLog { db: Arc::new(db), directory, gauges, sync, witness, space, batches };
         let mut recovered = Recovered::default();
         for family in families.iter().filter(|family| *family != DEFAULT) {
             let group = family.parse().map_err(other)?;
@@ -231,13 +231,13 @@ impl RocksLog {
         let mut options = WriteOptions::default();
         let is_urgent = records.iter().any(|(_, record)| !matches!(record, LogRecord::Committed(_)));
         options.set_sync(self.sync && is_urgent);
-        self.gauges.note_write(batch.size_in_bytes());
+        self.gauges.record_write(batch.size_in_bytes());
         self.db.write_opt(batch, &options).map_err(other)?;
         self.witness.check_not_deleted()?;
         if self.sync && is_urgent {
-            self.witness.note(self.batches)?;
+            self.witness.track(self.batches)?;
         }
-        self.gauges.note_fsync();
+        self.gauges.record_fsync();
         for (group, _) in records.iter().filter(|(_, record)| *record == LogRecord::Forget) {
             if self.db.cf_handle(&group.to_string()).is_some() {
                 self.db.drop_cf(&group.to_string()).map_err(other)?;
@@ -270,7 +270,7 @@ impl RaftLogBackend for RocksLog {
             LogRecord::Entry(entry) => entry.payload.len() as u64,
             _ => 0,
         };
-        self.room.check(records.iter().map(payload_bytes).sum(), &self.gauges)?;
+        self.space.check(records.iter().map(payload_bytes).sum(), &self.gauges)?;
         // Records after a `Forget` may be those of the same group, which was reopened.
         let mut batches = records.split_inclusive(|(_, record)| *record == LogRecord::Forget);
         batches.try_for_each(|batch| self.write_batch(batch)).map_err(|error| {
@@ -289,7 +289,7 @@ impl RaftLogBackend for RocksLog {
     }
 
     fn idle(&mut self) -> Result<(), WriteError> {
-        self.room.check(0, &self.gauges)
+        self.space.check(0, &self.gauges)
     }
 }
 
@@ -330,7 +330,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_is_there_after_it_was_opened_again() {
+    fn writes_survive_reopening() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("log");
         let vote = Vote { leader: Leadership { term: 1, node: 1 }, committed: true };

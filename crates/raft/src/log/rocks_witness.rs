@@ -37,7 +37,7 @@ impl Witness {
     }
 
     /// Records that everything up to this sequence number is synced.
-    pub(super) fn note(&self, sequence: u64) -> io::Result<()> {
+    pub(super) fn track(&self, sequence: u64) -> io::Result<()> {
         self.0.write_all_at(&encode(sequence), 0)
     }
 }

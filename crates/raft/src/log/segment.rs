@@ -25,7 +25,7 @@ pub(super) const HEADER_BYTES: u64 = 512;
 /// The number of zero bytes with which a spare file begins. More are written later, ahead of the records.
 const ZEROS_FIRST_BYTES: u64 = 128 * 1024;
 /// The number of zero bytes that are written with one call.
-const ZEROS_PIECE_BYTES: u64 = 1 << 20;
+const ZEROS_CHUNK_BYTES: u64 = 1 << 20;
 
 pub(super) fn name(first_sequence: u64) -> String {
     format!("{first_sequence:016x}.wal")
@@ -44,7 +44,7 @@ pub(super) fn sequence_of(name: &str) -> Option<u64> {
 /// Any I/O error. A file that was created by this call is then removed, so that it does not use up disk
 /// space.
 pub(super) fn make_spare(disk: &dyn Disk, segment_bytes: u64) -> io::Result<Arc<dyn DiskFile>> {
-    let is_there = disk.list()?.iter().any(|name| name == SPARE);
+    let exists = disk.list()?.iter().any(|name| name == SPARE);
     let file = disk.open(SPARE)?;
     // The process may have exited while turning this file into a segment. Then there are records in it.
     let zeros = segment_bytes.clamp(HEADER_BYTES, ZEROS_FIRST_BYTES).max(file.len()?);
@@ -57,7 +57,7 @@ pub(super) fn make_spare(disk: &dyn Disk, segment_bytes: u64) -> io::Result<Arc<
     match prepare() {
         Ok(()) => Ok(file),
         Err(error) => {
-            if !is_there {
+            if !exists {
                 // The caller needs the first error, not one from cleaning up.
                 let _ = disk.remove(SPARE);
             }
@@ -68,10 +68,10 @@ pub(super) fn make_spare(disk: &dyn Disk, segment_bytes: u64) -> io::Result<Arc<
 
 /// Overwrites the beginning of a file with zeros.
 fn fill_with_zeros(file: &dyn DiskFile, until: u64) -> io::Result<()> {
-    let zeros = vec![0; until.min(ZEROS_PIECE_BYTES) as usize];
+    let zeros = vec![0; until.min(ZEROS_CHUNK_BYTES) as usize];
     let mut at = 0;
     while at < until {
-        let len = (until - at).min(ZEROS_PIECE_BYTES);
+        let len = (until - at).min(ZEROS_CHUNK_BYTES);
         file.write_all_at(&zeros[..len as usize], at)?;
         at += len;
     }

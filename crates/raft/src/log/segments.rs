@@ -13,7 +13,7 @@ use std::io;
 use std::sync::Arc;
 
 use super::backend::{EntryReader, Gauges, RaftLogBackend, WriteError};
-use super::contents::{Begun, Contents};
+use super::contents::{Contents, SegmentStart};
 use super::errors::{classify, failed};
 use super::format::{LogRecord, RecordPosition, seed, write_record};
 use super::frontier::Frontier;
@@ -127,13 +127,13 @@ impl Segments {
             position,
         };
         // A crash may have interrupted a removal.
-        segments.remove_superfluous();
-        segments.note_room();
+        segments.remove_obsolete();
+        segments.record_space();
         Ok(segments)
     }
 
-    fn note_room(&self) {
-        self.gauges.set_room(self.reserved.saturating_sub(self.position.offset + SEAL_BYTES));
+    fn record_space(&self) {
+        self.gauges.set_space(self.reserved.saturating_sub(self.position.offset + SEAL_BYTES));
     }
 
     /// Returns the file name of the current segment.
@@ -155,7 +155,7 @@ impl Segments {
 
     /// Makes sure that `bytes` fit at the write position and that writing them needs no new disk space.
     /// Starts the next segment if necessary.
-    fn make_room(&mut self, bytes: u64) -> Result<(), WriteError> {
+    fn make_space(&mut self, bytes: u64) -> Result<(), WriteError> {
         let is_full = self.position.offset + bytes + SEAL_BYTES > self.options.segment_bytes;
         // A batch that is larger than a segment gets its own segment, which then grows beyond the usual size.
         if self.is_sealed || (is_full && self.position.offset > self.began_until) {
@@ -182,14 +182,14 @@ impl Segments {
             self.position.sequence += 1;
             let sealed = self.put_buffer().and_then(|()| self.position.file.sync_data());
             sealed.map_err(|error| failed(&*self.disk, &name, &error))?;
-            self.gauges.note_fsync();
+            self.gauges.record_fsync();
             self.is_sealed = true;
         }
         let records = self.position.contents.first_records(self.options.segment_bytes);
         let records = records.map_err(|error| failed(&*self.disk, &name, &error))?;
         let first_sequence = self.position.sequence;
         let begun = self.position.contents.begin(&*self.disk, &spare, first_sequence, &self.owner, &records);
-        let Begun { offset, sequence } = match begun {
+        let SegmentStart { offset, sequence } = match begun {
             Ok(begun) => begun,
             Err(error) => {
                 self.spare = Spare::Ready(spare);
@@ -206,7 +206,7 @@ impl Segments {
         self.reserved = self.options.segment_bytes.max(offset);
         self.is_sealed = false;
         self.gauges.set_holding(self.position.contents.holding(self.options.segment_bytes));
-        self.remove_superfluous();
+        self.remove_obsolete();
         Ok(())
     }
 
@@ -216,13 +216,13 @@ impl Segments {
             let place = self.place();
             write_record(record, *group, place, &mut self.buffer);
             self.position.sequence += 1;
-            self.position.contents.note(*group, record, place.offset);
+            self.position.contents.track(*group, record, place.offset);
         }
         self.put_buffer()?;
         let needs_flush = records.iter().any(|(_, record)| !matches!(record, LogRecord::Committed(_)));
         if needs_flush && self.options.sync {
             self.position.file.sync_data()?;
-            self.gauges.note_fsync();
+            self.gauges.record_fsync();
             self.batch_first = self.position.sequence;
         }
         Ok(())
@@ -244,13 +244,13 @@ impl Segments {
         self.frontier.advance(end);
         self.position.file.write_all_at(&self.buffer, self.position.offset)?;
         self.position.offset = end;
-        self.gauges.note_write(self.buffer.len());
+        self.gauges.record_write(self.buffer.len());
         Ok(())
     }
 
     /// Removes segments that are no longer needed. Nothing waits for the removal.
-    fn remove_superfluous(&mut self) {
-        let names = self.position.contents.take_superfluous();
+    fn remove_obsolete(&mut self) {
+        let names = self.position.contents.take_obsolete();
         if !names.is_empty() {
             self.helper.submit(HelperJob::Remove(names));
         }
@@ -258,31 +258,33 @@ impl Segments {
 
     /// Asks the helper for the spare file, and returns the channel for its response.
     fn request_spare(&self) -> Receiver<SpareResult> {
-        let (answer, answers) = channel();
+        let (answer, responses) = channel();
         self.helper.submit(HelperJob::Spare { bytes: self.options.segment_bytes, answer });
-        answers
+        responses
     }
 
     /// Returns the spare file. Waits for the helper if the file is not ready yet.
     fn take_spare(&mut self) -> SpareResult {
-        let answers = match std::mem::replace(&mut self.spare, Spare::Absent) {
+        let responses = match std::mem::replace(&mut self.spare, Spare::Absent) {
             Spare::Ready(file) => return Ok(file),
-            Spare::Requested(answers) => match answers.recv() {
+            Spare::Requested(responses) => match responses.recv() {
                 // The response may be old, and space may have been freed since.
-                Ok(Err(WriteError::NoRoom(_))) | Err(_) => self.request_spare(),
+                Ok(Err(WriteError::NoSpace(_))) | Err(_) => self.request_spare(),
                 Ok(made) => return made,
             },
             Spare::Absent => self.request_spare(),
         };
-        answers.recv().unwrap_or_else(|_| Err(WriteError::Failed("the log helper thread has stopped".into())))
+        responses
+            .recv()
+            .unwrap_or_else(|_| Err(WriteError::Failed("the log helper thread has stopped".into())))
     }
 
     /// Prepares what the writer will need soon: the next spare file, and zeros after the write position.
-    fn look_ahead(&mut self) -> Result<(), WriteError> {
-        if let Spare::Requested(answers) = &self.spare {
-            match answers.try_recv() {
+    fn preallocate(&mut self) -> Result<(), WriteError> {
+        if let Spare::Requested(responses) = &self.spare {
+            match responses.try_recv() {
                 Ok(Ok(file)) => self.spare = Spare::Ready(file),
-                Ok(Err(WriteError::NoRoom(_))) => self.spare = Spare::Absent,
+                Ok(Err(WriteError::NoSpace(_))) => self.spare = Spare::Absent,
                 Ok(Err(error)) => return Err(error),
                 Err(_) => {}
             }
@@ -310,14 +312,14 @@ impl Segments {
 
 impl RaftLogBackend for Segments {
     fn write(&mut self, records: &[(GroupId, LogRecord)]) -> Result<(), WriteError> {
-        self.make_room(records.iter().map(|(_, record)| record.bytes_max()).sum())?;
+        self.make_space(records.iter().map(|(_, record)| record.bytes_max()).sum())?;
         self.put_records(records).map_err(|error| failed(&*self.disk, &self.name(), &error))?;
         self.check_not_deleted()?;
         if records.iter().any(|(_, record)| matches!(record, LogRecord::PurgeUpTo(_) | LogRecord::Forget)) {
-            self.remove_superfluous();
+            self.remove_obsolete();
         }
-        self.note_room();
-        self.look_ahead()
+        self.record_space();
+        self.preallocate()
     }
 
     fn reader(&self) -> Arc<dyn EntryReader> {
@@ -339,6 +341,6 @@ impl RaftLogBackend for Segments {
     }
 
     fn idle(&mut self) -> Result<(), WriteError> {
-        self.look_ahead()
+        self.preallocate()
     }
 }

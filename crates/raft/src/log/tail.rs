@@ -44,7 +44,7 @@ impl<'a> Scan<'a> {
 
     /// Decides what follows the last valid record. Returns 0 if there is nothing. Returns the number of bytes
     /// to clear if there is a torn tail. Returns a description as an error if the log is corrupt.
-    pub(super) fn judge_tail(&self) -> Result<usize, String> {
+    pub(super) fn classify_tail(&self) -> Result<usize, String> {
         let rest = self.bytes.get(self.offset..).unwrap_or_default();
         let Some(last) = rest.iter().rposition(|byte| *byte != 0) else { return Ok(0) };
         let dirty = last + 1;

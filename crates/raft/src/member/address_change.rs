@@ -37,7 +37,7 @@ pub(crate) async fn record_address<T: Runtime>(inner: Arc<MemberState<T>>) {
     if own.bolt.is_empty() {
         return;
     }
-    tell_ignored(&inner);
+    log_ignored_members(&inner);
     for round in 1_u32.. {
         let Some(recorded) = recorded_address(&inner) else { return };
         if recorded == own {
@@ -46,7 +46,7 @@ pub(crate) async fn record_address<T: Runtime>(inner: Arc<MemberState<T>>) {
             }
             return;
         }
-        let error = ask_members(&inner, &own).await;
+        let error = request_address_update(&inner, &own).await;
         if let Some(error) = error.filter(|_| round % ROUNDS_BEFORE_WARNING == 0) {
             tracing::warn!(
                 "this node has moved from {} to {}, but the change is not recorded yet: {error}",
@@ -67,7 +67,10 @@ fn recorded_address<T: Runtime>(inner: &MemberState<T>) -> Option<NodeAddress> {
 
 /// Asks the leader to record the address, or every member if the leader is unknown. Returns the last error,
 /// or None on success.
-async fn ask_members<T: Runtime>(inner: &Arc<MemberState<T>>, own: &NodeAddress) -> Option<String> {
+async fn request_address_update<T: Runtime>(
+    inner: &Arc<MemberState<T>>,
+    own: &NodeAddress,
+) -> Option<String> {
     let leader = *inner.watched.leader.borrow();
     let now = metrics(inner);
     let members = now.membership_config.membership().nodes().map(|(id, _)| *id);
@@ -81,7 +84,7 @@ async fn ask_members<T: Runtime>(inner: &Arc<MemberState<T>>, own: &NodeAddress)
             let request = Request::Moved { address: own.clone() };
             match inner.call(id, Channel::Read, &request, RECORD_TIMEOUT).await.map(Response::decode) {
                 Ok(Ok(Response::AddressRecorded)) => Ok(()),
-                Ok(Ok(Response::Refused(why))) => Err(why),
+                Ok(Ok(Response::Rejected(why))) => Err(why),
                 Ok(Ok(other)) => Err(format!("unexpected response from node {id}: {other:?}")),
                 Ok(Err(error)) => Err(error.to_string()),
                 Err(error) => Err(error.to_string()),
@@ -97,7 +100,7 @@ async fn ask_members<T: Runtime>(inner: &Arc<MemberState<T>>, own: &NodeAddress)
 
 /// Logs any difference between `cluster.members` and the actual membership. The log is authoritative, so the
 /// setting has no effect.
-fn tell_ignored<T: Runtime>(inner: &MemberState<T>) {
+fn log_ignored_members<T: Runtime>(inner: &MemberState<T>) {
     let now = metrics(inner);
     let membership: BTreeSet<_> = now.membership_config.membership().nodes().map(|(id, _)| *id).collect();
     let configured: BTreeSet<_> = inner.config.members.keys().copied().collect();

@@ -59,7 +59,7 @@ fn check_sender(
 ) -> Result<(), String> {
     let is_allowed = match (sender, request) {
         // A leader sends this before it adds a node.
-        (_, Request::Room) | (SenderStatus::Member, _) => true,
+        (_, Request::Space) | (SenderStatus::Member, _) => true,
         // A node that was removed asks this before it deletes its replica.
         (_, Request::Members { .. }) => true,
         (SenderStatus::Unknown | SenderStatus::Later, Request::Append { .. } | Request::SnapshotChunk(_)) => {
@@ -69,7 +69,7 @@ fn check_sender(
             *other > last()
         }
         (SenderStatus::Later, Request::Transfer { .. }) => true,
-        (SenderStatus::Stranger | SenderStatus::Unknown | SenderStatus::Later, _) => false,
+        (SenderStatus::NonMember | SenderStatus::Unknown | SenderStatus::Later, _) => false,
     };
     if is_allowed { Ok(()) } else { Err(format!("node {from} is not a known member")) }
 }
@@ -94,7 +94,7 @@ fn check_vote(from: MemberId, request: &Request, term: impl Fn() -> Term) -> Res
         Request::Transfer { from, last, .. } => (from, *last),
         Request::SnapshotChunk(chunk) => (&chunk.vote, None),
         Request::ReadIndex
-        | Request::Room
+        | Request::Space
         | Request::Moved { .. }
         | Request::Beat { .. }
         | Request::Report
@@ -146,24 +146,24 @@ mod tests {
     }
 
     #[test]
-    fn only_members_and_those_who_may_be_one_are_heard() {
+    fn only_members_and_possible_members_are_admitted() {
         let ask = |last| Request::Vote { vote: vote(3, 4), last, transfer: false };
-        let piece =
+        let chunk =
             SnapshotChunk { vote: vote(3, 4), name: String::new(), offset: 0, total: 0, data: Bytes::new() };
         let requests = [
             append(vote(3, 4), None, &[]),
-            Request::SnapshotChunk(piece),
+            Request::SnapshotChunk(chunk),
             ask(Some(id(2, 10))),
             ask(Some(id(2, 9))),
             ask(None),
             Request::ReadIndex,
-            Request::Room,
+            Request::Space,
         ];
         for (sender, expected) in [
             (SenderStatus::Member, [true, true, true, true, true, true, true]),
             (SenderStatus::Later, [true, true, true, false, false, false, true]),
             (SenderStatus::Unknown, [true, true, false, false, false, false, true]),
-            (SenderStatus::Stranger, [false, false, false, false, false, false, true]),
+            (SenderStatus::NonMember, [false, false, false, false, false, false, true]),
         ] {
             let heard = requests
                 .each_ref()
@@ -173,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn a_vote_is_the_sender_s_own_and_leaves_terms_for_others() {
+    fn a_vote_must_belong_to_the_sender_and_have_a_plausible_term() {
         let ask = |vote, last| Request::Vote { vote, last, transfer: true };
         let far = 7 + TERMS_AHEAD_MAX;
         for (request, why) in [

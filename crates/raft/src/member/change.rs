@@ -56,7 +56,7 @@ pub enum ChangeError {
     NotLeader { leader: Option<MemberId> },
     /// Nothing was changed. The message gives the reason and what to do.
     #[error("{0}")]
-    Refused(String),
+    Rejected(String),
     /// Nothing was changed. The same step may succeed on retry.
     #[error("{0}")]
     NotNow(String),
@@ -70,5 +70,5 @@ pub enum ChangeError {
 /// A step queued for the reconfiguration task.
 pub(crate) struct RequestedChange {
     pub(crate) change: Change,
-    pub(crate) answer: oneshot::Sender<Result<(), ChangeError>>,
+    pub(crate) reply: oneshot::Sender<Result<(), ChangeError>>,
 }

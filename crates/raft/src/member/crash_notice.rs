@@ -23,10 +23,10 @@ impl<T: Runtime> MemberState<T> {
     }
 
     /// Handles [`Request::Crashing`].
-    pub(crate) fn note_crash(&self, node: MemberId) -> Response {
+    pub(crate) fn record_crash(&self, node: MemberId) -> Response {
         tracing::error!("node {node} is crashing; the statements that were forwarded to it are not retried");
         self.heartbeats.silence.crashed_at.lock().insert(node, T::now());
-        Response::CrashNoted
+        Response::CrashRecorded
     }
 
     pub(crate) fn has_crashed_since(&self, node: MemberId, since: Instant) -> bool {

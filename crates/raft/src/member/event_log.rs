@@ -18,14 +18,14 @@ pub(crate) struct EventLog {
     members: String,
     leader: Option<(MemberId, u64)>,
     leaderless_since: Option<Instant>,
-    is_leaderless_said: bool,
+    is_leaderless_logged: bool,
 }
 
 impl EventLog {
-    pub(crate) fn tell_members<T: Runtime>(&mut self, current: &Metrics<T>) {
+    pub(crate) fn log_members<T: Runtime>(&mut self, current: &Metrics<T>) {
         let membership = current.membership_config.membership();
         let voters: BTreeSet<MemberId> = membership.voter_ids().collect();
-        let text = in_words(&voters, membership.nodes().map(|(id, record)| (*id, &record.address)));
+        let text = format_members(&voters, membership.nodes().map(|(id, record)| (*id, &record.address)));
         if text != self.members {
             tracing::info!("{text}");
             self.members = text;
@@ -34,7 +34,7 @@ impl EventLog {
 
     /// Reports a new leader, or reports once that there is none. `leader` is the leader that this node
     /// publishes.
-    pub(crate) fn tell_leader<T: Runtime>(
+    pub(crate) fn log_leader<T: Runtime>(
         &mut self,
         inner: &MemberState<T>,
         current: &Metrics<T>,
@@ -45,9 +45,9 @@ impl EventLog {
             // A node that waits to be added or was removed usually knows no leader, which is not an error.
             let is_bad = T::now() - since >= ELECTION_TIMEOUT
                 && inner.cluster_membership.membership_state() == MembershipState::Member;
-            if is_bad && !self.is_leaderless_said {
-                self.is_leaderless_said = true;
-                inner.watched.elections.note(since, current.current_term, None, inner.id);
+            if is_bad && !self.is_leaderless_logged {
+                self.is_leaderless_logged = true;
+                inner.watched.elections.record(since, current.current_term, None, inner.id);
                 tracing::warn!(
                     "no leader: a quorum is unreachable, so writes and linearizable reads are unavailable; \
                      `samyama cluster status` shows the missing members"
@@ -56,20 +56,20 @@ impl EventLog {
             return;
         };
         let term = current.vote.leader_id.term;
-        if self.leader != Some((leader, term)) || self.is_leaderless_said {
+        if self.leader != Some((leader, term)) || self.is_leaderless_logged {
             self.leader = Some((leader, term));
-            inner.watched.elections.note(T::now(), term, Some(leader), inner.id);
+            inner.watched.elections.record(T::now(), term, Some(leader), inner.id);
             match leader == inner.id {
                 true => tracing::info!("this node is the leader in term {term}"),
                 false => tracing::info!("node {leader} is the leader in term {term}"),
             }
         }
         self.leaderless_since = None;
-        self.is_leaderless_said = false;
+        self.is_leaderless_logged = false;
     }
 }
 
-fn in_words<'a>(
+fn format_members<'a>(
     voters: &BTreeSet<MemberId>,
     members: impl Iterator<Item = (MemberId, &'a NodeAddress)>,
 ) -> String {
@@ -88,14 +88,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_are_told_in_words() {
+    fn members_are_formatted_for_the_log() {
         let address = |port: u16| NodeAddress {
             peer: format!("10.0.0.1:{port}"),
             bolt: "10.0.0.1:7687".into(),
             http: "10.0.0.1:7474".into(),
         };
         let (first, second) = (address(1), address(2));
-        let said = in_words(&BTreeSet::from([1]), [(1, &first), (2, &second)].into_iter());
-        assert_eq!(said, "members: node 1 (peer 10.0.0.1:1), node 2 (peer 10.0.0.1:2, non-voting)");
+        let text = format_members(&BTreeSet::from([1]), [(1, &first), (2, &second)].into_iter());
+        assert_eq!(text, "members: node 1 (peer 10.0.0.1:1), node 2 (peer 10.0.0.1:2, non-voting)");
     }
 }

@@ -58,10 +58,10 @@ impl<T: Runtime> Member<T> {
         let question = Request::PreVote { vote, last: own.0, transfer: true };
         let asked = voters.iter().map(|voter| {
             let call = inner.call(*voter, Channel::Heartbeat, &question, ASK_TIMEOUT);
-            async move { (*voter, call.await.ok().and_then(|answer| Response::decode(answer).ok())) }
+            async move { (*voter, call.await.ok().and_then(|reply| Response::decode(reply).ok())) }
         });
-        let answers = futures_util::future::join_all(asked).await;
-        let is_behind = answers.iter().any(|(voter, answer)| match answer {
+        let responses = futures_util::future::join_all(asked).await;
+        let is_behind = responses.iter().any(|(voter, reply)| match reply {
             Some(Response::Vote { last, .. }) => (*last, *voter) > own,
             _ => false,
         });

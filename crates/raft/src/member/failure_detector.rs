@@ -33,14 +33,14 @@ use crate::{MemberId, Reason};
 /// When this node last heard from each current or former leader. Shared by all members on the node.
 #[derive(Default)]
 pub(crate) struct FailureDetector {
-    nodes: Mutex<BTreeMap<MemberId, Heard>>,
+    nodes: Mutex<BTreeMap<MemberId, LastContact>>,
     /// Notified when a node is heard for the first time, or again after its timeout.
     begun: Notify,
     /// When each node last announced a crash ([`crate::member::crash_notice`]).
     pub(super) crashed_at: Mutex<BTreeMap<MemberId, Instant>>,
 }
 
-struct Heard {
+struct LastContact {
     at: Instant,
     /// Whether the timeout has passed since then. One silence starts one attempt to take over.
     has_timed_out: bool,
@@ -49,7 +49,7 @@ struct Heard {
 impl FailureDetector {
     /// Records that a node has sent entries or a heartbeat.
     pub(crate) fn hear(&self, node: MemberId, now: Instant) {
-        let before = self.nodes.lock().insert(node, Heard { at: now, has_timed_out: false });
+        let before = self.nodes.lock().insert(node, LastContact { at: now, has_timed_out: false });
         if before.is_none_or(|before| before.has_timed_out) {
             self.begun.notify_one();
         }
@@ -98,7 +98,7 @@ pub(crate) async fn watch_leaders<T: Runtime>(inner: Arc<MemberState<T>>) {
 
 impl<T: Runtime> MemberState<T> {
     /// Handles [`Request::Silence`].
-    pub(crate) fn tell_silence(&self, leader: MemberId) -> Response {
+    pub(crate) fn report_silence(&self, leader: MemberId) -> Response {
         Response::Silence { is_silent: self.is_silent(leader), last: self.log.ends().1 }
     }
 
@@ -139,15 +139,15 @@ impl<T: Runtime> MemberState<T> {
         }
         let (own_last, ttl) = (self.log.ends().1, Duration::from_millis(self.config.election_timeout_ms_min));
         let others = voters.into_iter().filter(|voter| ![self.id, leader].contains(voter));
-        let mut answers: FuturesUnordered<_> = others
+        let mut responses: FuturesUnordered<_> = others
             .map(|voter| {
                 let call = self.call(voter, Channel::Heartbeat, &Request::Silence { leader }, ttl);
                 async move { (voter, call.await.map(Response::decode)) }
             })
             .collect();
         let mut agreed = BTreeSet::from([self.id]);
-        while let Some((voter, answer)) = answers.next().await {
-            if matches!(answer, Ok(Ok(Response::Silence { is_silent: true, last })) if last <= own_last) {
+        while let Some((voter, reply)) = responses.next().await {
+            if matches!(reply, Ok(Ok(Response::Silence { is_silent: true, last })) if last <= own_last) {
                 agreed.insert(voter);
             }
             if sets.iter().all(|set| set.intersection(&agreed).count() > set.len() / 2) {

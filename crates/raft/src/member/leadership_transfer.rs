@@ -53,8 +53,8 @@ impl<T: Runtime> MemberState<T> {
                 if !others(self.id, &now).any(|id| to.is_none_or(|to| to == id)) {
                     return Err(ReadError::NoLeader);
                 }
-                if let Some(heir) = self.heir(&now, to)
-                    && self.start_transfer(heir).await.map_err(|error| fatal(&error))?
+                if let Some(successor) = self.successor(&now, to)
+                    && self.start_transfer(successor).await.map_err(|error| fatal(&error))?
                 {
                     given = Some(now.vote);
                 }
@@ -69,39 +69,39 @@ impl<T: Runtime> MemberState<T> {
     ///
     /// A sole voter that transferred leadership to a learner would reject writes forever, because no node
     /// would start an election.
-    async fn start_transfer(&self, heir: MemberId) -> Result<bool, Fatal<Cfg<T>>> {
+    async fn start_transfer(&self, successor: MemberId) -> Result<bool, Fatal<Cfg<T>>> {
         let Ok(_voters) = self.watched.voters_lock.try_lock() else { return Ok(false) };
         let votes = self.raft.with_raft_state(move |state| {
-            state.membership_state.effective().voter_ids().any(|id| id == heir)
+            state.membership_state.effective().voter_ids().any(|id| id == successor)
         });
         if !votes.await? {
             return Ok(false);
         }
         self.stay_awake_for_handover();
-        self.raft.trigger().transfer_leader(heir).await.map(|()| true)
+        self.raft.trigger().transfer_leader(successor).await.map(|()| true)
     }
 
     /// Returns the most up-to-date of the voters that could lead immediately.
-    fn heir(&self, now: &Metrics<T>, to: Option<MemberId>) -> Option<MemberId> {
+    fn successor(&self, now: &Metrics<T>, to: Option<MemberId>) -> Option<MemberId> {
         let last = now.last_log_index.unwrap_or(0);
         let fresh = Duration::from_millis(3 * self.config.heartbeat_interval_ms);
-        let (replication, answers) = (now.replication.as_ref()?, now.heartbeat.as_ref()?);
+        let (replication, responses) = (now.replication.as_ref()?, now.heartbeat.as_ref()?);
         let able = others(self.id, now).filter(|id| to.is_none_or(|to| to == *id)).filter_map(|id| {
             let matched = replication.get(&id)?.as_ref()?.index();
-            let answered = answers.get(&id)?.as_ref()?.elapsed();
-            (answered <= fresh && last.saturating_sub(matched) <= HANDOVER_LAG_ENTRIES_MAX)
+            let responded = responses.get(&id)?.as_ref()?.elapsed();
+            (responded <= fresh && last.saturating_sub(matched) <= HANDOVER_LAG_ENTRIES_MAX)
                 .then_some((matched, id))
         });
         able.max().map(|(_, id)| id)
     }
 
     /// Transfers leadership to a voter that has every entry and whose disk has space, if there is one.
-    pub(crate) async fn hand_over_to_one_with_room(&self) {
+    pub(crate) async fn transfer_to_voter_with_space(&self) {
         let status = status::collect(self);
         let ttl = Duration::from_millis(self.config.election_timeout_ms_max);
         for member in status.members.iter().filter(|member| member.voter && member.lag_entries == Some(0)) {
-            let asked = self.call(member.id, Channel::Heartbeat, &Request::Room, ttl).await;
-            if !matches!(asked.map(Response::decode), Ok(Ok(Response::Room { has_room: true }))) {
+            let asked = self.call(member.id, Channel::Heartbeat, &Request::Space, ttl).await;
+            if !matches!(asked.map(Response::decode), Ok(Ok(Response::Space { has_room: true }))) {
                 continue;
             }
             match self.start_transfer(member.id).await {

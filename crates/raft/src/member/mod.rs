@@ -40,7 +40,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::error::{ClientWriteError, InitializeError, RaftError};
 use openraft::impls::ProgressResponder;
 use parking_lot::Mutex;
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics::{self, Fatal};
 use samyama_base::watch;
 use tokio::sync::mpsc;
@@ -51,7 +51,7 @@ use self::change::{Change, ChangeError};
 use self::environment::MemberEnvironment;
 use self::failure_detector::watch_leaders;
 use self::quiescence::{Quiescence, QuiescentMember, watch_nodes};
-use self::state::{Handed, MemberState, Watched, metrics};
+use self::state::{MemberState, QueuedProposal, Watched, metrics};
 use crate::consensus::apply::Machine;
 use crate::consensus::first_state::first_state;
 use crate::consensus::network::Network;
@@ -65,7 +65,7 @@ use crate::lease::Leases;
 use crate::limits::{LOG_CLOSE_TIMEOUT, PROPOSALS_QUEUED_MAX};
 use crate::log::Log;
 use crate::messages::{Request, Response};
-use crate::network::GroupAnswerer;
+use crate::network::GroupHandler;
 use crate::runtime::Runtime;
 use crate::starting::StartStep;
 use crate::types::MemberRecord;
@@ -161,7 +161,7 @@ impl<T: Runtime> Member<T> {
             leases: Arc::clone(&leases),
             timer: Arc::clone(&timer),
             sending: Arc::clone(&watched.sending),
-            is_snapshot_damaged: Arc::clone(&watched.is_snapshot_damaged),
+            is_snapshot_corrupt: Arc::clone(&watched.is_snapshot_corrupt),
             runtime: std::marker::PhantomData,
         };
         let store = LogStore::new(
@@ -182,12 +182,12 @@ impl<T: Runtime> Member<T> {
         // this one.
         environment
             .cluster_membership
-            .note_known(raft.metrics().borrow_watched().membership_config.membership());
+            .record_known(raft.metrics().borrow_watched().membership_config.membership());
         let members = reconfiguration::addresses_of(&raft.metrics().borrow_watched());
         if !members.is_empty() {
             environment.transport.keep(group, &members);
         }
-        let (proposals, handed) = mpsc::channel(PROPOSALS_QUEUED_MAX);
+        let (proposals, queued) = mpsc::channel(PROPOSALS_QUEUED_MAX);
         let (changes, asked) = mpsc::channel(1);
         let inner = Arc::new(MemberState {
             id: config.node_id,
@@ -231,7 +231,7 @@ impl<T: Runtime> Member<T> {
             let (stalls, config) = (Arc::clone(&inner.heartbeats.stalls), inner.config.clone());
             member.spawn(async move { stalls.measure::<T>(&config).await });
         }
-        member.spawn(propose_in_order(Arc::clone(&inner), handed));
+        member.spawn(propose_in_order(Arc::clone(&inner), queued));
         member.spawn(watcher::watch(Arc::clone(&inner)));
         member.spawn(reconfiguration::serve(Arc::clone(&inner), asked));
         member.spawn(record_address(Arc::clone(&inner)));
@@ -283,13 +283,13 @@ impl<T: Runtime> Member<T> {
     }
 
     /// Returns this member's handler for peer requests.
-    pub(crate) fn answerer(&self) -> GroupAnswerer {
+    pub(crate) fn peer_handler(&self) -> GroupHandler {
         let inner = Arc::clone(&self.inner);
         Arc::new(move |from, request| {
             let inner = Arc::clone(&inner);
             Box::pin(async move {
-                let answering = pin!(async {
-                    failpoints::pass(Place::PeerAnswer);
+                let handling = pin!(async {
+                    failpoints::pass(Failpoint::PeerResponse);
                     let request = Request::decode(request).map_err(|error| error.to_string());
                     let request = request.and_then(|request| inner.admit(from, request));
                     if matches!(request, Ok(Request::Append { .. } | Request::Beat { .. })) {
@@ -303,50 +303,50 @@ impl<T: Runtime> Member<T> {
                         Ok(Request::Moved { address }) => {
                             match inner.change_members(Change::Move { id: from, address }).await {
                                 Ok(()) => Response::AddressRecorded,
-                                Err(error) => Response::Refused(error.to_string()),
+                                Err(error) => Response::Rejected(error.to_string()),
                             }
                         }
                         Ok(Request::Beat { version, led }) => {
                             let (now, timeout) = (T::now(), inner.timeout_with_leader());
                             inner.heartbeats.hear(from, version, led, now, timeout)
                         }
-                        Ok(Request::Crashing) => inner.note_crash(from),
-                        Ok(Request::Silence { leader }) => inner.tell_silence(leader),
+                        Ok(Request::Crashing) => inner.record_crash(from),
+                        Ok(Request::Silence { leader }) => inner.report_silence(leader),
                         Ok(Request::Report) => match inner.reporter.get().and_then(|report| report()) {
                             Some(report) => Response::Report(report),
-                            None => Response::Refused("this node is starting".into()),
+                            None => Response::Rejected("this node is starting".into()),
                         },
                         Ok(Request::Members { leave }) => {
                             let confirmed = inner.confirm_members(leave.then_some(from)).await;
-                            confirmed.map_or_else(Response::Refused, Response::Members)
+                            confirmed.map_or_else(Response::Rejected, Response::Members)
                         }
-                        Ok(Request::Applied { index }) => inner.answer_when_applied(index).await,
+                        Ok(Request::Applied { index }) => inner.respond_when_applied(index).await,
                         Ok(Request::Fingerprint { index }) => match inner.fingerprint_at(index) {
                             Some(fingerprint) => Response::Fingerprint(fingerprint),
                             None => {
-                                Response::Refused(format!("the fingerprint at {index} is not known here"))
+                                Response::Rejected(format!("the fingerprint at {index} is not known here"))
                             }
                         },
                         Ok(request) => match inner.wake_for(from, &request) {
                             Ok(()) => {
                                 if matches!(request, Request::Transfer { .. }) {
                                     inner.watched.elections.stand(Reason::HandedOver);
-                                    inner.timer.note_transfer(T::now());
+                                    inner.timer.record_transfer(T::now());
                                 }
                                 inner.server.answer(request).await
                             }
-                            Err(why) => Response::Refused(why),
+                            Err(why) => Response::Rejected(why),
                         },
-                        Err(why) => Response::Refused(why),
+                        Err(why) => Response::Rejected(why),
                     }
                 });
                 // It is safe to contain a panic here. openraft's state is changed by its own tasks only. A
                 // snapshot that is being received is removed while a chunk is added to it, so after a panic
                 // it is received again from the start.
-                let answer = panics::contained_future(answering).await;
-                answer
+                let reply = panics::contained_future(handling).await;
+                reply
                     .unwrap_or_else(|id| {
-                        Response::Refused(format!("internal error on the peer; see {id} in its log"))
+                        Response::Rejected(format!("internal error on the peer; see {id} in its log"))
                     })
                     .encode()
             })
@@ -361,16 +361,16 @@ impl<T: Runtime> Member<T> {
     ) -> impl Future<Output = Result<(LogIndex, Applied), ProposeError>> + Send + 'static + use<T> {
         let (responder, done) = ProgressResponder::complete_only();
         let shortage = self.inner.log.shortage_for(&payload, self.inner.server.frees_space);
-        let handed = match &shortage {
-            None => self.inner.proposals.try_send(Handed { payload, responder }),
+        let queued = match &shortage {
+            None => self.inner.proposals.try_send(QueuedProposal { payload, responder }),
             Some(_) => Ok(()),
         };
         async move {
             // The proposal was not passed on.
             if let Some(why) = shortage {
-                return Err(ProposeError::NoRoom(why));
+                return Err(ProposeError::NoSpace(why));
             }
-            match handed {
+            match queued {
                 Ok(()) => {}
                 Err(mpsc::error::TrySendError::Full(_)) => return Err(ProposeError::NoQuorum),
                 Err(mpsc::error::TrySendError::Closed(_)) => {
@@ -559,8 +559,11 @@ fn propose_error<T: Runtime>(error: &ClientWriteError<Cfg<T>>) -> ProposeError {
 }
 
 /// Passes proposals to openraft in the order in which they were made.
-async fn propose_in_order<T: Runtime>(inner: Arc<MemberState<T>>, mut handed: mpsc::Receiver<Handed<T>>) {
-    while let Some(Handed { payload, responder }) = handed.recv().await {
+async fn propose_in_order<T: Runtime>(
+    inner: Arc<MemberState<T>>,
+    mut queued: mpsc::Receiver<QueuedProposal<T>>,
+) {
+    while let Some(QueuedProposal { payload, responder }) = queued.recv().await {
         inner.prepare_to_write().await;
         // If openraft has stopped, the responder is dropped, which reports that the outcome of the proposal
         // is unknown. The watcher detects and reports the failure.

@@ -47,8 +47,8 @@ const FINISH_EVERY: Duration = Duration::from_millis(500);
 
 type ChangeOutcome = Result<(), ChangeError>;
 
-fn refused<A>(why: impl Into<String>) -> Result<A, ChangeError> {
-    Err(ChangeError::Refused(why.into()))
+fn rejected<A>(why: impl Into<String>) -> Result<A, ChangeError> {
+    Err(ChangeError::Rejected(why.into()))
 }
 
 impl<T: Runtime> MemberState<T> {
@@ -57,27 +57,27 @@ impl<T: Runtime> MemberState<T> {
         &self,
         change: Change,
     ) -> impl Future<Output = ChangeOutcome> + Send + 'static + use<T> {
-        let (answer, answered) = oneshot::channel();
-        let mut going_on = self.watched.change.lock();
-        let handed = match &*going_on {
+        let (reply, responded) = oneshot::channel();
+        let mut in_progress = self.watched.change.lock();
+        let queued = match &*in_progress {
             Some(what) => Err(ChangeError::NotNow(format!(
                 "{what}: only one change at a time is allowed; retry when it is done"
             ))),
             None => {
                 let what = change.to_string();
-                match self.changes.try_send(RequestedChange { change, answer }) {
+                match self.changes.try_send(RequestedChange { change, reply }) {
                     Ok(()) => {
-                        *going_on = Some(what);
+                        *in_progress = Some(what);
                         Ok(())
                     }
                     Err(_) => Err(ChangeError::Fatal("it was shut down".into())),
                 }
             }
         };
-        drop(going_on);
+        drop(in_progress);
         async move {
-            handed?;
-            answered
+            queued?;
+            responded
                 .await
                 .unwrap_or_else(|_| Err(ChangeError::Unknown("the node stopped during the change".into())))
         }
@@ -92,7 +92,7 @@ pub(crate) async fn serve<T: Runtime>(
     loop {
         let poll_interval = if inner.idle.is_idle() { IDLE_POLL_INTERVAL } else { FINISH_EVERY };
         match T::Rt::timeout(poll_interval, asked.recv()).await {
-            Ok(Some(RequestedChange { change, answer })) => {
+            Ok(Some(RequestedChange { change, reply })) => {
                 let outcome = take(&inner, &change).await;
                 match &outcome {
                     Ok(()) => tracing::info!("membership change completed: {change}"),
@@ -104,7 +104,7 @@ pub(crate) async fn serve<T: Runtime>(
                 }
                 *inner.watched.change.lock() = None;
                 // The caller may have stopped waiting.
-                let _ = answer.send(outcome);
+                let _ = reply.send(outcome);
             }
             Ok(None) => return,
             Err(_) => {
@@ -134,30 +134,30 @@ async fn take<T: Runtime>(inner: &Arc<MemberState<T>>, change: &Change) -> Chang
     if now.membership_config.membership().get_joint_config().len() > 1 {
         finish(inner).await?;
     }
-    let roll = Roll::of(inner);
+    let roster = Roster::of(inner);
     match change {
-        Change::Add { id, address } => add(inner, &roll, *id, address).await,
-        Change::Promote { id, instead_of } => promote(inner, &roll, *id, *instead_of).await,
-        Change::Demote { id } => remove(inner, &roll, *id, Keep::AsLearner).await,
-        Change::Remove { id } => remove(inner, &roll, *id, Keep::Nothing).await,
-        Change::Move { id, address } => record_move(inner, &roll, *id, address).await,
+        Change::Add { id, address } => add(inner, &roster, *id, address).await,
+        Change::Promote { id, instead_of } => promote(inner, &roster, *id, *instead_of).await,
+        Change::Demote { id } => remove(inner, &roster, *id, Keep::AsLearner).await,
+        Change::Remove { id } => remove(inner, &roster, *id, Keep::Nothing).await,
+        Change::Move { id, address } => record_move(inner, &roster, *id, address).await,
     }
 }
 
 /// A snapshot of the membership and openraft's metrics at the start of a step.
-struct Roll<T: Runtime> {
+struct Roster<T: Runtime> {
     metrics: Metrics<T>,
     members: Vec<(MemberId, MemberRecord)>,
     voters: BTreeSet<MemberId>,
 }
 
-impl<T: Runtime> Roll<T> {
+impl<T: Runtime> Roster<T> {
     fn of(inner: &MemberState<T>) -> Self {
         let metrics = metrics(inner);
         let membership = metrics.membership_config.membership();
         let members = membership.nodes().map(|(id, record)| (*id, record.clone())).collect();
         let voters = membership.voter_ids().collect();
-        Roll { metrics, members, voters }
+        Roster { metrics, members, voters }
     }
 
     fn find(&self, id: MemberId) -> Option<&MemberRecord> {
@@ -172,15 +172,15 @@ async fn check_majority<T: Runtime>(
     voters: &BTreeSet<MemberId>,
 ) -> ChangeOutcome {
     let others: Vec<_> = voters.iter().copied().filter(|id| *id != inner.id).collect();
-    let answers = futures_util::future::join_all(others.iter().map(|id| ask(inner, *id))).await;
-    let silent = others.iter().zip(answers).filter(|(_, answer)| answer.is_err());
+    let responses = futures_util::future::join_all(others.iter().map(|id| ask(inner, *id))).await;
+    let silent = others.iter().zip(responses).filter(|(_, reply)| reply.is_err());
     let silent: Vec<_> = silent.map(|(id, _)| *id).collect();
     let needed = voters.len() / 2 + 1;
     if voters.len() - silent.len() >= needed {
         return Ok(());
     }
     let is_one = silent.len() == 1;
-    refused(format!(
+    rejected(format!(
         "the voters would be {}, a write would need {needed} of them, and {} not respond: bring {} back \
          first, or remove {} instead",
         names(voters),
@@ -192,16 +192,16 @@ async fn check_majority<T: Runtime>(
 
 /// Probes the node's replica of this group.
 async fn ask<T: Runtime>(inner: &Arc<MemberState<T>>, id: MemberId) -> Result<(), CallError> {
-    let call = || inner.call(id, Channel::Read, &Request::Room, PROBE_TIMEOUT);
-    let answer = match call().await {
+    let call = || inner.call(id, Channel::Read, &Request::Space, PROBE_TIMEOUT);
+    let reply = match call().await {
         // The connection may still be one to the peer's previous process. The second request uses a new
         // connection.
         Err(CallError::Broken(_)) => call().await,
-        answer => answer,
+        reply => reply,
     };
-    match Response::decode(answer?) {
+    match Response::decode(reply?) {
         // The node runs, but its replica of this group does not.
-        Ok(Response::Refused(why)) => Err(CallError::Broken(why)),
+        Ok(Response::Rejected(why)) => Err(CallError::Broken(why)),
         _ => Ok(()),
     }
 }
@@ -216,18 +216,18 @@ fn names<'a>(ids: impl IntoIterator<Item = &'a MemberId>) -> String {
 
 async fn add<T: Runtime>(
     inner: &Arc<MemberState<T>>,
-    roll: &Roll<T>,
+    roster: &Roster<T>,
     id: MemberId,
     address: &NodeAddress,
 ) -> ChangeOutcome {
-    match roll.find(id) {
-        Some(_) if roll.voters.contains(&id) => {
-            return refused(format!("node {id} is already a voting member"));
+    match roster.find(id) {
+        Some(_) if roster.voters.contains(&id) => {
+            return rejected(format!("node {id} is already a voting member"));
         }
         // The step is repeated. The node is already a member and catches up.
         Some(record) if record.address == *address => return Ok(()),
         Some(record) => {
-            return refused(format!(
+            return rejected(format!(
                 "node {id} is being added under another address ({}): remove it first, and give the node a new id",
                 record.address.peer
             ));
@@ -235,21 +235,21 @@ async fn add<T: Runtime>(
         None => {}
     }
     if !inner.cluster_membership.is_free(id) {
-        return refused(format!(
+        return rejected(format!(
             "node ids cannot be reused, and {id} is not new: start the node with an empty directory and an \
              id of {} or higher",
             inner.cluster_membership.ids_max() + 1
         ));
     }
     if !inner.transport.can_be_called() {
-        return refused(format!(
+        return rejected(format!(
             "this standalone node does not listen for peers: restart it with a cluster.secret_file, and \
              with a listen.peer that node {id} can reach, and start node {id} with a copy of the same \
              secret"
         ));
     }
     if inner.config.dial.is_empty() {
-        check_reachable(roll, id, address)?;
+        check_reachable(roster, id, address)?;
     }
     probe(inner, id, address).await?;
     let record = |id, address: &NodeAddress| MemberRecord {
@@ -258,40 +258,40 @@ async fn add<T: Runtime>(
     };
     // The initial members wrote their first entry before they had connected, so their incarnations are
     // missing from the membership. This change adds those that are known by now.
-    let met = roll.members.iter().filter(|(_, member)| member.incarnation == 0);
+    let met = roster.members.iter().filter(|(_, member)| member.incarnation == 0);
     let met =
         met.map(|(id, member)| (*id, record(*id, &member.address))).filter(|(_, now)| now.incarnation != 0);
     let nodes = [(id, record(id, address))].into_iter().collect();
     let change =
         ChangeMembers::Batch(vec![ChangeMembers::SetNodes(met.collect()), ChangeMembers::AddNodes(nodes)]);
-    submit(inner, &roll.metrics, change, Keep::Nothing).await
+    submit(inner, &roster.metrics, change, Keep::Nothing).await
 }
 
 /// Records the new address of a member. Its id and its incarnation stay the same.
 async fn record_move<T: Runtime>(
     inner: &Arc<MemberState<T>>,
-    roll: &Roll<T>,
+    roster: &Roster<T>,
     id: MemberId,
     address: &NodeAddress,
 ) -> ChangeOutcome {
-    let Some(record) = roll.find(id) else {
-        return refused(format!("node {id} is not a member, so it has no address to change"));
+    let Some(record) = roster.find(id) else {
+        return rejected(format!("node {id} is not a member, so it has no address to change"));
     };
     if record.address == *address {
         return Ok(());
     }
-    if roll.members.len() > 1 {
+    if roster.members.len() > 1 {
         check_dialable(id, address)?;
     }
     let record = MemberRecord { address: address.clone(), incarnation: record.incarnation };
-    submit(inner, &roll.metrics, ChangeMembers::SetNodes([(id, record)].into()), Keep::Nothing).await
+    submit(inner, &roster.metrics, ChangeMembers::SetNodes([(id, record)].into()), Keep::Nothing).await
 }
 
 /// Checks that others can connect to the addresses at all.
 fn check_dialable(id: MemberId, address: &NodeAddress) -> ChangeOutcome {
     for (what, at) in [("peer", &address.peer), ("bolt", &address.bolt)] {
         if reach(at) == Reach::Nowhere {
-            return refused(format!(
+            return rejected(format!(
                 "node {id} listens on the wildcard address {at}, which others cannot dial: start it with \
                  advertise.{what}"
             ));
@@ -301,14 +301,14 @@ fn check_dialable(id: MemberId, address: &NodeAddress) -> ChangeOutcome {
 }
 
 /// Checks whether all members can reach each other, judging by their addresses.
-fn check_reachable<T: Runtime>(roll: &Roll<T>, id: MemberId, address: &NodeAddress) -> ChangeOutcome {
+fn check_reachable<T: Runtime>(roster: &Roster<T>, id: MemberId, address: &NodeAddress) -> ChangeOutcome {
     check_dialable(id, address)?;
     let is_local = reach(&address.peer) == Reach::Machine;
     let other =
-        roll.members.iter().find(|(_, member)| (reach(&member.address.peer) == Reach::Machine) != is_local);
+        roster.members.iter().find(|(_, member)| (reach(&member.address.peer) == Reach::Machine) != is_local);
     let Some((other, record)) = other else { return Ok(()) };
     let (local, local_at) = if is_local { (id, &address.peer) } else { (*other, &record.address.peer) };
-    refused(format!(
+    rejected(format!(
         "nodes {id} and {other} cannot reach each other at {} and {}: {local_at} is local to the machine of node {local}. {}",
         address.peer,
         record.address.peer,
@@ -349,16 +349,16 @@ async fn probe<T: Runtime>(
     address: &NodeAddress,
 ) -> ChangeOutcome {
     inner.transport.meet(id, address);
-    let mut answer = ask(inner, id).await;
+    let mut reply = ask(inner, id).await;
     // The rejection is final, and a busy machine can miss the short timeout for connecting.
     for _ in 0..PROBE_RETRIES {
-        if matches!(answer, Err(CallError::Timeout)) {
-            answer = ask(inner, id).await;
+        if matches!(reply, Err(CallError::Timeout)) {
+            reply = ask(inner, id).await;
         }
     }
-    if let Err(error) = answer {
+    if let Err(error) = reply {
         inner.transport.keep(inner.group, &addresses_of(&metrics(inner)));
-        return refused(format!(
+        return rejected(format!(
             "could not connect to node {id} at {}: {error}. It must be running with --join pointing at this \
              cluster, and its listen.peer (or advertise.peer) must be reachable from all members",
             address.peer
@@ -377,51 +377,51 @@ pub(crate) fn addresses_of<T: Runtime>(
 
 async fn promote<T: Runtime>(
     inner: &Arc<MemberState<T>>,
-    roll: &Roll<T>,
+    roster: &Roster<T>,
     id: MemberId,
     instead_of: Option<MemberId>,
 ) -> ChangeOutcome {
-    if roll.find(id).is_none() {
-        return refused(format!("node {id} is not a member: add it first"));
+    if roster.find(id).is_none() {
+        return rejected(format!("node {id} is not a member: add it first"));
     }
-    let mut voters = roll.voters.clone();
+    let mut voters = roster.voters.clone();
     voters.insert(id);
     if let Some(old) = instead_of {
         if old == id {
-            return refused(format!("node {id} cannot replace itself"));
+            return rejected(format!("node {id} cannot replace itself"));
         }
         voters.remove(&old);
     }
-    if voters == roll.voters && instead_of.is_none_or(|old| roll.find(old).is_none()) {
+    if voters == roster.voters && instead_of.is_none_or(|old| roster.find(old).is_none()) {
         return Ok(());
     }
-    check_caught_up(roll, id)?;
+    check_caught_up(roster, id)?;
     check_majority(inner, &voters).await?;
     if instead_of == Some(inner.id) {
         // Only a voter can take over, so the successor of a sole voter gets its vote first.
-        if roll.voters.len() == 1 {
-            submit(inner, &roll.metrics, ChangeMembers::AddVoterIds([id].into()), Keep::AsLearner).await?;
+        if roster.voters.len() == 1 {
+            submit(inner, &roster.metrics, ChangeMembers::AddVoterIds([id].into()), Keep::AsLearner).await?;
         }
         return hand_over(inner).await;
     }
-    submit(inner, &roll.metrics, ChangeMembers::ReplaceAllVoters(voters), Keep::Nothing).await?;
+    submit(inner, &roster.metrics, ChangeMembers::ReplaceAllVoters(voters), Keep::Nothing).await?;
     match instead_of {
         // The replaced member was a learner. A change of voters does not remove it.
-        Some(old) if Roll::of(inner).find(old).is_some() => {
+        Some(old) if Roster::of(inner).find(old).is_some() => {
             submit(inner, &metrics(inner), ChangeMembers::RemoveNodes([old].into()), Keep::Nothing).await
         }
         _ => Ok(()),
     }
 }
 
-fn check_caught_up<T: Runtime>(roll: &Roll<T>, id: MemberId) -> ChangeOutcome {
-    if roll.voters.contains(&id) {
+fn check_caught_up<T: Runtime>(roster: &Roster<T>, id: MemberId) -> ChangeOutcome {
+    if roster.voters.contains(&id) {
         return Ok(());
     }
-    let last = roll.metrics.last_log_index.unwrap_or(0);
+    let last = roster.metrics.last_log_index.unwrap_or(0);
     let matched =
-        roll.metrics.replication.as_ref().and_then(|all| all.get(&id)?.as_ref().map(|id| id.index()));
-    let membership_index = roll.metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index());
+        roster.metrics.replication.as_ref().and_then(|all| all.get(&id)?.as_ref().map(|id| id.index()));
+    let membership_index = roster.metrics.membership_config.log_id().as_ref().map_or(0, |id| id.index());
     match matched {
         // Until then it may decline to vote (`admission.rs`), and a majority that needs it could never elect
         // another leader.
@@ -449,38 +449,38 @@ enum Keep {
 
 async fn remove<T: Runtime>(
     inner: &Arc<MemberState<T>>,
-    roll: &Roll<T>,
+    roster: &Roster<T>,
     id: MemberId,
     keep: Keep,
 ) -> ChangeOutcome {
-    if roll.find(id).is_none() {
-        let members = names(roll.members.iter().map(|(id, _)| id));
-        return refused(if id <= inner.cluster_membership.ids_max() {
+    if roster.find(id).is_none() {
+        let members = names(roster.members.iter().map(|(id, _)| id));
+        return rejected(if id <= inner.cluster_membership.ids_max() {
             format!("node {id} is no longer a member; members are {members}")
         } else {
             format!("there is no node {id}; members are {members}")
         });
     }
-    if !roll.voters.contains(&id) {
+    if !roster.voters.contains(&id) {
         return match keep {
             Keep::AsLearner => Ok(()),
             // A node can win an election while the loss of its vote is not committed yet, and then leads as a learner.
             Keep::Nothing if id == inner.id => hand_over(inner).await,
             Keep::Nothing => {
-                submit(inner, &roll.metrics, ChangeMembers::RemoveNodes([id].into()), Keep::Nothing).await
+                submit(inner, &roster.metrics, ChangeMembers::RemoveNodes([id].into()), Keep::Nothing).await
             }
         };
     }
-    let mut voters = roll.voters.clone();
+    let mut voters = roster.voters.clone();
     voters.remove(&id);
     if voters.is_empty() {
-        return refused(format!("node {id} is the only voter: add another before removing it"));
+        return rejected(format!("node {id} is the only voter: add another before removing it"));
     }
     check_majority(inner, &voters).await?;
     if id == inner.id {
         return hand_over(inner).await;
     }
-    submit(inner, &roll.metrics, ChangeMembers::ReplaceAllVoters(voters), keep).await
+    submit(inner, &roster.metrics, ChangeMembers::ReplaceAllVoters(voters), keep).await
 }
 
 /// Transfers leadership, because this node is to be removed. The caller gets `NotLeader` and repeats the step
@@ -545,7 +545,7 @@ fn change_error<T: Runtime>(error: &RaftError<Cfg<T>, ClientWriteError<Cfg<T>>>)
         ClientWriteError::ChangeMembershipError(ChangeMembershipError::InProgress(_)) => ChangeError::NotNow(
             "an earlier change is not committed yet: retry once a quorum is available".into(),
         ),
-        ClientWriteError::ChangeMembershipError(other) => ChangeError::Refused(other.to_string()),
+        ClientWriteError::ChangeMembershipError(other) => ChangeError::Rejected(other.to_string()),
         ClientWriteError::PreconditionFailed(_) => {
             ChangeError::NotNow("the membership changed concurrently: check it and retry".into())
         }

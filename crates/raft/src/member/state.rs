@@ -44,7 +44,7 @@ type Responded<T> = openraft::raft::ClientWriteResponse<Cfg<T>>;
 type WriteOutcome<T> = Result<Responded<T>, ClientWriteError<Cfg<T>>>;
 
 /// A proposal for openraft.
-pub(crate) struct Handed<T: Runtime> {
+pub(crate) struct QueuedProposal<T: Runtime> {
     pub(crate) payload: Bytes,
     /// openraft reports the outcome here.
     pub(crate) responder: ProgressResponder<Cfg<T>, WriteOutcome<T>>,
@@ -75,7 +75,7 @@ pub(crate) struct MemberState<T: Runtime> {
     /// Node-wide heartbeat state for idle groups.
     pub(crate) heartbeats: Arc<CoalescedHeartbeats>,
     pub(crate) changes: mpsc::Sender<RequestedChange>,
-    pub(crate) proposals: mpsc::Sender<Handed<T>>,
+    pub(crate) proposals: mpsc::Sender<QueuedProposal<T>>,
     /// The tasks that `shutdown` aborts.
     pub(crate) tasks: Mutex<Vec<AbortHandle>>,
 }
@@ -191,7 +191,7 @@ pub(crate) struct Watched {
     pub(crate) caught_up: Mutex<BTreeMap<MemberId, Instant>>,
     pub(crate) sending: Sending,
     /// Set when a peer reports this node's snapshot as corrupt.
-    pub(crate) is_snapshot_damaged: Arc<AtomicBool>,
+    pub(crate) is_snapshot_corrupt: Arc<AtomicBool>,
     /// A description of the membership change in progress.
     pub(crate) change: Mutex<Option<String>>,
     /// Held while changing voters or starting a leadership transfer.
@@ -214,7 +214,7 @@ impl Default for Watched {
             heartbeat_timeouts: AtomicU64::new(0),
             caught_up: Mutex::default(),
             sending: Sending::default(),
-            is_snapshot_damaged: Arc::default(),
+            is_snapshot_corrupt: Arc::default(),
             change: Mutex::default(),
             voters_lock: tokio::sync::Mutex::default(),
             elections: Elections::default(),

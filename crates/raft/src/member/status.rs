@@ -62,9 +62,9 @@ fn next_id<T: Runtime>(inner: &MemberState<T>, metrics: &Metrics<T>) -> MemberId
 }
 
 fn change<T: Runtime>(inner: &MemberState<T>, metrics: &Metrics<T>) -> Option<String> {
-    let going_on = inner.watched.change.lock().clone();
+    let in_progress = inner.watched.change.lock().clone();
     let is_joint = metrics.membership_config.membership().get_joint_config().len() > 1;
-    going_on.or_else(|| is_joint.then(|| "the voters are being changed".to_owned()))
+    in_progress.or_else(|| is_joint.then(|| "the voters are being changed".to_owned()))
 }
 
 fn members<T: Runtime>(
@@ -78,14 +78,14 @@ fn members<T: Runtime>(
     membership
         .nodes()
         .map(|(id, record)| {
-            let answered = metrics.heartbeat.as_ref().and_then(|all| *all.get(id)?);
-            let answered_ago = answered.map(|at| at.elapsed());
+            let responded = metrics.heartbeat.as_ref().and_then(|all| *all.get(id)?);
+            let responded_ago = responded.map(|at| at.elapsed());
             // An idle group relies on node-level heartbeats.
-            let node_answered_ago =
-                inner.heartbeats.answered(*id).map(|at| T::now().saturating_duration_since(at));
-            let answered_ago = match node_answered_ago.filter(|_| inner.idle.is_idle()) {
-                Some(ago) => Some(answered_ago.map_or(ago, |other| other.min(ago))),
-                None => answered_ago,
+            let node_responded_ago =
+                inner.heartbeats.responded(*id).map(|at| T::now().saturating_duration_since(at));
+            let responded_ago = match node_responded_ago.filter(|_| inner.idle.is_idle()) {
+                Some(ago) => Some(responded_ago.map_or(ago, |other| other.min(ago))),
+                None => responded_ago,
             };
             let replication = metrics.replication.as_ref().filter(|_| *id != inner.id);
             let matched =
@@ -103,7 +103,7 @@ fn members<T: Runtime>(
                 matched,
                 lag_entries,
                 lag_ms,
-                answered_ms_ago: answered_ago.map(|ago| ago.as_millis() as u64),
+                answered_ms_ago: responded_ago.map(|ago| ago.as_millis() as u64),
                 snapshot_bytes: inner.watched.sending.lock().get(id).copied(),
             }
         })

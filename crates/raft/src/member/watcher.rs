@@ -9,11 +9,11 @@ use std::time::{Duration, Instant};
 use openraft::async_runtime::WatchReceiver;
 use openraft::error::Fatal as Stopped;
 use openraft::{AsyncRuntime, Instant as _, RaftTypeConfig, ServerState};
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics::Fatal;
 
 use super::event_log::EventLog;
-use super::quiescence::Quiet;
+use super::quiescence::IdleDetector;
 use super::reconfiguration::addresses_of;
 use super::state::{MemberState, Metrics, metrics};
 use crate::consensus::convert::log_id;
@@ -28,30 +28,30 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// change of the vote, the role or the members ends the pause.
 const STEADY_PAUSE: Duration = Duration::from_millis(20);
 /// How often a leader whose disk is full looks for a voter whose disk has space.
-const ASK_FOR_ROOM_EVERY: Duration = Duration::from_secs(2);
+const ASK_FOR_SPACE_EVERY: Duration = Duration::from_secs(2);
 
 pub(crate) async fn watch<T: Runtime>(inner: Arc<MemberState<T>>) {
     let mut changes = inner.raft.metrics();
     let mut role_changes = inner.raft.server_metrics();
     let mut memory = Memory::default();
     loop {
-        failpoints::pass(Place::Watcher);
+        failpoints::pass(Failpoint::Watcher);
         let current = metrics(&inner);
-        memory.note_elections(&inner, &current);
-        memory.note_members(&inner, &current);
+        memory.record_elections(&inner, &current);
+        memory.record_members(&inner, &current);
         let leader = publish(&inner, &current);
-        memory.event_log.tell_leader(&inner, &current, leader);
-        memory.note_followers(&inner, &current);
+        memory.event_log.log_leader(&inner, &current, leader);
+        memory.record_followers(&inner, &current);
         if let Err(error) = &current.running_state {
             inner.fail(reason(error));
             return;
         }
         memory.trigger_snapshot(&inner, &current).await;
         memory.purge(&inner, &current).await;
-        memory.hand_over_when_full(&inner, &current);
+        memory.transfer_when_full(&inner, &current);
         // A leader that gets no responses must not prevent its followers from electing another one.
         let leads = writer_epoch(&inner, &current).filter(|_| !has_lost_quorum(&inner, &current));
-        memory.quiet.look(
+        memory.quiet.check_idle(
             &inner,
             &current,
             leads.map(|((leadership, _), is_applied)| (leadership, is_applied)),
@@ -197,7 +197,7 @@ struct Memory {
     /// The last index up to which openraft was asked to purge the log. It does so later.
     purge_asked: LogIndex,
     /// When this leader last looked for a voter whose disk has space.
-    asked_for_room_at: Option<Instant>,
+    asked_for_space_at: Option<Instant>,
     /// The log id of the membership last passed to the transport.
     membership: Option<LogId>,
     /// Whether this node is known to be removed, so that its elections were disabled.
@@ -207,7 +207,7 @@ struct Memory {
     /// For each follower: an index that it has to reach, and when that was the last one of the log.
     targets: BTreeMap<MemberId, (LogIndex, Instant)>,
     event_log: EventLog,
-    quiet: Quiet,
+    quiet: IdleDetector,
 }
 
 impl Default for Memory {
@@ -221,13 +221,13 @@ impl Default for Memory {
             bytes_at_snapshot: None,
             purged_for: 0,
             purge_asked: 0,
-            asked_for_room_at: None,
+            asked_for_space_at: None,
             membership: None,
             is_removed: false,
             has_passed_tombstone: false,
             targets: BTreeMap::new(),
             event_log: EventLog::default(),
-            quiet: Quiet::default(),
+            quiet: IdleDetector::default(),
         }
     }
 }
@@ -236,12 +236,12 @@ impl Memory {
     /// Updates the transport whenever the membership changes. The newest membership in the log counts even if
     /// it is not committed, because its members may have to be asked for votes. Also disables elections once
     /// this node was removed.
-    fn note_members<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
+    fn record_members<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let of = current.membership_config.log_id().as_ref().map(log_id::<T>);
         if of.is_some() && of != self.membership {
             self.membership = of;
             inner.transport.keep(inner.group, &addresses_of(current));
-            self.event_log.tell_members(current);
+            self.event_log.log_members(current);
         }
         if inner.removed_by.is_some() && !self.has_passed_tombstone && !inner.is_behind_tombstone() {
             self.has_passed_tombstone = true;
@@ -257,7 +257,7 @@ impl Memory {
 
     /// Records the latest time up to which each follower has every entry. Under load, a follower may never be
     /// seen with the whole log.
-    fn note_followers<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
+    fn record_followers<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         let mut caught_up = inner.watched.caught_up.lock();
         let Some(replication) = &current.replication else {
             self.targets.clear();
@@ -274,9 +274,9 @@ impl Memory {
         }
     }
 
-    fn note_elections<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
+    fn record_elections<T: Runtime>(&mut self, inner: &MemberState<T>, current: &Metrics<T>) {
         if self.term.replace(current.current_term).is_some_and(|before| before != current.current_term) {
-            inner.timer.note_election(T::now());
+            inner.timer.record_election(T::now());
         }
         if current.state != self.state {
             match current.state {
@@ -321,15 +321,15 @@ impl Memory {
 
     /// If the disk of this leader is full, transfers leadership to a voter whose disk has space. If there is
     /// none, this node continues to lead.
-    fn hand_over_when_full<T: Runtime>(&mut self, inner: &Arc<MemberState<T>>, current: &Metrics<T>) {
-        let is_due = self.asked_for_room_at.is_none_or(|at| T::now() - at >= ASK_FOR_ROOM_EVERY);
+    fn transfer_when_full<T: Runtime>(&mut self, inner: &Arc<MemberState<T>>, current: &Metrics<T>) {
+        let is_due = self.asked_for_space_at.is_none_or(|at| T::now() - at >= ASK_FOR_SPACE_EVERY);
         if current.state != ServerState::Leader || inner.log.shortage().is_none() || !is_due {
             return;
         }
-        self.asked_for_room_at = Some(T::now());
+        self.asked_for_space_at = Some(T::now());
         let inner = Arc::clone(inner);
         // Use a separate task, because a peer may be slow to respond.
-        drop(T::Rt::spawn(async move { inner.hand_over_to_one_with_room().await }));
+        drop(T::Rt::spawn(async move { inner.transfer_to_voter_with_space().await }));
     }
 
     /// Triggers a snapshot when the log since the last one is long enough, in entries or bytes, and is no
@@ -352,13 +352,13 @@ impl Memory {
         let is_large = new_bytes >= inner.config.snapshot_log_bytes;
         let share = inner.snapshot_bytes().saturating_mul(inner.config.snapshot_log_percent) / 100;
         let is_due = (is_long || is_large) && new_bytes >= share;
-        let is_damaged = inner.watched.is_snapshot_damaged.swap(false, Ordering::Relaxed);
-        if is_damaged {
+        let is_corrupt = inner.watched.is_snapshot_corrupt.swap(false, Ordering::Relaxed);
+        if is_corrupt {
             tracing::error!(
                 "a peer reported this node's snapshot as corrupt; writing a new one. Check the disk"
             );
         }
-        if is_damaged || was_ignored || (applied > since && (is_due || inner.log.is_holding())) {
+        if is_corrupt || was_ignored || (applied > since && (is_due || inner.log.is_holding())) {
             self.snapshot_asked_at = applied;
             self.bytes_at_snapshot = Some(bytes);
             if let Err(error) = inner.raft.trigger().snapshot().await {

@@ -73,7 +73,7 @@ pub enum Request {
     /// A follower asks for a linearizable read index.
     ReadIndex = 6,
     /// Asks whether the disk of the node has space. A leader with a full disk looks for a successor this way.
-    Room = 7,
+    Space = 7,
     /// A member that has moved asks the leader to record its new address.
     Moved {
         address: NodeAddress,
@@ -114,7 +114,7 @@ pub enum Request {
 pub enum Response {
     /// The request was rejected. The message says why, for example: not the leader, no quorum, corrupt
     /// snapshot.
-    Refused(String) = 0,
+    Rejected(String) = 0,
     /// The entries are stored. The voter promises not to vote for this many milliseconds, which may be 0.
     AppendSuccess {
         promise_ms: u32,
@@ -129,7 +129,7 @@ pub enum Response {
         granted: bool,
         last: Option<LogId>,
     } = 5,
-    TransferTaken = 6,
+    TransferAccepted = 6,
     TransferVoteChanged {
         expected: Vote,
         actual: Vote,
@@ -147,7 +147,7 @@ pub enum Response {
     ReadIndex {
         index: u64,
     } = 11,
-    Room {
+    Space {
         has_room: bool,
     } = 12,
     AddressRecorded = 13,
@@ -159,7 +159,7 @@ pub enum Response {
     Report(NodeReport) = 18,
     Members(ConfirmedMembers) = 19,
     Fingerprint(u128) = 20,
-    CrashNoted = 21,
+    CrashRecorded = 21,
     /// Whether the leader has been silent for the shortest election timeout, and the last entry in the voter's log.
     Silence {
         is_silent: bool,

@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use super::Channel;
-use super::refusals::Refusals;
+use super::rejections::Rejections;
 use crate::MemberId;
 
 /// Maximum number of unauthenticated connections: half of the common open file limit of 1,024.
@@ -24,9 +24,9 @@ const UNPROVEN_MAX: usize = 512;
 /// of them can arrive together.
 const UNPROVEN_PER_ADDRESS_MAX: usize = 256;
 /// Maximum number of connections from authenticated nodes that are not members yet.
-const GUESTS_MAX: usize = 32;
+const NON_MEMBERS_MAX: usize = 32;
 /// The delay added for each recent rejection from the same address.
-const WAIT_PER_REFUSAL: Duration = Duration::from_micros(100);
+const WAIT_PER_REJECTION: Duration = Duration::from_micros(100);
 /// A member may share an address with an attacker, and must still connect well within an election timeout.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
@@ -35,8 +35,8 @@ pub(crate) struct ConnectionSlots(Mutex<SlotTable>);
 
 impl Default for ConnectionSlots {
     fn default() -> Self {
-        let refusals = Refusals::new(WAIT_PER_REFUSAL, WAIT_MAX);
-        Self(Mutex::new(SlotTable { next: 0, unproven: VecDeque::new(), proven: HashMap::new(), refusals }))
+        let rejections = Rejections::new(WAIT_PER_REJECTION, WAIT_MAX);
+        Self(Mutex::new(SlotTable { next: 0, unproven: VecDeque::new(), proven: HashMap::new(), rejections }))
     }
 }
 
@@ -46,7 +46,7 @@ struct SlotTable {
     /// Oldest first.
     unproven: VecDeque<Unproven>,
     proven: HashMap<(MemberId, Channel), Proven>,
-    refusals: Refusals,
+    rejections: Rejections,
 }
 
 /// The connection is closed when its `closer` is dropped.
@@ -94,7 +94,7 @@ impl ConnectionSlots {
             drop(waiting.pop_front());
         }
         waiting.push_back(Unproven { number, address, closer });
-        let wait = state.refusals.wait(address, Instant::now());
+        let wait = state.rejections.wait(address, Instant::now());
         ConnectionSlot {
             places: Arc::clone(self),
             number,
@@ -113,8 +113,8 @@ impl ConnectionSlot {
         let mut state = self.places.0.lock();
         let found = state.unproven.iter().position(|other| other.number == self.number);
         let Some(waiting) = found.and_then(|found| state.unproven.remove(found)) else { return false };
-        let guests = state.proven.values().filter(|other| !other.is_member).count();
-        if !is_member && guests >= GUESTS_MAX {
+        let non_members = state.proven.values().filter(|other| !other.is_member).count();
+        if !is_member && non_members >= NON_MEMBERS_MAX {
             return false;
         }
         let proven = Proven { number: self.number, is_member, _closer: waiting.closer };
@@ -142,7 +142,7 @@ impl Drop for ConnectionSlot {
             None => {
                 state.unproven.retain(|other| other.number != self.number);
                 if !self.is_proven {
-                    state.refusals.note(self.address, Instant::now());
+                    state.rejections.record(self.address, Instant::now());
                 }
             }
         }
@@ -160,16 +160,16 @@ mod tests {
     }
 
     #[test]
-    fn a_stranger_with_many_connections_keeps_nobody_out() {
+    fn a_connection_flood_does_not_lock_out_members() {
         let places = Arc::new(ConnectionSlots::default());
         let at = |last| IpAddr::V4(Ipv4Addr::new(10, 0, 0, last));
         let mut member = places.arrive(at(1));
         assert!(member.promote(1, Channel::Append, true));
         let mut other = places.arrive(at(2));
-        let mut strangers: Vec<_> = (0..5_000).map(|_| places.arrive(at(3))).collect();
-        let open = strangers.iter_mut().filter_map(|place| (!is_closed(place)).then_some(())).count();
+        let mut attackers: Vec<_> = (0..5_000).map(|_| places.arrive(at(3))).collect();
+        let open = attackers.iter_mut().filter_map(|place| (!is_closed(place)).then_some(())).count();
         assert_eq!(open, UNPROVEN_PER_ADDRESS_MAX);
-        assert!(!is_closed(&mut strangers[4_999]), "the newest stays");
+        assert!(!is_closed(&mut attackers[4_999]), "the newest stays");
         assert!(!is_closed(&mut other), "another address is not affected");
         // Unauthenticated connections from many addresses.
         let crowd: Vec<_> = (4..20).flat_map(|last| (0..100).map(move |_| at(last))).collect();
@@ -178,12 +178,12 @@ mod tests {
         assert!(!is_closed(&mut member), "authenticated connections stay open");
         let mut late = places.arrive(at(1));
         assert!(late.promote(2, Channel::Append, true), "and a member still gets in");
-        drop((strangers, crowd, other));
+        drop((attackers, crowd, other));
         assert!(places.0.lock().unproven.is_empty());
     }
 
     #[test]
-    fn a_new_connection_takes_the_place_of_the_old_one_and_guests_are_few() {
+    fn a_new_connection_replaces_the_old_one_and_non_members_are_limited() {
         let places = Arc::new(ConnectionSlots::default());
         let arrive = |id, is_member| {
             let mut place = places.arrive(IpAddr::V4(Ipv4Addr::LOCALHOST));
@@ -194,8 +194,8 @@ mod tests {
         assert!(is_closed(&mut old) && !is_closed(&mut new));
         drop(old);
         assert!(!is_closed(&mut new), "the end of the old connection does not close the new one");
-        let guests: Vec<_> = (10..100).filter_map(|id| arrive(id, false)).collect();
-        assert_eq!(guests.len(), GUESTS_MAX);
+        let non_members: Vec<_> = (10..100).filter_map(|id| arrive(id, false)).collect();
+        assert_eq!(non_members.len(), NON_MEMBERS_MAX);
         assert!(arrive(2, true).is_some());
     }
 }

@@ -8,7 +8,7 @@ use std::io;
 use tokio_rustls::rustls;
 
 use super::Channel;
-use super::hello::{Credentials, refused};
+use super::hello::{Credentials, rejected};
 use super::stream::{self, PeerStream};
 use crate::MemberId;
 use crate::config::tls::PeerTls;
@@ -28,7 +28,7 @@ impl Credentials {
         match self.connect_with_tls(address, to, channel, tls).await {
             Err(error) if tls.is_optional && error.kind() != io::ErrorKind::PermissionDenied => {
                 let stream = self.connect_without_tls(address, to, channel).await?;
-                tls.note_plain(to, &error.to_string());
+                tls.record_plain(to, &error.to_string());
                 Ok(stream)
             }
             connected => connected.map_err(|error| explain(to, error)),
@@ -60,7 +60,7 @@ impl Credentials {
 /// Converts a TLS error into a rejection, so that it is logged with troubleshooting advice.
 fn explain(to: MemberId, error: io::Error) -> io::Error {
     if error.get_ref().is_some_and(|inner| inner.is::<rustls::Error>()) {
-        return refused(format!(
+        return rejected(format!(
             "TLS negotiation with node {to} failed: {error}; compare tls.peers, tls.authority_file and the \
              certificates of both"
         ));

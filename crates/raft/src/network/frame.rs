@@ -21,7 +21,7 @@ const VERSION: u8 = 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FrameKind {
     Request = 1,
-    Answer = 2,
+    Response = 2,
 }
 
 /// A request or a response. A response has the same `request` number as the request that it belongs to.
@@ -94,7 +94,7 @@ pub(crate) async fn read_frame(
     }
     let kind = match kind {
         1 => FrameKind::Request,
-        2 => FrameKind::Answer,
+        2 => FrameKind::Response,
         kind => return Err(bad(format!("unknown frame kind {kind}"))),
     };
     Ok(Some(Frame { group, kind, request, body: body.freeze() }))

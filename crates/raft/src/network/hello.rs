@@ -41,7 +41,7 @@ const INTRODUCTION_BYTES: usize = 16 + 8 + 8 + 8 + 8 + 1;
 pub(super) const HELLO_BYTES: usize = ENVELOPE_BYTES + NONCE_BYTES + 1 + OPENING_PADDING.len();
 const OPENING_PADDING: [u8; 8] = [0; 8];
 /// The size of a response without its text and its proof.
-const ANSWER_BYTES: usize = 1 + 8 + 2;
+const RESPONSE_BYTES: usize = 1 + 8 + 2;
 
 /// What this node needs to introduce itself and to check its peers.
 #[derive(Clone)]
@@ -53,12 +53,12 @@ pub(crate) struct Credentials {
 }
 
 /// Writes and flushes.
-pub(super) async fn say(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+pub(super) async fn write_flushed(stream: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
     stream.write_all(bytes).await?;
     stream.flush().await
 }
 
-pub(super) fn refused(text: impl Into<String>) -> io::Error {
+pub(super) fn rejected(text: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::PermissionDenied, text.into())
 }
 
@@ -108,14 +108,14 @@ impl Credentials {
         let mut opening = caller.to_vec();
         opening.put_u8(u8::from(keys.own().is_some()));
         opening.put_slice(&OPENING_PADDING);
-        say(stream, &sealed(MAGIC, PEER_PROTOCOL_VERSION, &opening)).await?;
+        write_flushed(stream, &sealed(MAGIC, PEER_PROTOCOL_VERSION, &opening)).await?;
         match stream.read_u8().await? {
             CHALLENGE => {}
             TLS_MISSING => {
-                return Err(refused(format!("node {to} requires TLS: set tls.peers on this node too")));
+                return Err(rejected(format!("node {to} requires TLS: set tls.peers on this node too")));
             }
             _ => {
-                return Err(refused(format!(
+                return Err(rejected(format!(
                     "node {to} does not support peer protocol {PEER_PROTOCOL_VERSION}: upgrade the older \
                      node"
                 )));
@@ -127,47 +127,47 @@ impl Credentials {
         let key = match keys.own() {
             Some(key) if is_proof_wanted => key.clone(),
             None if is_proof_wanted => {
-                return Err(refused(format!(
+                return Err(rejected(format!(
                     "node {to} requires the cluster secret: copy its cluster.secret_file to this node"
                 )));
             }
             _ if self.secrets.is_unproven_accepted() => open_key(),
-            _ => return Err(refused(no_proof(to, "has no cluster.secret_file"))),
+            _ => return Err(rejected(no_proof(to, "has no cluster.secret_file"))),
         };
         let binding = stream.binding()?;
         let exchange = Exchange { version: PEER_PROTOCOL_VERSION, is_proof_wanted, caller, called, binding };
         let introduction = to_borsh(&Introduction::of(&self.cluster_membership, to, channel));
         let proof = exchange.prove(&key, HandshakeSide::Caller, &[&introduction]);
-        say(stream, &[introduction.as_slice(), &proof].concat()).await?;
-        self.read_answer(stream, to, &exchange, &introduction).await
+        write_flushed(stream, &[introduction.as_slice(), &proof].concat()).await?;
+        self.read_response(stream, to, &exchange, &introduction).await
     }
 
     /// Reads the response to the introduction, and checks that a node of the cluster has written it.
-    async fn read_answer(
+    async fn read_response(
         &self,
         stream: &mut (impl AsyncRead + Unpin),
         to: MemberId,
         exchange: &Exchange,
         introduction: &[u8],
     ) -> io::Result<()> {
-        let mut answer = vec![stream.read_u8().await?];
-        if answer[0] == NOT_PROVEN {
-            return Err(refused(format!(
+        let mut response = vec![stream.read_u8().await?];
+        if response[0] == NOT_PROVEN {
+            return Err(rejected(format!(
                 "node {to} does not know this node's secret: make the first line of cluster.secret_file one that both nodes have"
             )));
         }
-        answer.resize(ANSWER_BYTES, 0);
-        stream.read_exact(&mut answer[1..]).await?;
-        let mut fields = &answer[..];
+        response.resize(RESPONSE_BYTES, 0);
+        stream.read_exact(&mut response[1..]).await?;
+        let mut fields = &response[..];
         let (verdict, incarnation, length) = (fields.take_u8()?, fields.take_u64()?, fields.take_u16()?);
         let mut text = vec![0; length.into()];
         stream.read_exact(&mut text).await?;
         let mut proof = [0; PROOF_BYTES];
         stream.read_exact(&mut proof).await?;
-        let said: [&[u8]; 3] = [introduction, &answer, &text];
+        let message: [&[u8]; 3] = [introduction, &response, &text];
         let keys = self.secrets.current().accepted(exchange.is_proof_wanted);
-        if !keys.iter().any(|key| exchange.is_proven(key, HandshakeSide::Called, &said, &proof)) {
-            return Err(refused(no_proof(to, "did not prove that it has the cluster secret")));
+        if !keys.iter().any(|key| exchange.is_proven(key, HandshakeSide::Called, &message, &proof)) {
+            return Err(rejected(no_proof(to, "did not prove that it has the cluster secret")));
         }
         self.take_verdict(to, verdict, incarnation, &String::from_utf8_lossy(&text))
     }
@@ -180,14 +180,14 @@ impl Credentials {
         incarnation: u64,
         text: &str,
     ) -> io::Result<()> {
-        self.cluster_membership.note_answer(to, incarnation);
+        self.cluster_membership.record_response(to, incarnation);
         if verdict == REMOVED {
-            self.cluster_membership.note_removal(text);
+            self.cluster_membership.record_removal(text);
         }
         if verdict != WELCOME {
-            return Err(refused(text));
+            return Err(rejected(text));
         }
-        self.cluster_membership.check(to, incarnation).map_err(|stranger| refused(stranger.why()))
+        self.cluster_membership.check(to, incarnation).map_err(|outsider| rejected(outsider.why()))
     }
 
     /// Performs the handshake on an accepted connection. Only an authenticated peer learns why it was
@@ -200,8 +200,8 @@ impl Credentials {
         stream.read_exact(&mut hello).await?;
         let is_tls_required = self.tls.as_ref().is_some_and(|tls| !tls.is_optional);
         if is_tls_required && stream.binding()?.is_none() {
-            say(stream, &[TLS_MISSING]).await?;
-            return Err(refused("it connected without TLS, which this node requires"));
+            write_flushed(stream, &[TLS_MISSING]).await?;
+            return Err(rejected("it connected without TLS, which this node requires"));
         }
         match open_sealed(MAGIC, PEER_PROTOCOL_VERSION, &hello) {
             Ok(opening) => self.challenge(stream, opening).await,
@@ -214,8 +214,8 @@ impl Credentials {
                          upgrade the older node"
                     ),
                 };
-                say(stream, &encode_answer(REFUSED, 0, &why)).await?;
-                Err(refused(why))
+                write_flushed(stream, &encode_response(REFUSED, 0, &why)).await?;
+                Err(rejected(why))
             }
         }
     }
@@ -232,7 +232,7 @@ impl Credentials {
         let is_proof_wanted = keys.own().is_some() && (has_secret || !self.secrets.is_unproven_accepted());
         let called: Nonce = rand::random();
         let challenge = [&[CHALLENGE, u8::from(is_proof_wanted)], called.as_slice()].concat();
-        say(stream, &challenge).await?;
+        write_flushed(stream, &challenge).await?;
         let mut introduction = [0; INTRODUCTION_BYTES + PROOF_BYTES];
         stream.read_exact(&mut introduction).await?;
         let (introduction, proof) = introduction.split_at(INTRODUCTION_BYTES);
@@ -244,28 +244,31 @@ impl Credentials {
         // Guard against reflection attacks.
         let is_reflected = read.from == self.cluster_membership.identity().node && read.to != read.from;
         let Some(key) = key.filter(|_| !is_reflected) else {
-            say(stream, &[NOT_PROVEN]).await?;
-            return Err(refused("invalid proof of the cluster secret"));
+            write_flushed(stream, &[NOT_PROVEN]).await?;
+            return Err(rejected("invalid proof of the cluster secret"));
         };
         // The id of the cluster is not compared: a wiped node computes another one if its address has ever changed.
         if is_proof_wanted {
-            self.cluster_membership.note_expected(read.to, read.expected);
+            self.cluster_membership.record_expected(read.to, read.expected);
         }
-        let verdict = self.judge(&read);
+        let verdict = self.authorize(&read);
         let (kind, text) = verdict_of(&verdict);
-        let answer = encode_answer(kind, self.cluster_membership.identity().incarnation, text);
-        let (head, text) = answer.split_at(ANSWER_BYTES);
+        let response = encode_response(kind, self.cluster_membership.identity().incarnation, text);
+        let (head, text) = response.split_at(RESPONSE_BYTES);
         let proof = exchange.prove(&key, HandshakeSide::Called, &[introduction, head, text]);
-        say(stream, &[answer.as_slice(), &proof].concat()).await?;
-        let (from, channel) = verdict.map_err(|stranger| refused(stranger.why()))?;
+        write_flushed(stream, &[response.as_slice(), &proof].concat()).await?;
+        let (from, channel) = verdict.map_err(|outsider| rejected(outsider.why()))?;
         if !is_proof_wanted {
-            self.secrets.note_unproven(from);
+            self.secrets.record_unproven(from);
         }
         Ok((from, channel))
     }
 
     /// Checks that the introduction is meant for this node, and that the caller may connect.
-    pub(super) fn judge(&self, introduction: &Introduction) -> Result<(MemberId, Channel), PeerRejection> {
+    pub(super) fn authorize(
+        &self,
+        introduction: &Introduction,
+    ) -> Result<(MemberId, Channel), PeerRejection> {
         let Introduction { cluster, from, to, incarnation, channel, .. } = *introduction;
         let me = self.cluster_membership.identity();
         let other = |why: String| Err(PeerRejection::Other(why));
@@ -300,12 +303,12 @@ pub(super) fn verdict_of<A>(verdict: &Result<A, PeerRejection>) -> (u8, &str) {
     }
 }
 
-pub(super) fn encode_answer(verdict: u8, incarnation: u64, text: &str) -> Vec<u8> {
-    let mut answer = vec![verdict];
-    answer.put_u64(incarnation);
-    answer.put_u16(text.len() as u16);
-    answer.put_slice(text.as_bytes());
-    answer
+pub(super) fn encode_response(verdict: u8, incarnation: u64, text: &str) -> Vec<u8> {
+    let mut response = vec![verdict];
+    response.put_u64(incarnation);
+    response.put_u16(text.len() as u16);
+    response.put_slice(text.as_bytes());
+    response
 }
 
 /// Returns the error message for a called node that failed to authenticate.

@@ -29,7 +29,7 @@ pub(super) fn node(id: MemberId, secrets: &[&str], unproven_allowed: bool) -> Cr
     let identity = Identity { cluster: CLUSTER, node: id, incarnation: 100 + id, initial_member: true };
     let cluster_membership = ClusterMembership::new(identity, Arc::new(KnownPeers::load(None).unwrap()));
     let nodes = BTreeMap::from([1, 2].map(|id| (id, MemberRecord::default())));
-    cluster_membership.note_committed(&Membership::new(vec![[1, 2].into()], nodes).unwrap());
+    cluster_membership.record_committed(&Membership::new(vec![[1, 2].into()], nodes).unwrap());
     Credentials {
         cluster_membership: Arc::new(cluster_membership),
         secrets: Secrets::of(secrets, unproven_allowed),
@@ -63,7 +63,7 @@ async fn call(
 }
 
 #[tokio::test]
-async fn who_has_a_secret_speaks_only_with_those_who_prove_it() {
+async fn a_node_with_a_secret_requires_authentication() {
     let cases: [(Setup, Setup, &str); 9] = [
         ((&["a"], false), (&["a"], false), ""),
         ((&["new", "old"], false), (&["old", "new"], false), ""),
@@ -76,19 +76,19 @@ async fn who_has_a_secret_speaks_only_with_those_who_prove_it() {
         ((&[], false), (&[], false), ""),
     ];
     for (caller, called, why) in cases {
-        let (one, two) = (node(1, caller.0, caller.1), node(2, called.0, called.1));
-        let (connected, received) = call(&one, &two).await;
+        let (node1, node2) = (node(1, caller.0, caller.1), node(2, called.0, called.1));
+        let (connected, received) = call(&node1, &node2).await;
         let told = connected.map(drop).map_err(|error| error.to_string()).err().unwrap_or_default();
         assert!(
             if why.is_empty() { told.is_empty() } else { told.contains(why) },
             "{caller:?} {called:?}: {told}"
         );
         if why.is_empty() {
-            assert_eq!(one.cluster_membership.incarnation(2), Some(102));
+            assert_eq!(node1.cluster_membership.incarnation(2), Some(102));
             assert!(received.iter().all(|received| matches!(received, Ok((1, Channel::Append)))));
         }
         assert_eq!(
-            two.cluster_membership.incarnation(1),
+            node2.cluster_membership.incarnation(1),
             why.is_empty().then_some(101),
             "{caller:?} {called:?}"
         );
@@ -96,23 +96,23 @@ async fn who_has_a_secret_speaks_only_with_those_who_prove_it() {
 }
 
 /// Proxies a connection until one side closes, and returns the bytes sent in each direction.
-async fn overhear(mut one: DuplexStream, mut two: DuplexStream) -> (Vec<u8>, Vec<u8>) {
-    let (mut from_one, mut from_two) = (Vec::new(), Vec::new());
+async fn eavesdrop(mut node1: DuplexStream, mut node2: DuplexStream) -> (Vec<u8>, Vec<u8>) {
+    let (mut from_node1, mut from_node2) = (Vec::new(), Vec::new());
     let (mut first, mut second) = ([0; 500], [0; 500]);
     loop {
         tokio::select! {
-            read = one.read(&mut first) => match read.unwrap() {
-                0 => return (from_one, from_two),
+            read = node1.read(&mut first) => match read.unwrap() {
+                0 => return (from_node1, from_node2),
                 read => {
-                    from_one.extend_from_slice(&first[..read]);
-                    two.write_all(&first[..read]).await.unwrap();
+                    from_node1.extend_from_slice(&first[..read]);
+                    node2.write_all(&first[..read]).await.unwrap();
                 }
             },
-            read = two.read(&mut second) => match read.unwrap() {
-                0 => return (from_one, from_two),
+            read = node2.read(&mut second) => match read.unwrap() {
+                0 => return (from_node1, from_node2),
                 read => {
-                    from_two.extend_from_slice(&second[..read]);
-                    one.write_all(&second[..read]).await.unwrap();
+                    from_node2.extend_from_slice(&second[..read]);
+                    node1.write_all(&second[..read]).await.unwrap();
                 }
             },
         }
@@ -122,91 +122,91 @@ async fn overhear(mut one: DuplexStream, mut two: DuplexStream) -> (Vec<u8>, Vec
 /// Records a successful hello of node 1 to node 2.
 async fn recorded() -> (Vec<u8>, Vec<u8>) {
     let ((here, mut caller), (there, mut called)) = (duplex(1_000), duplex(1_000));
-    let (one, two) = (node(1, &["a"], false), node(2, &["a"], false));
+    let (node1, node2) = (node(1, &["a"], false), node(2, &["a"], false));
     let hello = async move {
-        let (welcome, heard) = tokio::join!(one.introduce_on(&mut caller, 2), two.receive(&mut called));
+        let (welcome, heard) = tokio::join!(node1.introduce_on(&mut caller, 2), node2.receive(&mut called));
         welcome.unwrap();
         heard.unwrap();
     };
-    tokio::join!(hello, overhear(here, there)).1
+    tokio::join!(hello, eavesdrop(here, there)).1
 }
 
 /// Sends bytes to node 2 without reading its challenge. Returns its response, and whether it accepted the
 /// connection.
 async fn send(bytes: &[u8]) -> (Vec<u8>, bool) {
-    let two = node(2, &["a"], false);
+    let node2 = node(2, &["a"], false);
     let (mut here, mut there) = duplex(1_000);
     here.write_all(bytes).await.unwrap();
     here.shutdown().await.unwrap();
-    let heard = two.receive(&mut there).await;
+    let heard = node2.receive(&mut there).await;
     drop(there);
-    let mut answer = Vec::new();
-    here.read_to_end(&mut answer).await.unwrap();
+    let mut response = Vec::new();
+    here.read_to_end(&mut response).await.unwrap();
     assert_eq!(
-        two.cluster_membership.incarnation(1),
+        node2.cluster_membership.incarnation(1),
         None,
         "nothing is recorded about an unauthenticated caller"
     );
-    (answer, heard.is_ok())
+    (response, heard.is_ok())
 }
 
 #[tokio::test]
-async fn a_recorded_hello_is_worth_nothing_whole_or_in_part() {
-    let (said, _) = recorded().await;
-    for length in 0..=said.len() {
-        let (answer, is_in) = send(&said[..length]).await;
+async fn a_replayed_hello_is_rejected() {
+    let (message, _) = recorded().await;
+    for length in 0..=message.len() {
+        let (response, is_in) = send(&message[..length]).await;
         assert!(!is_in, "after {length} bytes");
         // The challenge is a random number, and the last byte says that the proof is wrong.
-        let expected = if length < HELLO_BYTES { 0 } else { 34 + usize::from(length == said.len()) };
-        assert_eq!(answer.len(), expected, "after {length} bytes");
+        let expected = if length < HELLO_BYTES { 0 } else { 34 + usize::from(length == message.len()) };
+        assert_eq!(response.len(), expected, "after {length} bytes");
     }
-    for at in 0..said.len() {
-        let mut bent = said.clone();
-        bent[at] ^= 1;
-        assert!(!send(&bent).await.1);
+    for at in 0..message.len() {
+        let mut corrupted = message.clone();
+        corrupted[at] ^= 1;
+        assert!(!send(&corrupted).await.1);
     }
 }
 
 #[tokio::test]
-async fn what_a_node_says_cannot_be_sent_back_to_it() {
+async fn a_reflected_hello_is_rejected() {
     // Node 1 calls an attacker, who calls node 1 and lets it answer its own challenge.
-    let one = node(1, &["a"], false);
+    let node1 = node(1, &["a"], false);
     let ((attacker, mut caller), (other, mut called)) = (duplex(1_000), duplex(1_000));
     let (welcome, heard, _) = tokio::join!(
         async {
-            let welcome = one.introduce_on(&mut caller, 2).await;
+            let welcome = node1.introduce_on(&mut caller, 2).await;
             drop(caller);
             welcome
         },
         async {
-            let heard = one.receive(&mut called).await;
+            let heard = node1.receive(&mut called).await;
             drop(called);
             heard
         },
-        overhear(attacker, other)
+        eavesdrop(attacker, other)
     );
     assert!(welcome.is_err() && heard.is_err());
-    assert_eq!(one.cluster_membership.incarnation(2), None);
+    assert_eq!(node1.cluster_membership.incarnation(2), None);
 }
 
 #[tokio::test]
-async fn a_called_node_that_cannot_prove_itself_is_not_believed() {
-    let (_, answered) = recorded().await;
-    let one = node(1, &["a"], false);
+async fn an_unauthenticated_callee_is_rejected() {
+    let (_, responded) = recorded().await;
+    let node1 = node(1, &["a"], false);
     let (mut here, mut there) = duplex(1_000);
-    here.write_all(&answered).await.unwrap();
-    let error = one.introduce_on(&mut there, 2).await.unwrap_err();
+    here.write_all(&responded).await.unwrap();
+    let error = node1.introduce_on(&mut there, 2).await.unwrap_err();
     assert!(error.to_string().contains("did not prove"), "{error}");
-    assert_eq!(one.cluster_membership.incarnation(2), None);
+    assert_eq!(node1.cluster_membership.incarnation(2), None);
 }
 
 #[tokio::test]
-async fn a_proven_node_is_told_why_it_is_refused() {
-    let stranger = |cluster, node| Identity { cluster, node, incarnation: 9, initial_member: true };
+async fn an_authenticated_node_gets_the_rejection_reason() {
+    let outsider = |cluster, node| Identity { cluster, node, incarnation: 9, initial_member: true };
     for (me, to, why) in [
-        (stranger([8; 16], 1), 2, "belongs to another cluster"),
-        (stranger(CLUSTER, 1), 3, "node 3 was dialed, but this is node 2"),
-        (stranger(CLUSTER, 2), 2, "another node claims id 2"),
+        (outsider([8; 16], 1), 2, "belongs to another cluster"),
+        (outsider(CLUSTER, 1), 3, "node 3 was dialed, but this is node 2"),
+        (outsider(CLUSTER, 2), 2, "another node claims id 2"),
     ] {
         let cluster_membership =
             Arc::new(ClusterMembership::new(me, Arc::new(KnownPeers::load(None).unwrap())));
@@ -220,16 +220,16 @@ async fn a_proven_node_is_told_why_it_is_refused() {
     }
     // A node that waits to be added has no clients of its own.
     let hello = Introduction { cluster: CLUSTER, from: 5, to: 2, incarnation: 1, expected: 0, channel: 4 };
-    let why = node(2, &[], false).judge(&hello).unwrap_err().why();
+    let why = node(2, &[], false).authorize(&hello).unwrap_err().why();
     assert!(why.contains("is not a member yet"), "{why}");
 }
 
 #[tokio::test]
-async fn a_node_of_another_protocol_version_is_refused_with_both_versions() {
+async fn a_node_of_another_protocol_version_is_rejected_with_both_versions() {
     for version in [PEER_PROTOCOL_VERSION - 1, PEER_PROTOCOL_VERSION + 1] {
-        let (answer, is_accepted) = send(&sealed(MAGIC, version, &[0; 41])).await;
+        let (response, is_accepted) = send(&sealed(MAGIC, version, &[0; 41])).await;
         let reason =
             format!("peer protocol {version} was offered but this node uses {PEER_PROTOCOL_VERSION}");
-        assert!(!is_accepted && String::from_utf8_lossy(&answer).contains(&reason));
+        assert!(!is_accepted && String::from_utf8_lossy(&response).contains(&reason));
     }
 }

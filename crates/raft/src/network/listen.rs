@@ -16,9 +16,9 @@ use tokio::sync::{Mutex, mpsc};
 use super::accept::Acceptor;
 use super::connection_limits::{ConnectionSlot, ConnectionSlots};
 use super::frame::{Frame, FrameKind, put_frame, read_frame};
-use super::hello::{Credentials, say};
+use super::hello::{Credentials, write_flushed};
 use super::stream::{self, PeerStream, PeerWriter};
-use super::{Answerer, Channel};
+use super::{Channel, PeerHandler};
 use crate::{MemberId, StreamHandler};
 
 /// How long a node may take to authenticate. That takes two round trips, and one more with TLS.
@@ -28,15 +28,15 @@ const HELLO_TIMEOUT: Duration = Duration::from_secs(1);
 const GROUP_REQUESTS_MAX: usize = 16;
 
 /// Called when the heartbeat connection of a peer has ended.
-pub(crate) type Lost = Arc<dyn Fn(MemberId) + Send + Sync>;
+pub(crate) type OnPeerLost = Arc<dyn Fn(MemberId) + Send + Sync>;
 
 /// Everything that is needed to serve an accepted connection.
 #[derive(Clone)]
 pub(crate) struct PeerListener {
     pub(crate) credentials: Credentials,
-    pub(crate) answerer: Answerer,
+    pub(crate) peer_handler: PeerHandler,
     pub(crate) streams: Arc<dyn StreamHandler>,
-    pub(crate) lost: Lost,
+    pub(crate) lost: OnPeerLost,
 }
 
 /// Accepts connections until the task is aborted.
@@ -51,7 +51,7 @@ pub(crate) async fn listen(listener: TcpListener, reception: PeerListener) {
         tokio::spawn(async move {
             // Anybody who can reach the port can send anything, so panics are contained. That is safe because
             // a connection shares no state with others and is closed after a panic.
-            match panics::contained_future(pin!(welcome(stream, place, reception))).await {
+            match panics::contained_future(pin!(handle_connection(stream, place, reception))).await {
                 Ok(Ok(())) => {}
                 Ok(Err(error)) => tracing::debug!("a peer connection ended: {error}"),
                 Err(id) => tracing::warn!("a peer connection was closed after an internal error; see {id}"),
@@ -62,7 +62,11 @@ pub(crate) async fn listen(listener: TcpListener, reception: PeerListener) {
     }
 }
 
-async fn welcome(stream: TcpStream, mut place: ConnectionSlot, reception: PeerListener) -> io::Result<()> {
+async fn handle_connection(
+    stream: TcpStream,
+    mut place: ConnectionSlot,
+    reception: PeerListener,
+) -> io::Result<()> {
     if !place.wait.is_zero() {
         tokio::select! {
             () = tokio::time::sleep(place.wait) => {}
@@ -70,7 +74,7 @@ async fn welcome(stream: TcpStream, mut place: ConnectionSlot, reception: PeerLi
         }
     }
     let (stream, from, channel) = tokio::select! {
-        greeted = tokio::time::timeout(HELLO_TIMEOUT, greet(stream, &reception.credentials)) => {
+        greeted = tokio::time::timeout(HELLO_TIMEOUT, authenticate(stream, &reception.credentials)) => {
             greeted.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))?
         }
         () = place.closed() => return Err(too_many()),
@@ -83,7 +87,7 @@ async fn welcome(stream: TcpStream, mut place: ConnectionSlot, reception: PeerLi
     if !place.promote(from, channel, reception.credentials.cluster_membership.is_member(from)) {
         return Err(too_many());
     }
-    let done = converse(stream, from, channel, &mut place, &reception).await;
+    let done = serve_connection(stream, from, channel, &mut place, &reception).await;
     if channel == Channel::Heartbeat {
         (reception.lost)(from);
     }
@@ -91,14 +95,14 @@ async fn welcome(stream: TcpStream, mut place: ConnectionSlot, reception: PeerLi
 }
 
 /// Performs the optional TLS handshake, and authenticates the peer.
-pub(super) async fn greet(
+pub(super) async fn authenticate(
     stream: TcpStream,
     credentials: &Credentials,
 ) -> io::Result<(PeerStream, MemberId, Channel)> {
     let mut stream = stream::accept(stream, credentials.tls.as_ref()).await?;
     let (from, channel) = credentials.receive(&mut stream).await?;
     if let (Some(tls), PeerStream::Plain(_)) = (&credentials.tls, &stream) {
-        tls.note_plain(from, "the peer connected without TLS");
+        tls.record_plain(from, "the peer connected without TLS");
     }
     Ok((stream, from, channel))
 }
@@ -112,7 +116,7 @@ fn too_many() -> io::Error {
 /// The requests for one group are handled sequentially, in their order. Most of them wait for the disk, so
 /// different groups must not wait for each other. As long as there is only one group, this needs no further
 /// task.
-async fn converse(
+async fn serve_connection(
     stream: PeerStream,
     from: MemberId,
     channel: Channel,
@@ -120,8 +124,9 @@ async fn converse(
     reception: &PeerListener,
 ) -> io::Result<()> {
     let (mut read, write) = stream::split(stream);
-    let (answerer, write) = (Arc::clone(&reception.answerer), Mutex::new(write));
-    let handler = Arc::new(RequestHandler { from, answerer, unsent: parking_lot::Mutex::default(), write });
+    let (peer_handler, write) = (Arc::clone(&reception.peer_handler), Mutex::new(write));
+    let handler =
+        Arc::new(RequestHandler { from, peer_handler, unsent: parking_lot::Mutex::default(), write });
     let (mut first_group, mut groups) = (None, BTreeMap::new());
     loop {
         // The connection is closed between two requests only, so that no request is left half done.
@@ -141,7 +146,7 @@ async fn converse(
             ));
         }
         if groups.is_empty() && *first_group.get_or_insert(frame.group) == frame.group {
-            handler.answer(frame).await;
+            handler.respond(frame).await;
             handler.send().await?;
             continue;
         }
@@ -155,23 +160,23 @@ async fn converse(
 /// Handles requests on one connection.
 struct RequestHandler {
     from: MemberId,
-    answerer: Answerer,
+    peer_handler: PeerHandler,
     /// Responses queued for the next write, at most one per group.
     unsent: parking_lot::Mutex<BytesMut>,
     write: Mutex<PeerWriter>,
 }
 
 impl RequestHandler {
-    async fn answer(&self, frame: Frame) {
-        let answer = (self.answerer)(self.from, frame.group, frame.body).await;
-        put_frame(&mut self.unsent.lock(), frame.group, FrameKind::Answer, frame.request, &answer);
+    async fn respond(&self, frame: Frame) {
+        let response = (self.peer_handler)(self.from, frame.group, frame.body).await;
+        put_frame(&mut self.unsent.lock(), frame.group, FrameKind::Response, frame.request, &response);
     }
 
     /// Sends the responses of all groups with one write, unless the task of another group has done so.
     async fn send(&self) -> io::Result<()> {
         let mut write = self.write.lock().await;
         let unsent = self.unsent.lock().split();
-        if unsent.is_empty() { Ok(()) } else { say(&mut *write, &unsent).await }
+        if unsent.is_empty() { Ok(()) } else { write_flushed(&mut *write, &unsent).await }
     }
 
     /// Starts a task that handles the requests for one group. It ends with the connection, after finishing
@@ -182,7 +187,7 @@ impl RequestHandler {
         // The answerer contains panics. Another one would end this task, and with it the connection.
         tokio::spawn(async move {
             while let Some(frame) = requests.recv().await {
-                handler.answer(frame).await;
+                handler.respond(frame).await;
                 // One flush of the log lets many groups respond.
                 tokio::task::yield_now().await;
                 if handler.send().await.is_err() {

@@ -15,7 +15,7 @@ pub(crate) mod hello;
 mod hello_tests;
 pub(crate) mod listen;
 pub(crate) mod proof;
-mod refusals;
+mod rejections;
 pub(crate) mod secrets;
 mod socket;
 pub(crate) mod stream;
@@ -36,7 +36,7 @@ use crate::{GroupId, MemberId, NodeAddress};
 
 pub use self::accept::Acceptor;
 pub use self::hello::PEER_PROTOCOL_VERSION;
-pub use self::refusals::Refusals;
+pub use self::rejections::Rejections;
 pub use self::socket::TlsSocket;
 pub use self::stream::{MaybeTls, PeerStream};
 pub use crate::config::tls::{PeerTls, TlsConfigurations};
@@ -86,13 +86,13 @@ pub enum CallError {
 }
 
 /// Resolves to the bytes of a response.
-pub type AnswerFuture = Pin<Box<dyn Future<Output = Bytes> + Send>>;
+pub type ResponseFuture = Pin<Box<dyn Future<Output = Bytes> + Send>>;
 
 /// Handles requests: takes the node that sends a request, the group that it is for, and its bytes.
-pub type Answerer = Arc<dyn Fn(MemberId, GroupId, Bytes) -> AnswerFuture + Send + Sync>;
+pub type PeerHandler = Arc<dyn Fn(MemberId, GroupId, Bytes) -> ResponseFuture + Send + Sync>;
 
 /// Handles the requests for one group. Takes the node that sends a request, and its bytes.
-pub(crate) type GroupAnswerer = Arc<dyn Fn(MemberId, Bytes) -> AnswerFuture + Send + Sync>;
+pub(crate) type GroupHandler = Arc<dyn Fn(MemberId, Bytes) -> ResponseFuture + Send + Sync>;
 
 pub type CallFuture = Pin<Box<dyn Future<Output = Result<Bytes, CallError>> + Send>>;
 

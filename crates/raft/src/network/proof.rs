@@ -45,32 +45,32 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    /// Returns the proof of one side for `said`, which is everything that this side sends besides its nonce.
-    pub(crate) fn prove(&self, key: &hmac::Key, side: HandshakeSide, said: &[&[u8]]) -> Proof {
+    /// Returns the proof of one side for `message`, which is everything that this side sends besides its nonce.
+    pub(crate) fn prove(&self, key: &hmac::Key, side: HandshakeSide, message: &[&[u8]]) -> Proof {
         let mut proof = [0; PROOF_BYTES];
-        proof.copy_from_slice(hmac::sign(key, &self.text(side, said)).as_ref());
+        proof.copy_from_slice(hmac::sign(key, &self.text(side, message)).as_ref());
         proof
     }
 
-    /// Verifies that side's proof for `said` in constant time.
+    /// Verifies that side's proof for `message` in constant time.
     pub(crate) fn is_proven(
         &self,
         key: &hmac::Key,
         side: HandshakeSide,
-        said: &[&[u8]],
+        message: &[&[u8]],
         proof: &[u8],
     ) -> bool {
-        hmac::verify(key, &self.text(side, said), proof).is_ok()
+        hmac::verify(key, &self.text(side, message), proof).is_ok()
     }
 
-    fn text(&self, side: HandshakeSide, said: &[&[u8]]) -> Vec<u8> {
+    fn text(&self, side: HandshakeSide, message: &[&[u8]]) -> Vec<u8> {
         let mut text = PURPOSE.to_vec();
         text.put_u16(self.version);
         text.put_u8(side as u8);
         text.put_u8(u8::from(self.is_proof_wanted));
         text.put_slice(&self.caller);
         text.put_slice(&self.called);
-        for part in said {
+        for part in message {
             text.put_borsh(part);
         }
         if let Some(binding) = &self.binding {

@@ -102,7 +102,7 @@ impl Secrets {
     }
 
     /// Logs periodically that a node was accepted without a proof, although this node has a secret.
-    pub(crate) fn note_unproven(&self, peer: MemberId) {
+    pub(crate) fn record_unproven(&self, peer: MemberId) {
         if self.file.is_some()
             && let Some(suppressed) = self.unproven.due()
         {
@@ -146,19 +146,19 @@ impl Secrets {
 }
 
 fn read(path: &Path) -> io::Result<SecretKeys> {
-    let refuse = |why: String| {
+    let reject = |why: String| {
         let text = format!("cluster.secret_file = {}: {why}", path.display());
         io::Error::new(io::ErrorKind::InvalidInput, text)
     };
-    let file = File::open(path).map_err(|error| refuse(error.to_string()))?;
-    let about = file.metadata().map_err(|error| refuse(error.to_string()))?;
+    let file = File::open(path).map_err(|error| reject(error.to_string()))?;
+    let about = file.metadata().map_err(|error| reject(error.to_string()))?;
     let me = rustix::process::geteuid().as_raw();
     if is_open_to_others(about.mode(), about.uid(), me) {
-        return Err(refuse("other users can read or change this file: run `chmod 600` on it".into()));
+        return Err(reject("other users can read or change this file: run `chmod 600` on it".into()));
     }
     let mut content = Vec::new();
-    file.take(FILE_BYTES_MAX).read_to_end(&mut content).map_err(|error| refuse(error.to_string()))?;
-    let keys = parse(&content).map_err(refuse)?;
+    file.take(FILE_BYTES_MAX).read_to_end(&mut content).map_err(|error| reject(error.to_string()))?;
+    let keys = parse(&content).map_err(reject)?;
     Ok(SecretKeys { keys: keys.iter().map(|key| hmac::Key::new(hmac::HMAC_SHA256, key)).collect(), content })
 }
 

@@ -92,16 +92,16 @@ fn prepare(stream: &TcpStream) -> io::Result<()> {
 }
 
 /// Runs a handshake on the dedicated runtime.
-async fn encrypt<H, F>(stream: TcpStream, tls: &PeerTls, shake_hands: H) -> io::Result<PeerStream>
+async fn encrypt<H, F>(stream: TcpStream, tls: &PeerTls, start_handshake: H) -> io::Result<PeerStream>
 where
     H: FnOnce(TlsSocket) -> F + Send + 'static,
     F: Future<Output = io::Result<TlsStream<TlsSocket>>> + Send,
 {
     let stream = stream.into_std()?;
     let handshake = async move {
-        let shaking = pin!(async { shake_hands(TlsSocket(TcpStream::from_std(stream)?)).await });
+        let handshaking = pin!(async { start_handshake(TlsSocket(TcpStream::from_std(stream)?)).await });
         // Nothing but the connection is affected by a panic.
-        panics::contained_future(shaking)
+        panics::contained_future(handshaking)
             .await
             .map_err(|id| io::Error::other(format!("internal error; see {id}")))?
     };

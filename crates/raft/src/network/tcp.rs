@@ -18,12 +18,12 @@ use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use parking_lot::Mutex;
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics;
 use tokio::sync::{Notify, mpsc, oneshot};
 
 use super::frame::{FrameKind, put_frame, read_frame};
-use super::hello::{Credentials, say};
+use super::hello::{Credentials, write_flushed};
 use super::stream::{self, PeerReader, PeerStream, PeerWriter};
 use super::{CallError, CallFuture, Channel, GroupRequest, Transport};
 use crate::limits::{REQUESTS_QUEUED_MAX, SMALL_FRAME_BYTES_MAX};
@@ -45,7 +45,7 @@ const CONNECT_TIMEOUT_FACTOR: u32 = 4;
 /// A request in the queue of a connection.
 struct QueuedCall {
     request: GroupRequest,
-    answer: oneshot::Sender<Result<Bytes, CallError>>,
+    response: oneshot::Sender<Result<Bytes, CallError>>,
 }
 
 /// The transport over TCP.
@@ -68,14 +68,14 @@ pub(crate) struct TcpTransport {
 /// The connections to one peer.
 struct Link {
     addresses: Addresses,
-    heard: Arc<Heard>,
+    heard: Arc<LastContact>,
     /// The queue of each connection. A connection ends when its queue is dropped.
     connections: BTreeMap<Channel, mpsc::Sender<QueuedCall>>,
 }
 
 impl Link {
     fn to(addresses: Addresses) -> Self {
-        let heard = Arc::new(Heard { began: Instant::now(), last_ms: AtomicU64::new(0) });
+        let heard = Arc::new(LastContact { began: Instant::now(), last_ms: AtomicU64::new(0) });
         Link { addresses, heard, connections: BTreeMap::new() }
     }
 }
@@ -112,12 +112,12 @@ impl std::fmt::Display for Addresses {
 }
 
 /// When a peer last responded, on any of its connections.
-struct Heard {
+struct LastContact {
     began: Instant,
     last_ms: AtomicU64,
 }
 
-impl Heard {
+impl LastContact {
     fn now_ms(&self) -> u64 {
         self.began.elapsed().as_millis() as u64
     }
@@ -150,7 +150,7 @@ impl TcpTransport {
     }
 
     /// Records that this node listens for peers.
-    pub(crate) fn note_listening(&self) {
+    pub(crate) fn record_listening(&self) {
         self.is_listening.store(true, Ordering::Relaxed);
     }
 
@@ -178,7 +178,7 @@ impl TcpTransport {
             addresses,
             heard,
             timeout: self.timeout,
-            refused: Mutex::default(),
+            rejected: Mutex::default(),
             has_timed_out: AtomicBool::new(false),
         };
         tokio::spawn(connection.run(receiver));
@@ -248,10 +248,10 @@ impl Transport for TcpTransport {
             let Some(queue) = queue else {
                 return Err(CallError::Unreachable(format!("no address is known for node {to}")));
             };
-            let (answer, outcome) = oneshot::channel();
+            let (response, outcome) = oneshot::channel();
             let exchange = async {
                 queue
-                    .send(QueuedCall { request, answer })
+                    .send(QueuedCall { request, response })
                     .await
                     .map_err(|_| CallError::Broken("the connection ended".into()))?;
                 outcome.await.map_err(|_| CallError::Broken("the connection ended".into()))?
@@ -267,10 +267,10 @@ struct ConnectionTask {
     to: MemberId,
     channel: Channel,
     addresses: Addresses,
-    heard: Arc<Heard>,
+    heard: Arc<LastContact>,
     timeout: Duration,
     /// The last rejection that was logged. A peer that repeats the same rejection is reported once.
-    refused: Mutex<String>,
+    rejected: Mutex<String>,
     /// Whether the last attempt to connect took too long.
     has_timed_out: AtomicBool,
 }
@@ -292,13 +292,13 @@ struct Calls {
 }
 
 impl Pending {
-    fn ask(&self, number: u64, answer: oneshot::Sender<Result<Bytes, CallError>>) {
+    fn ask(&self, number: u64, response: oneshot::Sender<Result<Bytes, CallError>>) {
         let mut calls = self.calls.lock();
-        calls.open.insert(number, answer);
+        calls.open.insert(number, response);
         calls.owed_since.get_or_insert_with(Instant::now);
     }
 
-    fn answer(&self, number: u64, body: Bytes) {
+    fn respond(&self, number: u64, body: Bytes) {
         let mut calls = self.calls.lock();
         let asker = calls.open.remove(&number);
         calls.owed_since = (!calls.open.is_empty()).then(Instant::now);
@@ -309,7 +309,7 @@ impl Pending {
 
     /// Returns whether the connection must be closed because the peer is silent. Also removes requests whose
     /// callers have given up, so that they do not accumulate.
-    fn is_silent(&self, heard: &Heard, timeout: Duration) -> bool {
+    fn is_silent(&self, heard: &LastContact, timeout: Duration) -> bool {
         let mut calls = self.calls.lock();
         calls.open.retain(|_, asker| !asker.is_closed());
         let Some(owed) = calls.owed_since.map(|since| since.elapsed()) else { return false };
@@ -317,8 +317,8 @@ impl Pending {
     }
 
     fn fail_all(&self, why: &str) {
-        for (_, answer) in self.calls.lock().open.drain() {
-            drop(answer.send(Err(CallError::Broken(why.to_owned()))));
+        for (_, response) in self.calls.lock().open.drain() {
+            drop(response.send(Err(CallError::Broken(why.to_owned()))));
         }
     }
 }
@@ -328,7 +328,7 @@ impl ConnectionTask {
         while let Some(first) = queue.recv().await {
             // After a panic the connection is dropped with all its requests, so it is safe to continue. The
             // next request connects again.
-            if let Err(id) = panics::contained_future(pin!(self.converse(first, &mut queue))).await {
+            if let Err(id) = panics::contained_future(pin!(self.serve_connection(first, &mut queue))).await {
                 tracing::warn!(peer = self.to, "reconnecting after an internal error; see {id}");
                 tokio::time::sleep(REDIAL_AFTER).await;
             }
@@ -336,7 +336,7 @@ impl ConnectionTask {
     }
 
     /// Connects, and serves requests until the connection ends.
-    async fn converse(&self, first: QueuedCall, queue: &mut mpsc::Receiver<QueuedCall>) {
+    async fn serve_connection(&self, first: QueuedCall, queue: &mut mpsc::Receiver<QueuedCall>) {
         let factor = if self.has_timed_out.load(Ordering::Relaxed) { CONNECT_TIMEOUT_FACTOR } else { 1 };
         let dialled =
             self.addresses.connect(&self.credentials, self.to, self.channel, self.timeout * factor).await;
@@ -348,15 +348,15 @@ impl ConnectionTask {
                     tracing::debug!(peer = self.to, channel = ?self.channel, "peer connection ended: {error}");
                 }
             }
-            Err(error) => self.refuse(first, error, queue).await,
+            Err(error) => self.reject(first, error, queue).await,
         }
     }
 
     /// Fails the first request and all that have queued, because connecting has failed.
-    async fn refuse(&self, first: QueuedCall, error: io::Error, queue: &mut mpsc::Receiver<QueuedCall>) {
+    async fn reject(&self, first: QueuedCall, error: io::Error, queue: &mut mpsc::Receiver<QueuedCall>) {
         let text = error.to_string();
         if error.kind() == io::ErrorKind::PermissionDenied
-            && std::mem::replace(&mut *self.refused.lock(), text.clone()) != text
+            && std::mem::replace(&mut *self.rejected.lock(), text.clone()) != text
         {
             // This lasts until an operator acts, so it has to be in the log at every level.
             tracing::error!(
@@ -373,9 +373,9 @@ impl ConnectionTask {
             io::ErrorKind::TimedOut => CallError::Timeout,
             _ => CallError::Broken(format!("{}: {error}", self.addresses)),
         };
-        drop(first.answer.send(Err(failure.clone())));
+        drop(first.response.send(Err(failure.clone())));
         while let Ok(call) = queue.try_recv() {
-            drop(call.answer.send(Err(failure.clone())));
+            drop(call.response.send(Err(failure.clone())));
         }
         tokio::time::sleep(REDIAL_AFTER).await;
     }
@@ -388,18 +388,18 @@ impl ConnectionTask {
     ) -> io::Result<()> {
         let (read, mut write) = stream::split(stream);
         let pending = Arc::new(Pending::default());
-        let reader = tokio::spawn(read_answers(read, Arc::clone(&pending), Arc::clone(&self.heard)));
+        let reader = tokio::spawn(read_responses(read, Arc::clone(&pending), Arc::clone(&self.heard)));
         // This is created outside the loop, so that a busy connection is checked too.
-        let mut look = tokio::time::interval(POLL_INTERVAL);
-        look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let mut ticker = tokio::time::interval(POLL_INTERVAL);
+        ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let (mut number, mut buffer, mut next) = (0_u64, BytesMut::new(), Some(first));
         let result = loop {
-            failpoints::pass(Place::PeerConnection);
+            failpoints::pass(Failpoint::PeerConnection);
             buffer.clear();
             // All requests that have queued are sent with one write.
             while let Some(call) = next.take() {
                 // A caller may have given up while the connection was being made.
-                if !call.answer.is_closed() {
+                if !call.response.is_closed() {
                     number += 1;
                     put_frame(
                         &mut buffer,
@@ -408,21 +408,21 @@ impl ConnectionTask {
                         number,
                         &call.request.bytes,
                     );
-                    pending.ask(number, call.answer);
+                    pending.ask(number, call.response);
                 }
                 if buffer.len() < 1 << 20 {
                     next = queue.try_recv().ok();
                 }
             }
             if !buffer.is_empty()
-                && let Err(error) = self.write(&mut write, &buffer, &pending, &mut look).await
+                && let Err(error) = self.write(&mut write, &buffer, &pending, &mut ticker).await
             {
                 break Err(error);
             }
             tokio::select! {
                 biased;
                 () = pending.broken.notified() => break Err(io::ErrorKind::ConnectionReset.into()),
-                _ = look.tick() => if pending.is_silent(&self.heard, self.timeout) {
+                _ = ticker.tick() => if pending.is_silent(&self.heard, self.timeout) {
                     break Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped responding"));
                 },
                 call = queue.recv() => match call {
@@ -443,14 +443,14 @@ impl ConnectionTask {
         write: &mut PeerWriter,
         bytes: &[u8],
         pending: &Pending,
-        look: &mut tokio::time::Interval,
+        ticker: &mut tokio::time::Interval,
     ) -> io::Result<()> {
-        let mut writing = std::pin::pin!(say(write, bytes));
+        let mut writing = std::pin::pin!(write_flushed(write, bytes));
         loop {
             tokio::select! {
                 biased;
                 written = &mut writing => return written,
-                _ = look.tick() => if pending.is_silent(&self.heard, self.timeout) {
+                _ = ticker.tick() => if pending.is_silent(&self.heard, self.timeout) {
                     return Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped responding"));
                 },
             }
@@ -458,21 +458,21 @@ impl ConnectionTask {
     }
 }
 
-async fn read_answers(read: PeerReader, pending: Arc<Pending>, heard: Arc<Heard>) {
+async fn read_responses(read: PeerReader, pending: Arc<Pending>, heard: Arc<LastContact>) {
     // All callers get an error and the connection is closed, even after a panic.
-    let why = panics::contained_future(pin!(take_answers(read, &pending, &heard))).await;
+    let why = panics::contained_future(pin!(take_responses(read, &pending, &heard))).await;
     let why = why.unwrap_or_else(|id| format!("internal error; see {id}"));
     pending.fail_all(&why);
     pending.broken.notify_one();
 }
 
 /// Reads responses until the connection ends. Returns the reason why it ended.
-async fn take_answers(mut read: PeerReader, pending: &Pending, heard: &Heard) -> String {
+async fn take_responses(mut read: PeerReader, pending: &Pending, heard: &LastContact) -> String {
     loop {
         match read_frame(&mut read, SMALL_FRAME_BYTES_MAX).await {
-            Ok(Some(frame)) if frame.kind == FrameKind::Answer => {
+            Ok(Some(frame)) if frame.kind == FrameKind::Response => {
                 heard.note();
-                pending.answer(frame.request, frame.body);
+                pending.respond(frame.request, frame.body);
             }
             Ok(Some(_)) => return "expected a response from the peer, got a request".to_owned(),
             Ok(None) => return "the peer closed the connection".to_owned(),

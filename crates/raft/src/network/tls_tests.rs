@@ -13,9 +13,9 @@ use tokio::net::TcpListener;
 use tokio::runtime::Handle;
 
 use super::Channel;
-use super::hello::{Credentials, say};
+use super::hello::{Credentials, write_flushed};
 use super::hello_tests::node;
-use super::listen::greet;
+use super::listen::authenticate;
 use super::stream::{self, PeerStream};
 use crate::MemberId;
 use crate::config::tls::PeerTls;
@@ -47,7 +47,7 @@ fn member(id: MemberId, tls: Option<PeerTls>) -> Credentials {
 async fn serve(listener: TcpListener, called: Credentials) -> PeerStream {
     loop {
         let (stream, _) = listener.accept().await.unwrap();
-        if let Ok((stream, from, Channel::Append)) = greet(stream, &called).await {
+        if let Ok((stream, from, Channel::Append)) = authenticate(stream, &called).await {
             assert_eq!(from, 1);
             return stream;
         }
@@ -96,7 +96,7 @@ async fn nodes_use_tls_if_both_can_and_never_leave_it_out_where_it_is_required()
 }
 
 #[tokio::test]
-async fn a_node_with_a_certificate_of_another_authority_is_refused_from_both_sides() {
+async fn a_node_with_a_certificate_of_another_authority_is_rejected_from_both_sides() {
     let (ours, other) = (make_authority("ours", 1).unwrap(), make_authority("other", 1).unwrap());
     for (caller, called) in [(&ours, &other), (&other, &ours)] {
         let told = call(Some(tls(caller, false)), Some(tls(called, false))).await.unwrap_err();
@@ -116,8 +116,8 @@ async fn large_messages_arrive_in_both_directions_at_once() {
         let (mut read, mut write) = stream::split(stream.move_here().unwrap());
         let sent = vec![7; 3 << 20];
         let mut received = vec![0; sent.len()];
-        let (said, heard) = tokio::join!(say(&mut write, &sent), read.read_exact(&mut received));
-        said.unwrap();
+        let (message, heard) = tokio::join!(write_flushed(&mut write, &sent), read.read_exact(&mut received));
+        message.unwrap();
         heard.unwrap();
         assert!(received == sent);
         (read, write)
@@ -137,12 +137,12 @@ async fn a_certificate_is_not_enough_to_sit_between_two_nodes() {
         let (stream, _) = near.accept().await.unwrap();
         let mut caller = stream::accept(stream, Some(&stolen)).await.unwrap();
         let mut called = stream::connect_with_tls(&target, &stolen).await.unwrap();
-        copy_bidirectional(&mut caller, &mut called).await.map(|(said, _)| said)
+        copy_bidirectional(&mut caller, &mut called).await.map(|(message, _)| message)
     });
     let called = member(2, Some(tls(&authority, false)));
     let serving = tokio::spawn(async move {
         let (stream, _) = far.accept().await.unwrap();
-        greet(stream, &called).await.map(drop).unwrap_err()
+        authenticate(stream, &called).await.map(drop).unwrap_err()
     });
     let told =
         member(1, Some(tls(&authority, false))).connect(&address, 2, Channel::Append).await.unwrap_err();

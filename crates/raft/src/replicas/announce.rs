@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures_util::future::{BoxFuture, join_all};
 use openraft::AsyncRuntime;
 
-use super::{ANSWER_TIMEOUT, Replicas};
+use super::{RESPONSE_TIMEOUT, Replicas};
 use crate::member::state::MemberState;
 use crate::messages::{Request, Response};
 use crate::network::Channel;
@@ -17,12 +17,12 @@ use crate::{LogIndex, MemberId};
 
 impl<T: Runtime> MemberState<T> {
     /// Handles [`Request::Applied`].
-    pub(crate) async fn answer_when_applied(&self, index: LogIndex) -> Response {
+    pub(crate) async fn respond_when_applied(&self, index: LogIndex) -> Response {
         let mut applied = self.watched.applied.subscribe();
         let waiting = async move { applied.wait_for(move |at| *at >= index).await.is_ok() };
-        match T::Rt::timeout(ANSWER_TIMEOUT, waiting).await {
+        match T::Rt::timeout(RESPONSE_TIMEOUT, waiting).await {
             Ok(true) => Response::ReadIndex { index },
-            _ => Response::Refused(format!("entry {index} is not applied here yet")),
+            _ => Response::Rejected(format!("entry {index} is not applied here yet")),
         }
     }
 }
@@ -34,11 +34,11 @@ impl<T: Runtime> Replicas<T> {
     pub fn announce(&self, index: LogIndex) -> BoxFuture<'static, Vec<MemberId>> {
         let system = Arc::clone(&self.0.system.inner);
         Box::pin(async move {
-            let ask = |node| system.call(node, Channel::Read, &Request::Applied { index }, ANSWER_TIMEOUT);
+            let ask = |node| system.call(node, Channel::Read, &Request::Applied { index }, RESPONSE_TIMEOUT);
             let others = system.cluster_membership.others();
-            let answers = join_all(others.iter().copied().map(ask)).await;
-            let unconfirmed = others.into_iter().zip(answers).filter_map(|(node, answer)| {
-                (!matches!(answer.map(Response::decode), Ok(Ok(Response::ReadIndex { .. })))).then_some(node)
+            let responses = join_all(others.iter().copied().map(ask)).await;
+            let unconfirmed = others.into_iter().zip(responses).filter_map(|(node, reply)| {
+                (!matches!(reply.map(Response::decode), Ok(Ok(Response::ReadIndex { .. })))).then_some(node)
             });
             unconfirmed.collect()
         })

@@ -11,7 +11,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use openraft::AsyncRuntime;
 
-use super::{ANSWER_TIMEOUT, IDLE_INTERVAL, ReplicaManager, ReplicaStatus};
+use super::{IDLE_INTERVAL, RESPONSE_TIMEOUT, ReplicaManager, ReplicaStatus};
 use crate::member::Member;
 use crate::member::state::metrics;
 use crate::messages::{Request, Response};
@@ -73,10 +73,11 @@ async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, own: u128) -> 
         return Comparison::Equal;
     }
     T::Rt::sleep(APPLY_DELAY).await;
-    let ask = |voter: &_| inner.call(*voter, Channel::Read, &Request::Fingerprint { index }, ANSWER_TIMEOUT);
+    let ask =
+        |voter: &_| inner.call(*voter, Channel::Read, &Request::Fingerprint { index }, RESPONSE_TIMEOUT);
     let mut counts: BTreeMap<u128, usize> = BTreeMap::new();
-    for answer in join_all(others.iter().map(ask)).await {
-        if let Ok(Ok(Response::Fingerprint(fingerprint))) = answer.map(Response::decode) {
+    for reply in join_all(others.iter().map(ask)).await {
+        if let Ok(Ok(Response::Fingerprint(fingerprint))) = reply.map(Response::decode) {
             *counts.entry(fingerprint).or_default() += 1;
         }
     }
@@ -91,7 +92,7 @@ async fn compare<T: Runtime>(member: &Member<T>, index: LogIndex, own: u128) -> 
 
 impl<T: Runtime> ReplicaManager<T> {
     fn quarantine(&self, group: GroupId, why: String) {
-        let name = self.wanted().groups.get(&group).map(|one| Arc::clone(&one.name));
+        let name = self.wanted().groups.get(&group).map(|desired| Arc::clone(&desired.name));
         tracing::error!(database = name.as_deref(), %group, "this replica is quarantined, because {why}");
         if group == GroupId::SYSTEM {
             // The member has to stay open, because the other groups need its list of databases and of nodes.
@@ -107,7 +108,7 @@ impl<T: Runtime> ReplicaManager<T> {
     async fn step_down_if_different(&self) {
         if self.system_differs.get().is_some() && self.system.leader_now() == Some(self.id()) {
             // If this fails, the next round tries again.
-            drop(self.system.transfer_leadership(None, ANSWER_TIMEOUT).await);
+            drop(self.system.transfer_leadership(None, RESPONSE_TIMEOUT).await);
         }
     }
 }

@@ -63,13 +63,14 @@ impl<T: Runtime> ReplicaManager<T> {
     async fn check_left(&self, leaving: MemberId) -> Result<(), ChangeError> {
         let wanted = self.wanted_by_leader().await?;
         check_running(&wanted)?;
-        let answers = join_all(wanted.groups.keys().map(|group| self.confirmed_members(*group, false))).await;
-        let staying = wanted.groups.values().zip(answers).filter_map(|(one, confirmed)| {
+        let responses =
+            join_all(wanted.groups.keys().map(|group| self.confirmed_members(*group, false))).await;
+        let staying = wanted.groups.values().zip(responses).filter_map(|(desired, confirmed)| {
             confirmed
                 .is_none_or(|confirmed| {
-                    confirmed.members.contains(&(leaving, true)) || one.primaries.contains(&leaving)
+                    confirmed.members.contains(&(leaving, true)) || desired.primaries.contains(&leaving)
                 })
-                .then_some(&*one.name)
+                .then_some(&*desired.name)
         });
         let staying: Vec<&str> = staying.collect();
         if staying.is_empty() {
@@ -84,9 +85,9 @@ impl<T: Runtime> ReplicaManager<T> {
 }
 
 fn check_running(wanted: &Wanted) -> Result<(), ChangeError> {
-    let Some(stopped) = wanted.groups.values().find(|one| one.is_stopped) else { return Ok(()) };
+    let Some(stopped) = wanted.groups.values().find(|desired| desired.is_stopped) else { return Ok(()) };
     let name = &stopped.name;
-    Err(ChangeError::Refused(format!(
+    Err(ChangeError::Rejected(format!(
         "the database {name} is stopped, and only a running one can be moved off a node: START DATABASE \
          {name} first, or drop it"
     )))

@@ -61,7 +61,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two rounds while a replica moves.
 const BUSY_INTERVAL: Duration = Duration::from_millis(50);
 /// How long another node may take to respond to one of these tasks.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The list of databases, as far as this node has applied it.
 #[derive(Clone, Debug, Default)]
@@ -298,7 +298,7 @@ impl<T: Runtime> ReplicaManager<T> {
     /// has no leader. A node that is isolated, or has just started, must not move replicas according to a
     /// stale placement.
     async fn wanted_now(&self) -> Option<Wanted> {
-        self.system.read_index(ANSWER_TIMEOUT).await.ok()?;
+        self.system.read_index(RESPONSE_TIMEOUT).await.ok()?;
         Some(self.wanted())
     }
 }

@@ -17,7 +17,7 @@ use crate::runtime::Runtime;
 use crate::{GroupId, MemberId, MemberStatus, NodeAddress};
 
 /// A leadership transfer target must have responded within this many milliseconds.
-const ANSWERED_MS_MAX: u64 = 200;
+const RESPONDED_MS_MAX: u64 = 200;
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 /// A node with this much event loop lag transfers its groups to nodes with `FASTER` times less.
 const SLOW: Duration = Duration::from_millis(50);
@@ -84,7 +84,7 @@ fn due_steps<T: Runtime>(
     let due = |member: Member<T>| {
         let group = member.group();
         let leads = member.leader_now() == Some(own) && !busy.lock().contains(&group);
-        let wanted = wanted.groups.get(&group).filter(|one| leads && !one.is_stopped)?;
+        let wanted = wanted.groups.get(&group).filter(|candidate| leads && !candidate.is_stopped)?;
         let can_be_added = |id| {
             let is_open =
                 matches!(reports.state(id, group), Some(ReplicaStatus::Starting | ReplicaStatus::Online));
@@ -99,8 +99,8 @@ fn due_steps<T: Runtime>(
             reports.state(*id, group) == Some(&ReplicaStatus::Online)
                 && members.iter().any(|member| member.id == *id && member.voter)
         };
-        let heirs: Vec<_> = wanted.primaries.iter().copied().filter(can_lead).collect();
-        Some((member, avoid_slow_nodes(step, own, &heirs, &lag)?))
+        let successors: Vec<_> = wanted.primaries.iter().copied().filter(can_lead).collect();
+        Some((member, avoid_slow_nodes(step, own, &successors, &lag)?))
     };
     node.members().into_iter().filter_map(due).collect()
 }
@@ -108,7 +108,7 @@ fn due_steps<T: Runtime>(
 async fn take<T: Runtime>(member: &Member<T>, step: RebalanceStep) {
     let is_refused = match step {
         RebalanceStep::Change(change) => {
-            matches!(member.change_members(change).await, Err(ChangeError::Refused(_)))
+            matches!(member.change_members(change).await, Err(ChangeError::Rejected(_)))
         }
         RebalanceStep::HandOver(to) => member.transfer_leadership(Some(to), TRANSFER_TIMEOUT).await.is_err(),
     };
@@ -141,8 +141,8 @@ fn next_step(
     }
     // A voter loses its vote only when all primaries have theirs. The leader is the last, so that it
     // transfers leadership to one of them.
-    let superfluous = members.iter().filter(|member| member.voter && !primaries.contains(&member.id));
-    if let Some(voter) = superfluous.min_by_key(|voter| voter.id == leader) {
+    let obsolete = members.iter().filter(|member| member.voter && !primaries.contains(&member.id));
+    if let Some(voter) = obsolete.min_by_key(|voter| voter.id == leader) {
         return missing(primaries)
             .is_empty()
             .then_some(RebalanceStep::Change(Change::Demote { id: voter.id }));
@@ -151,30 +151,30 @@ fn next_step(
     if let Some(learner) = members.iter().find(|member| has_all_copies && !wanted.includes(member.id)) {
         return Some(RebalanceStep::Change(Change::Remove { id: learner.id }));
     }
-    let first = member(wanted.leader?).filter(|one| one.voter)?;
-    let is_able =
-        first.lag_entries == Some(0) && first.answered_ms_ago.is_some_and(|ago_ms| ago_ms <= ANSWERED_MS_MAX);
+    let first = member(wanted.leader?).filter(|candidate| candidate.voter)?;
+    let is_able = first.lag_entries == Some(0)
+        && first.answered_ms_ago.is_some_and(|ago_ms| ago_ms <= RESPONDED_MS_MAX);
     (first.id != leader && is_able).then_some(RebalanceStep::HandOver(first.id))
 }
 
 /// Changes the step of a leader so that a slow node neither keeps nor gets a leadership. A node gets its groups back only when
-/// it is clearly faster than when it gave them away, so that they do not move back and forth. `heirs` are the primaries that
+/// it is clearly faster than when it gave them away, so that they do not move back and forth. `successors` are the primaries that
 /// could lead.
 fn avoid_slow_nodes(
     step: Option<RebalanceStep>,
     leader: MemberId,
-    heirs: &[MemberId],
+    successors: &[MemberId],
     lag: &BTreeMap<MemberId, Duration>,
 ) -> Option<RebalanceStep> {
     let own = lag.get(&leader).copied().unwrap_or_default();
     let is_below = |id: &MemberId, limit: Duration| {
-        heirs.contains(id) && lag.get(id).is_some_and(|other| *other < limit)
+        successors.contains(id) && lag.get(id).is_some_and(|other| *other < limit)
     };
     match &step {
         Some(RebalanceStep::Change(_)) => step,
         Some(RebalanceStep::HandOver(first)) if is_below(first, (SLOW / 2).max(2 * own)) => step,
         _ if own >= SLOW => {
-            heirs.iter().copied().find(|id| is_below(id, own / FASTER)).map(RebalanceStep::HandOver)
+            successors.iter().copied().find(|id| is_below(id, own / FASTER)).map(RebalanceStep::HandOver)
         }
         _ => None,
     }
@@ -198,7 +198,7 @@ mod tests {
     }
 
     #[test]
-    fn a_group_comes_to_its_nodes_step_by_step_and_never_loses_a_copy_first() {
+    fn a_move_adds_replicas_before_removing_any() {
         let wanted = WantedGroup {
             primaries: vec![2, 3],
             secondaries: vec![4],

@@ -18,7 +18,7 @@ use tracing::Instrument;
 use super::stopped::CopyRequest;
 use super::{BUSY_INTERVAL, IDLE_INTERVAL, ReplicaManager, ReplicaStatus, Wanted, WantedGroup};
 use crate::consensus::apply::not_applied;
-use crate::disk::is_no_room;
+use crate::disk::is_no_space;
 use crate::log::{FlushCallback, Vote};
 use crate::member::Member;
 use crate::replica_records::{Phase, ReplicaRecord, ReplicaRecords, Tombstone};
@@ -109,11 +109,11 @@ impl<T: Runtime> Reconciler<T> {
         if let Err(error) = self.record_new_groups(&wanted).await {
             tracing::warn!("could not open new databases yet: {error}");
         }
-        for (group, one) in &wanted.groups {
-            if let Err(error) = self.open_or_close(*group, one).instrument(span(one)).await {
-                tracing::warn!(database = %one.name, "could not record the replica state yet: {error}");
+        for (group, desired) in &wanted.groups {
+            if let Err(error) = self.open_or_close(*group, desired).instrument(span(desired)).await {
+                tracing::warn!(database = %desired.name, "could not record the replica state yet: {error}");
             }
-            self.publish(*group, one);
+            self.publish(*group, desired);
         }
         self.node.is_loaded.send_replace(true);
         self.offer_empty_replicas(&wanted).await;
@@ -170,9 +170,9 @@ impl<T: Runtime> Reconciler<T> {
         self.record(|records| {
             let decided = records.last_group;
             records.last_group = decided.max(wanted.last_group);
-            for (group, one) in &wanted.groups {
+            for (group, desired) in &wanted.groups {
                 let is_initial_member =
-                    group.0 > decided && (one.has_seed || one.initial_members.contains_key(&node));
+                    group.0 > decided && (desired.has_seed || desired.initial_members.contains_key(&node));
                 if is_initial_member || in_log.binary_search(group).is_ok() {
                     let phase = if is_initial_member { Phase::InitialMember } else { Phase::Member };
                     records.groups.entry(*group).or_insert(ReplicaRecord { phase, tombstone: None });
@@ -294,21 +294,21 @@ impl<T: Runtime> Reconciler<T> {
 
     /// Opens an empty replica of each group that should have one here. The group's leader adds it.
     async fn offer_empty_replicas(&mut self, wanted: &Wanted) {
-        if !wanted.groups.iter().any(|(group, one)| self.is_missing(*group, one)) {
+        if !wanted.groups.iter().any(|(group, desired)| self.is_missing(*group, desired)) {
             return;
         }
         let Some(wanted) = self.node.wanted_now().await else { return };
-        for (group, one) in &wanted.groups {
-            if !self.is_missing(*group, one) {
+        for (group, desired) in &wanted.groups {
+            if !self.is_missing(*group, desired) {
                 continue;
             }
             match self.begin_empty(*group).await {
-                Ok(()) => self.open_unless_waiting(*group, one).instrument(span(one)).await,
+                Ok(()) => self.open_unless_waiting(*group, desired).instrument(span(desired)).await,
                 Err(error) => {
-                    tracing::warn!(database = %one.name, "could not create the local replica yet: {error}")
+                    tracing::warn!(database = %desired.name, "could not create the local replica yet: {error}")
                 }
             }
-            self.publish(*group, one);
+            self.publish(*group, desired);
         }
     }
 
@@ -333,9 +333,9 @@ impl<T: Runtime> Reconciler<T> {
         let log = self.node.environment.log.group(group)?;
         let (sender, saved) = oneshot::channel();
         let callback = FlushCallback::new(move |outcome| drop(sender.send(outcome)));
-        let handed = log.save_vote(Vote { leader, committed: false }, callback);
+        let queued = log.save_vote(Vote { leader, committed: false }, callback);
         log.close().await;
-        handed?;
+        queued?;
         saved.await.map_err(io::Error::other)?.map_err(io::Error::other)
     }
 
@@ -346,22 +346,22 @@ impl<T: Runtime> Reconciler<T> {
         let is_quarantined =
             |group: &GroupId| matches!(node.state(*group), Some(ReplicaStatus::Quarantined(_)));
         node.requests.lock().rebuild.retain(is_quarantined);
-        let given_up = node.requests.lock().rebuild.clone();
-        let may_go = |(group, one): &(&GroupId, &WantedGroup)| {
-            given_up.contains(group) || self.open.contains_key(group) && !one.includes(node.id())
+        let relinquished = node.requests.lock().rebuild.clone();
+        let is_removable = |(group, desired): &(&GroupId, &WantedGroup)| {
+            relinquished.contains(group) || self.open.contains_key(group) && !desired.includes(node.id())
         };
-        let candidates: Vec<_> = wanted.groups.iter().filter(may_go).collect();
+        let candidates: Vec<_> = wanted.groups.iter().filter(is_removable).collect();
         let asked =
-            candidates.iter().map(|(group, _)| node.confirmed_members(**group, given_up.contains(group)));
-        let answers = join_all(asked).await;
-        for ((group, one), answer) in candidates.into_iter().zip(answers) {
-            if answer.is_none_or(|members| members.contains(node.id())) {
+            candidates.iter().map(|(group, _)| node.confirmed_members(**group, relinquished.contains(group)));
+        let responses = join_all(asked).await;
+        for ((group, desired), reply) in candidates.into_iter().zip(responses) {
+            if reply.is_none_or(|members| members.contains(node.id())) {
                 continue;
             }
-            if let Err(error) = self.delete(*group).instrument(span(one)).await {
-                tracing::warn!(database = %one.name, "could not delete the local replica yet: {error}");
+            if let Err(error) = self.delete(*group).instrument(span(desired)).await {
+                tracing::warn!(database = %desired.name, "could not delete the local replica yet: {error}");
             }
-            self.publish(*group, one);
+            self.publish(*group, desired);
         }
     }
 
@@ -420,7 +420,7 @@ impl<T: Runtime> Reconciler<T> {
         // replica closed. A full disk has no space for the record, and dropping a database is how it gets
         // space.
         match self.enter(group, Phase::Removed).await {
-            Err(error) if !is_no_room(&error) => return Err(error),
+            Err(error) if !is_no_space(&error) => return Err(error),
             _ => self.erase(group).await?,
         }
         self.record(|records| drop(records.groups.remove(&group))).await?;

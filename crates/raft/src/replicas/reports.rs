@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 
-use super::{ANSWER_TIMEOUT, ReplicaManager, Replicas};
+use super::{RESPONSE_TIMEOUT, ReplicaManager, Replicas};
 use crate::member::quiescence::QuiescentMember;
 use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus};
 use crate::messages::{Request, Response};
@@ -48,7 +48,7 @@ impl<T: Runtime> ReplicaManager<T> {
 
     pub(super) async fn ask_for_reports(&self) -> Arc<Reports> {
         let ask = |node| {
-            let call = self.system.inner.call(node, Channel::Read, &Request::Report, ANSWER_TIMEOUT);
+            let call = self.system.inner.call(node, Channel::Read, &Request::Report, RESPONSE_TIMEOUT);
             async move {
                 match call.await.map(Response::decode) {
                     Ok(Ok(Response::Report(report))) => Some((node, report)),
@@ -56,8 +56,8 @@ impl<T: Runtime> ReplicaManager<T> {
                 }
             }
         };
-        let answers = join_all(self.environment.cluster_membership.others().into_iter().map(ask)).await;
-        let all = answers.into_iter().flatten().chain([(self.id(), self.own_report())]);
+        let responses = join_all(self.environment.cluster_membership.others().into_iter().map(ask)).await;
+        let all = responses.into_iter().flatten().chain([(self.id(), self.own_report())]);
         let reports = Arc::new(Reports(all.collect()));
         *self.reports.lock() = Arc::clone(&reports);
         reports

@@ -45,10 +45,10 @@ impl<T: Runtime> Replicas<T> {
     /// # Errors
     /// When the replica is not stopped, is quarantined or cannot be read, or if its entries have more than `bytes_max` bytes.
     pub async fn stopped_copy(&self, group: GroupId, bytes_max: u64) -> io::Result<Option<StoppedCopy>> {
-        let (reply, answer) = oneshot::channel();
+        let (reply, receiver) = oneshot::channel();
         self.0.requests.lock().copies.push(CopyRequest { group, bytes_max, reply });
         self.0.requested.send_replace(());
-        answer.await.map_err(io::Error::other)?
+        receiver.await.map_err(io::Error::other)?
     }
 }
 

@@ -17,7 +17,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use openraft::{ReadPolicy, ServerState};
 
-use super::{ANSWER_TIMEOUT, ReplicaManager};
+use super::{RESPONSE_TIMEOUT, ReplicaManager};
 use crate::consensus::convert::{log_id, vote};
 use crate::member::change::Change;
 use crate::member::state::MemberState;
@@ -84,16 +84,16 @@ impl<T: Runtime> ReplicaManager<T> {
         let own = self.open.lock().get(&group).map(|member| Arc::clone(&member.inner));
         if let Some(own) = own.filter(|own| *own.watched.leader.borrow() == Some(own.id)) {
             let confirmed =
-                <T::Rt as openraft::AsyncRuntime>::timeout(ANSWER_TIMEOUT, own.confirm_members(None));
+                <T::Rt as openraft::AsyncRuntime>::timeout(RESPONSE_TIMEOUT, own.confirm_members(None));
             return confirmed.await.ok()?.ok();
         }
         let request = GroupRequest { group, bytes: Request::Members { leave }.encode() };
         let ask =
-            |node| self.environment.transport.call(node, Channel::Read, request.clone(), ANSWER_TIMEOUT);
-        let mut answers: FuturesUnordered<_> =
+            |node| self.environment.transport.call(node, Channel::Read, request.clone(), RESPONSE_TIMEOUT);
+        let mut responses: FuturesUnordered<_> =
             self.environment.cluster_membership.others().into_iter().map(ask).collect();
-        while let Some(answer) = answers.next().await {
-            if let Ok(Ok(Response::Members(confirmed))) = answer.map(Response::decode) {
+        while let Some(reply) = responses.next().await {
+            if let Ok(Ok(Response::Members(confirmed))) = reply.map(Response::decode) {
                 return Some(confirmed);
             }
         }

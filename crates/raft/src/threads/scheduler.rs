@@ -128,7 +128,7 @@ pub(super) fn wait_for(resource: Resource) {
 pub(super) fn wake(resource: Resource) {
     let Some((scheduler, _)) = current() else { return };
     for thread in &mut scheduler.state.lock().threads {
-        thread.waits_for.take_if(|awaited| *awaited == resource);
+        thread.waits_for.take_if(|flush_future| *flush_future == resource);
     }
 }
 

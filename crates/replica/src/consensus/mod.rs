@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics::{self, Fatal};
 use samyama_base::watch;
 use samyama_raft::{
@@ -136,7 +136,7 @@ impl Consensus {
         match self {
             Consensus::Raft(raft) => Box::pin(raft.change_members(change)),
             Consensus::InMemory(_) => Box::pin(async {
-                Err(ChangeError::Refused(
+                Err(ChangeError::Rejected(
                     "an in-memory database has no other members: give it a data directory".into(),
                 ))
             }),
@@ -233,7 +233,7 @@ impl InMemoryLog {
         let InMemoryState { machine, index } = &mut *state;
         let entry = CommittedEntry { index: *index, leader: self.leadership(), payload };
         let applied = panics::contained(|| {
-            failpoints::pass(Place::Apply);
+            failpoints::pass(Failpoint::Apply);
             machine.apply(vec![entry])
         });
         match applied {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics;
 use samyama_exec::expression::growth_of;
 use samyama_exec::{
@@ -285,8 +285,12 @@ pub fn run_write(
     };
     draft.act_for(statement.security.rights.as_ref());
     let result = panics::contained(|| {
-        failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::WriteOnPool } else { Place::Write });
-        failpoints::pass(Place::StackOverflow);
+        failpoints::pass(if matches!(run_on, RunOn::Pool) {
+            Failpoint::WriteOnPool
+        } else {
+            Failpoint::Write
+        });
+        failpoints::pass(Failpoint::StackOverflow);
         let run = || statement.metered(|| execute_write(host, statement, draft, run_on, concurrency));
         let skipped = || Err(Failed { error: ExecError::budget_spent(), dirty: false });
         let result = statement.unless_long(run_on, WRITER_BUDGET, run).unwrap_or_else(skipped)?;
@@ -398,7 +402,7 @@ pub fn run_read(
     require_loaded(view)?;
     statement.security.check_current()?;
     let result = panics::contained(|| {
-        failpoints::pass(if matches!(run_on, RunOn::Pool) { Place::ReadOnPool } else { Place::Read });
+        failpoints::pass(if matches!(run_on, RunOn::Pool) { Failpoint::ReadOnPool } else { Failpoint::Read });
         let run =
             || statement.metered(|| execute_read(statement, &statement.security.sees(view), run_on, sink));
         statement

@@ -135,7 +135,7 @@ impl InFlight {
             Err(
                 error @ (ProposeError::NotLeader { .. }
                 | ProposeError::NoQuorum
-                | ProposeError::NoRoom(_)
+                | ProposeError::NoSpace(_)
                 | ProposeError::Panicked(_)),
             ) => {
                 entry.state = EntryState::Refused;

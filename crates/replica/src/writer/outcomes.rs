@@ -48,7 +48,7 @@ impl Writer {
     pub(super) fn arrived(&mut self, arrival: Arrival) {
         match self.in_flight.note(arrival, self.host.now()) {
             None => {}
-            Some((epoch, waiters, ProposeError::NoRoom(why))) => {
+            Some((epoch, waiters, ProposeError::NoSpace(why))) => {
                 self.refuse_writes(epoch, waiters, &Refusal::NoRoom(why));
             }
             Some((epoch, waiters, ProposeError::Panicked(id))) => {

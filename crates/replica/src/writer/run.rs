@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::ticks::TimeSlice;
 use samyama_base::watch;
 use samyama_exec::Reservation;
@@ -364,7 +364,7 @@ impl Writer {
         }
         let Some(open) = &mut self.core.open else { return };
         if !open.head.batch_is_empty() {
-            failpoints::pass(Place::Writer);
+            failpoints::pass(Failpoint::Writer);
         }
         let Some((header, payloads)) = open.head.seal() else { return };
         let mut waiters = std::mem::take(&mut open.waiters);
@@ -396,7 +396,7 @@ impl Writer {
             self.metrics.entries.fetch_add(1, Ordering::Relaxed);
             self.metrics.bytes.fetch_add(bytes as u64, Ordering::Relaxed);
             let proposal = self.log.propose(payload);
-            failpoints::pass(Place::WriterProposed);
+            failpoints::pass(Failpoint::WriterProposed);
             self.in_flight.push(header, bytes, waiters, proposal, self.host.now());
         }
     }

@@ -96,7 +96,7 @@ pub async fn answer(
                 status.members.iter().find(|member| Some(member.id) == leader),
             )
         }
-        ChangeError::Refused(_) => refused(StatusCode::BAD_REQUEST, &why, None),
+        ChangeError::Rejected(_) => refused(StatusCode::BAD_REQUEST, &why, None),
         ChangeError::NotNow(_) | ChangeError::Fatal(_) => {
             refused(StatusCode::SERVICE_UNAVAILABLE, &why, None)
         }

@@ -31,7 +31,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{HeaderMap, Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::log_throttle::LogThrottle;
 use samyama_base::panics;
 use samyama_base::scoped_task;
@@ -229,7 +229,7 @@ async fn serve_requests(
         let http_state = Arc::clone(http_state);
         async move {
             let answering = pin!(async {
-                failpoints::pass(Place::Http);
+                failpoints::pass(Failpoint::Http);
                 answer(&http_state, request, client).await
             });
             // A panic can be contained here, because a page has no state of its own.

@@ -17,7 +17,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use rustc_hash::FxBuildHasher;
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics;
 use samyama_exec::{CancelFlag, ErrorKind, ExecError, Plan};
 use samyama_replica::engine::contained::unchanged_message;
@@ -270,7 +270,7 @@ impl SharedPlanner {
             // A panic can be contained here, because the front end keeps nothing between queries that could
             // be left half done.
             let compiled = panics::contained(|| {
-                failpoints::pass(Place::Planner);
+                failpoints::pass(Failpoint::Planner);
                 decoded(self.compile(&job, is_quick), &job.request)
             });
             let compiled = compiled.unwrap_or_else(|id| Err(CompileError::internal(unchanged_message(id))));
@@ -402,7 +402,7 @@ fn decoded(compiled: Result<Vec<u8>, CompileError>, request: &CompileRequest) ->
         return Err(CompileError::of_limit(&ExecError::memory_limit(why)));
     }
     let _reserved = reserve(request.memory.payer.as_ref(), bytes.len() * PLAN_BYTES_PER_BYTE)?;
-    failpoints::pass(Place::Plan);
+    failpoints::pass(Failpoint::Plan);
     match Plan::decode(&bytes) {
         Ok(plan) => Ok(Compiled { plan: Arc::new(plan), document: bytes.into() }),
         // The query has run into a limit of plans, such as their depth. That is no bug.

@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use samyama_api::{Auth, ConnectionInfo, Failure};
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::scoped_task;
 use samyama_base::watch;
 use samyama_bolt::Version;
@@ -96,7 +96,7 @@ impl Forwarder {
         mut leader: watch::Receiver<Option<MemberId>>,
         memory: &Arc<TenantMemory>,
     ) -> Result<ForwardConnection, ForwardError> {
-        failpoints::pass(Place::Forward);
+        failpoints::pass(Failpoint::Forward);
         let version = Version::new(info.version.0, info.version.1);
         let (principal, utc_datetimes) = (principal.clone(), info.utc_datetimes);
         let key = PoolKey { node, principal, version, utc_datetimes };

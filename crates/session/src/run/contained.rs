@@ -17,7 +17,7 @@ use samyama_api::{
     Auth, CommitReply, Failure, PipelinedStatement, PullReply, RecordSink, RouteRequest, RoutingTable,
     RunReply, Session, TransactionOptions,
 };
-use samyama_base::failpoints::{self, Place};
+use samyama_base::failpoints::{self, Failpoint};
 use samyama_base::panics::{PanicId, contained_future};
 use samyama_graph::{Map, Value};
 
@@ -114,7 +114,7 @@ impl Session for ContainedSession {
         let may_commit = self.0.may_commit();
         let done = {
             let pulling = pin!(async {
-                failpoints::pass(Place::Session);
+                failpoints::pass(Failpoint::Session);
                 self.0.pull(qid, n, discard, records).await
             });
             contained_future(pulling).await

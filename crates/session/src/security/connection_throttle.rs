@@ -4,18 +4,18 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
-use samyama_raft::network::Refusals;
+use samyama_raft::network::Rejections;
 
 /// How long a connection waits for each one from its address that came to nothing lately.
 const WAIT_EACH: Duration = Duration::from_millis(2);
 const WAIT_MAX: Duration = Duration::from_millis(200);
 
 /// The addresses whose connections came to nothing lately.
-pub struct ConnectionThrottle(Mutex<Refusals>);
+pub struct ConnectionThrottle(Mutex<Rejections>);
 
 impl Default for ConnectionThrottle {
     fn default() -> Self {
-        Self(Mutex::new(Refusals::new(WAIT_EACH, WAIT_MAX)))
+        Self(Mutex::new(Rejections::new(WAIT_EACH, WAIT_MAX)))
     }
 }
 
@@ -23,7 +23,7 @@ impl ConnectionThrottle {
     /// Notes that a connection from this address came to nothing, or that a password was wrong.
     pub fn note(&self, address: Option<SocketAddr>) {
         if let Some(address) = address {
-            self.0.lock().note(address.ip(), Instant::now());
+            self.0.lock().record(address.ip(), Instant::now());
         }
     }
 

@@ -18,7 +18,7 @@ impl Invariant for AppliedOrder {
         "entries are applied in order"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
             Event::Began { node, .. } => {
                 // If there is a snapshot on disk, it is loaded before this event, and `Installed` was

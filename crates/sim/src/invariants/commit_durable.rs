@@ -32,7 +32,7 @@ impl Invariant for CommitDurable {
         "committed means durable on a majority"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
             Event::Applied { entry, .. } => {
                 if self.last.is_none_or(|(last, _)| last < entry.index) {

@@ -17,7 +17,7 @@ impl Invariant for CommittedStable {
         "committed entries never change"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         let Event::Applied { node, entry, outcome } = event else { return Ok(()) };
         if let Some((known, result)) = self.committed.get(&entry.index) {
             if known != entry {

@@ -18,7 +18,7 @@ impl Invariant for EqualStates {
         "equal states at equal index"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         let Event::State { node, index, fingerprint, number, keys } = event else { return Ok(()) };
         let state = (*fingerprint, *number, *keys);
         let known = *self.known.entry(*index).or_insert(state);

@@ -17,14 +17,14 @@ impl Invariant for LeaderCompleteness {
         "leader completeness"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
             Event::Applied { entry, .. } => {
                 let last = self.committed.entry(entry.leader).or_default();
                 *last = (*last).max(entry.index);
                 Ok(())
             }
-            Event::Looked { node, log, leads: Some(leadership), .. } => {
+            Event::Sampled { node, log, leads: Some(leadership), .. } => {
                 // Because of log matching, it is enough to look for the last entry of the last earlier
                 // leader.
                 let Some((leader, index)) = self.committed.range(..*leadership).next_back() else {

@@ -68,13 +68,13 @@ impl Invariant for LogMatching {
         "log matching"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
             Event::Began { node, log } => {
                 self.compared.remove(node);
                 self.compare(*node, log)
             }
-            Event::Looked { node, log, .. } => self.compare(*node, log),
+            Event::Sampled { node, log, .. } => self.compare(*node, log),
             _ => Ok(()),
         }
     }

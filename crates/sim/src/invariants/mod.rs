@@ -6,9 +6,9 @@ mod committed_stable;
 mod equal_states;
 mod leader_completeness;
 mod log_matching;
+mod log_positions;
+mod monotonic_votes;
 mod one_history;
-mod order_of_marks;
-mod votes_forward;
 
 use samyama_graph::View;
 use samyama_raft::log::{Log, LogId, Vote};
@@ -25,8 +25,8 @@ pub fn all(nodes: usize) -> Vec<Box<dyn Invariant>> {
         Box::new(leader_completeness::LeaderCompleteness::default()),
         Box::new(log_matching::LogMatching::default()),
         Box::new(one_history::OneHistory::default()),
-        Box::new(order_of_marks::OrderOfMarks::default()),
-        Box::new(votes_forward::VotesForward::default()),
+        Box::new(log_positions::LogPositions::default()),
+        Box::new(monotonic_votes::MonotonicVotes::default()),
     ]
 }
 
@@ -69,7 +69,7 @@ pub enum Event<'a> {
         is_installed: bool,
     },
     /// A sample of a running node's state.
-    Looked {
+    Sampled {
         node: MemberId,
         log: &'a Log,
         status: &'a RaftStatus,
@@ -108,5 +108,5 @@ pub trait Invariant: Send {
     ///
     /// # Errors
     /// When the property is violated. The message says what was seen.
-    fn see(&mut self, event: &Event) -> Result<(), String>;
+    fn observe(&mut self, event: &Event) -> Result<(), String>;
 }

@@ -38,7 +38,7 @@ impl Invariant for OneHistory {
         "one history"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         let Event::History { node, view, history, is_installed } = event else { return Ok(()) };
         self.events += 1;
         self.check(view, history, *is_installed).map_err(|why| format!("node {node}: {why}"))

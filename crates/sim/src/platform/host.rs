@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use openraft_rt_sim::SimInstant;
 use samyama_replica::host::{Boxed, Host};
 
-use super::life::{self, Life};
+use super::process::{self, SimProcess};
 use super::runtime::{now, sleep, sleep_until};
 
 /// 1 January 2026.
@@ -17,16 +17,16 @@ const CLOCK_SKEW_NS: i128 = 400_000_000;
 const NEVER: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
 
 pub struct SimHost {
-    pub life: Arc<Life>,
+    pub process: Arc<SimProcess>,
     /// The probability that a statement takes too long for the writer.
     pub overruns: f64,
 }
 
 impl SimHost {
     fn run_later(&self, work: Box<dyn FnOnce() + Send>, usual_delay: Duration, counter: &'static str) {
-        let delay = self.life.world.delay(usual_delay);
-        self.life.world.count(counter);
-        drop(life::spawn(async move {
+        let delay = self.process.world.delay(usual_delay);
+        self.process.world.count(counter);
+        drop(process::spawn(async move {
             sleep(delay).await;
             work();
         }));
@@ -40,11 +40,11 @@ impl Host for SimHost {
 
     fn now_ns(&self) -> i128 {
         let elapsed = SimInstant::try_now().map(SimInstant::elapsed_since_start).unwrap_or_default();
-        EPOCH_NS + elapsed.as_nanos() as i128 - i128::from(self.life.node) * CLOCK_SKEW_NS
+        EPOCH_NS + elapsed.as_nanos() as i128 - i128::from(self.process.node) * CLOCK_SKEW_NS
     }
 
     fn random(&self) -> u64 {
-        self.life.world.bits()
+        self.process.world.bits()
     }
 
     fn sleep_until(&self, at: Instant) -> Boxed<()> {
@@ -52,7 +52,7 @@ impl Host for SimHost {
     }
 
     fn spawn(&self, task: Boxed<()>) {
-        drop(life::spawn(task));
+        drop(process::spawn(task));
     }
 
     fn give_way(&self) -> Boxed<()> {
@@ -86,7 +86,7 @@ impl Host for SimHost {
         // The executor compares this with the real clock. So the returned time is either past already or
         // never comes.
         let real = Instant::now();
-        if self.life.world.chance(self.overruns) {
+        if self.process.world.chance(self.overruns) {
             real.checked_sub(Duration::from_secs(1)).unwrap_or(real)
         } else {
             real + NEVER

@@ -2,5 +2,5 @@
 
 pub mod disk;
 pub mod host;
-pub mod life;
+pub mod process;
 pub mod runtime;

@@ -1,5 +1,5 @@
 //! The runtime of simulated nodes. It is the simulated runtime of openraft, except that each task belongs to
-//! a process ([`crate::platform::life`]).
+//! a process ([`crate::platform::process`]).
 
 use std::future::Future;
 use std::io;
@@ -11,7 +11,7 @@ use openraft_rt_sim::{Elapsed, SimInstant, SimJoinError, SimRuntime, SimSleep, S
 use samyama_raft::Runtime;
 use samyama_raft::log::WriterLoop;
 
-use super::life::{self, Join};
+use super::process::{self, Join};
 
 /// The `Instant` at which virtual time begins. Only differences between instants are used, so the value is
 /// arbitrary.
@@ -51,7 +51,7 @@ impl AsyncRuntime for Virtual {
         T: Future + OptionalSend + 'static,
         T::Output: OptionalSend + 'static,
     {
-        life::spawn(future)
+        process::spawn(future)
     }
 
     fn sleep(duration: Duration) -> SimSleep {
@@ -107,23 +107,23 @@ impl Runtime for Simulated {
     }
 
     fn lease_clock() -> Duration {
-        let rate = life::current().map_or(1.0, |life| life.clock_rate);
+        let rate = process::current().map_or(1.0, |process| process.clock_rate);
         // No clock begins at zero.
         Duration::from_secs(1_000) + (now() - *BASE).mul_f64(rate)
     }
 
     fn offload(work: Box<dyn FnOnce() + Send>) {
-        drop(life::spawn(async move {
-            if let Some(life) = life::current() {
-                life.drive.wait().await;
+        drop(process::spawn(async move {
+            if let Some(process) = process::current() {
+                process.drive.wait().await;
             }
             work();
         }));
     }
 
     fn run_on_pool(work: Box<dyn FnOnce() + Send>) {
-        drop(life::spawn(async move {
-            let took = life::current().map(|life| life.world.delay(Duration::from_millis(2)));
+        drop(process::spawn(async move {
+            let took = process::current().map(|process| process.world.delay(Duration::from_millis(2)));
             sleep(took.unwrap_or_default()).await;
             work();
         }));
@@ -131,11 +131,11 @@ impl Runtime for Simulated {
 
     fn run_writer(writer: WriterLoop, _is_alone: impl Fn() -> bool + Send + Sync + 'static) {
         let wait_for_disk = || async {
-            if let Some(life) = life::current() {
-                life.drive.wait().await;
+            if let Some(process) = process::current() {
+                process.drive.wait().await;
             }
             true
         };
-        drop(life::spawn(async move { drop(writer.run_as_task::<Self::Rt, _>(wait_for_disk).await) }));
+        drop(process::spawn(async move { drop(writer.run_as_task::<Self::Rt, _>(wait_for_disk).await) }));
     }
 }

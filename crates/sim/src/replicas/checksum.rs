@@ -11,11 +11,11 @@ use samyama_raft::{
 };
 
 use super::Moves;
-use crate::platform::life::Life;
+use crate::platform::process::SimProcess;
 
 pub struct Checksum {
     group: GroupId,
-    life: Arc<Life>,
+    process: Arc<SimProcess>,
     moves: Arc<Moves>,
     value: u32,
     /// The fingerprint after each entry that this replica has applied.
@@ -25,16 +25,24 @@ pub struct Checksum {
 }
 
 impl Checksum {
-    pub fn new(group: GroupId, life: Arc<Life>, moves: Arc<Moves>, differs: Arc<AtomicBool>) -> Self {
-        Checksum { group, life, moves, value: 0, fingerprints: Arc::default(), differs }
+    pub fn new(
+        group: GroupId,
+        process: Arc<SimProcess>,
+        moves: Arc<Moves>,
+        differs: Arc<AtomicBool>,
+    ) -> Self {
+        Checksum { group, process, moves, value: 0, fingerprints: Arc::default(), differs }
     }
 
     /// Checks that every replica has had the same value at this index.
     fn check(&self, index: LogIndex) {
-        let Checksum { group, life, value, .. } = self;
-        if !life.is_over() && *self.moves.checksums.lock().entry((*group, index)).or_insert(*value) != *value
+        let Checksum { group, process, value, .. } = self;
+        if !process.is_over()
+            && *self.moves.checksums.lock().entry((*group, index)).or_insert(*value) != *value
         {
-            life.world.find(format!("node {} has another history of group {group} at {index}", life.node));
+            process
+                .world
+                .find(format!("node {} has another history of group {group} at {index}", process.node));
         }
         let fingerprint = u128::from(*value) + u128::from(self.differs.load(Ordering::Relaxed));
         self.fingerprints.lock().insert(index, fingerprint);

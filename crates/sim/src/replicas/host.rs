@@ -15,14 +15,14 @@ use samyama_raft::{GroupId, Member, RaftStatus, StateMachine};
 use super::Moves;
 use super::checksum::Checksum;
 use crate::platform::disk::Drive;
-use crate::platform::life::Life;
+use crate::platform::process::SimProcess;
 use crate::platform::runtime::{Simulated, sleep};
 
 /// How often the host checks whether the node has applied a new version of the list.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 pub struct Host {
-    life: Arc<Life>,
+    process: Arc<SimProcess>,
     moves: Arc<Moves>,
     changes: watch::Sender<u128>,
     /// For each open replica: whether a test has made it diverge.
@@ -33,12 +33,17 @@ pub struct Host {
 
 impl Host {
     /// `first` is the node's member of the system group.
-    pub fn start(life: &Arc<Life>, moves: &Arc<Moves>, first: &Member<Simulated>) -> Arc<Host> {
+    pub fn start(process: &Arc<SimProcess>, moves: &Arc<Moves>, first: &Member<Simulated>) -> Arc<Host> {
         let (changes, differs, served) = (watch::Sender::new(0), Mutex::default(), Mutex::default());
-        let host =
-            Arc::new(Host { life: Arc::clone(life), moves: Arc::clone(moves), changes, differs, served });
+        let host = Arc::new(Host {
+            process: Arc::clone(process),
+            moves: Arc::clone(moves),
+            changes,
+            differs,
+            served,
+        });
         let (own, applied) = (Arc::clone(&host), first.applied());
-        life.adopt(Box::pin(async move {
+        process.adopt(Box::pin(async move {
             loop {
                 let version = u128::from(own.moves.lists.at(*applied.borrow()).0);
                 own.changes.send_if_modified(|before| std::mem::replace(before, version) != version);
@@ -64,28 +69,28 @@ impl ReplicaHost<Simulated> for Host {
     }
 
     fn create(&self, group: GroupId) -> Box<dyn StateMachine> {
-        self.life.world.note(|| format!("node {}: opens group {group}", self.life.node));
+        self.process.world.note(|| format!("node {}: opens group {group}", self.process.node));
         let differs = Arc::<AtomicBool>::default();
         self.differs.lock().insert(group, Arc::clone(&differs));
-        Box::new(Checksum::new(group, Arc::clone(&self.life), Arc::clone(&self.moves), differs))
+        Box::new(Checksum::new(group, Arc::clone(&self.process), Arc::clone(&self.moves), differs))
     }
 
     /// Ends the process if the member fails while clients can use it, as a real server would.
     fn serve(&self, group: GroupId, member: Member<Simulated>) {
-        let (life, is_served, fatal) =
-            (Arc::clone(&self.life), Arc::new(AtomicBool::new(true)), member.fatal());
-        life.world.note(|| format!("node {}: serves group {group}", life.node));
+        let (process, is_served, fatal) =
+            (Arc::clone(&self.process), Arc::new(AtomicBool::new(true)), member.fatal());
+        process.world.note(|| format!("node {}: serves group {group}", process.node));
         self.served.lock().insert(group, Arc::clone(&is_served));
-        self.life.adopt(Box::pin(async move {
+        self.process.adopt(Box::pin(async move {
             let why = fatal.await;
             if is_served.load(Ordering::Relaxed) {
-                life.fail(&why);
+                process.fail(&why);
             }
         }));
     }
 
     fn withdraw(&self, group: GroupId) {
-        self.life.world.note(|| format!("node {}: closes group {group}", self.life.node));
+        self.process.world.note(|| format!("node {}: closes group {group}", self.process.node));
         self.served.lock().remove(&group).inspect(|is_served| is_served.store(false, Ordering::Relaxed));
     }
 
@@ -95,20 +100,20 @@ impl ReplicaHost<Simulated> for Host {
 }
 
 /// Returns the folder with the snapshots of a group.
-pub fn folder(drive: &Arc<Drive>, group: GroupId, life: Option<&Arc<Life>>) -> Arc<dyn Disk> {
-    drive.folder(format!("snapshots-{group}").leak(), life)
+pub fn directory(drive: &Arc<Drive>, group: GroupId, process: Option<&Arc<SimProcess>>) -> Arc<dyn Disk> {
+    drive.directory(format!("snapshots-{group}").leak(), process)
 }
 
 impl GroupDisks for Host {
     fn open(&self, group: GroupId) -> io::Result<Arc<dyn Disk>> {
-        Ok(folder(&self.life.drive, group, Some(&self.life)))
+        Ok(directory(&self.process.drive, group, Some(&self.process)))
     }
 
     fn remove(&self, group: GroupId) -> io::Result<()> {
-        self.life.world.note(|| format!("node {}: deletes group {group}", self.life.node));
-        self.life.world.count("replicas deleted");
-        let folder = GroupDisks::open(self, group)?;
-        folder.list()?.iter().try_for_each(|name| folder.remove(name))?;
-        folder.sync_directory()
+        self.process.world.note(|| format!("node {}: deletes group {group}", self.process.node));
+        self.process.world.count("replicas deleted");
+        let directory = GroupDisks::open(self, group)?;
+        directory.list()?.iter().try_for_each(|name| directory.remove(name))?;
+        directory.sync_directory()
     }
 }

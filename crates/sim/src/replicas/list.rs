@@ -29,10 +29,17 @@ impl Database {
     pub fn wanted(&self, group: GroupId, cluster: &RaftStatus) -> WantedGroup {
         let member = |id: &MemberId| cluster.members.iter().find(|member| member.id == *id);
         let members = self.preferred.iter().filter_map(member);
-        let primaries: Vec<_> =
-            members.clone().filter(|one| one.voter).map(|one| one.id).take(self.primaries).collect();
-        let secondaries =
-            members.map(|one| one.id).filter(|id| !primaries.contains(id)).take(self.secondaries).collect();
+        let primaries: Vec<_> = members
+            .clone()
+            .filter(|member| member.voter)
+            .map(|member| member.id)
+            .take(self.primaries)
+            .collect();
+        let secondaries = members
+            .map(|member| member.id)
+            .filter(|id| !primaries.contains(id))
+            .take(self.secondaries)
+            .collect();
         let (name, initial_members) = (format!("db{group}").into(), self.initial_members.clone());
         WantedGroup {
             name,

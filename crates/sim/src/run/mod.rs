@@ -20,7 +20,7 @@ use samyama_raft::MemberId;
 
 use crate::clients::{ACCOUNTS, BALANCE, Workload};
 use crate::cluster::{Cluster, until};
-use crate::faults::break_things;
+use crate::faults::inject_faults;
 use crate::history::History;
 use crate::panics;
 use crate::plans::Plans;
@@ -37,7 +37,7 @@ const CONVERGENCE: Duration = Duration::from_secs(60);
 /// The interval at which the state of the running nodes is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// After this many of these checks, the disks are checked too.
-const LOOK_AT_DISKS_EVERY: u32 = 25;
+const SAMPLE_DISKS_EVERY: u32 = 25;
 /// The simulated runtime is left after this much virtual time, to take its trace.
 const SLICE: Duration = Duration::from_millis(250);
 /// A run that takes more virtual time than this is reported as hanging.
@@ -52,26 +52,26 @@ pub struct Options {
 /// Runs a seed, which also decides the setup. In every third seed, databases move.
 pub fn run_seed(seed: u64, options: Options) -> Report {
     if seed.is_multiple_of(3) && options.defect.is_none() {
-        return run_story(seed, options.is_traced, |world| {
+        return run_scenario(seed, options.is_traced, |world| {
             let setup = Setup::draw_moves(&world);
             world.note(|| format!("{setup:?}"));
-            moves::storm(world, setup)
+            moves::random_scenario(world, setup)
         });
     }
-    run_story(seed, options.is_traced, |world| {
+    run_scenario(seed, options.is_traced, |world| {
         let setup = Setup::draw(&world, options.defect);
         world.note(|| format!("{setup:?}"));
-        storm(world, setup)
+        random_scenario(world, setup)
     })
 }
 
 /// Runs a seed with a given setup. Clients work, and the faults of the setup occur.
 pub fn run_setup(seed: u64, setup: Setup) -> Report {
-    run_story(seed, false, |world| storm(world, setup))
+    run_scenario(seed, false, |world| random_scenario(world, setup))
 }
 
 /// Runs a scenario under a seed. A scenario is a future that runs in a [`World`].
-pub fn run_story<F>(seed: u64, is_traced: bool, story: impl FnOnce(Arc<World>) -> F) -> Report
+pub fn run_scenario<F>(seed: u64, is_traced: bool, scenario: impl FnOnce(Arc<World>) -> F) -> Report
 where
     F: Future<Output = ()> + Send + 'static,
 {
@@ -81,11 +81,11 @@ where
     runtime.record_trace(is_traced);
     let (mut trace, mut elapsed) = (Vec::new(), Duration::ZERO);
     let is_over = Arc::new(Mutex::new(false));
-    let (story, over, teller) = (story(Arc::clone(&world)), Arc::clone(&is_over), Arc::clone(&world));
-    let played = std::panic::catch_unwind(AssertUnwindSafe(|| {
+    let (scenario, over, teller) = (scenario(Arc::clone(&world)), Arc::clone(&is_over), Arc::clone(&world));
+    let outcome = std::panic::catch_unwind(AssertUnwindSafe(|| {
         runtime.block_on(async move {
             drop(teller.spawn(async move {
-                story.await;
+                scenario.await;
                 *over.lock() = true;
             }));
         });
@@ -100,9 +100,9 @@ where
             }
         }
     }));
-    if let Err(payload) = played {
+    if let Err(payload) = outcome {
         world.find(panics::describe(&*payload));
-    } else if let Some(what) = panics::untold() {
+    } else if let Some(what) = panics::unreported() {
         world.find(format!("a node panicked and continued: {what}"));
     }
     keep(&mut trace, &world, &runtime);
@@ -127,12 +127,13 @@ fn keep(trace: &mut Vec<u8>, world: &World, runtime: &SimRuntime) {
 }
 
 /// The default scenario.
-async fn storm(world: Arc<World>, setup: Setup) {
+async fn random_scenario(world: Arc<World>, setup: Setup) {
     let Some(workload) = begin(&world, setup).await else { return };
     let cluster = Arc::clone(&workload.cluster);
-    let clients: Vec<_> =
-        (0..cluster.setup.clients).map(|client| world.spawn(Arc::clone(&workload).go(client))).collect();
-    let breaking = break_things(Arc::clone(&cluster));
+    let clients: Vec<_> = (0..cluster.setup.clients)
+        .map(|client| world.spawn(Arc::clone(&workload).run_client(client)))
+        .collect();
+    let breaking = inject_faults(Arc::clone(&cluster));
     let _ = SimRuntime::timeout(cluster.setup.safety, breaking).await;
     // The clients continue while the majority is healed.
     if !heal_majority(&cluster, &workload).await {
@@ -177,10 +178,10 @@ async fn watch(cluster: Arc<Cluster>) {
     let mut turn = 0;
     loop {
         sleep(POLL_INTERVAL).await;
-        cluster.look();
+        cluster.sample();
         turn += 1;
-        if turn % LOOK_AT_DISKS_EVERY == 0 {
-            cluster.look_at_disks();
+        if turn % SAMPLE_DISKS_EVERY == 0 {
+            cluster.sample_disks();
         }
     }
 }
@@ -212,8 +213,8 @@ pub(crate) async fn revive(cluster: &Arc<Cluster>, ids: &[MemberId]) {
         if let Some(drive) = cluster.drive(*id) {
             drive.heal();
         }
-        if let Some(life) = cluster.life(*id) {
-            life.go_on();
+        if let Some(process) = cluster.process(*id) {
+            process.resume();
         }
         cluster.start(*id);
     }
@@ -266,8 +267,8 @@ async fn converge(cluster: &Arc<Cluster>, workload: &Arc<Workload>, ids: &[Membe
 /// Compares the nodes with each other, and the graph with what the clients observed.
 fn finish(cluster: &Arc<Cluster>, workload: &Arc<Workload>, history: &Arc<History>) {
     let world = &cluster.world;
-    cluster.look();
-    cluster.look_at_disks();
+    cluster.sample();
+    cluster.sample_disks();
     let mut fingerprints = Vec::new();
     for (id, running) in cluster.all_running() {
         let published = running.replica.published();

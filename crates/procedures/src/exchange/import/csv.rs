@@ -143,7 +143,9 @@ fn parse_header(texts: &[Option<String>], has_nodes: bool) -> Result<Vec<HeaderF
     match (has_nodes, counts) {
         (true, [0 | 1, _, 0, 0, 0]) | (false, [0, 0, 1, 1, 0 | 1]) => {}
         (true, _) => {
-            return Err("a node file must have at most one :ID, and no :START_ID, :END_ID or :TYPE".to_owned());
+            return Err(
+                "a node file must have at most one :ID, and no :START_ID, :END_ID or :TYPE".to_owned()
+            );
         }
         (false, _) => {
             return Err(

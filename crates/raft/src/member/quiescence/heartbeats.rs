@@ -35,7 +35,7 @@ struct HeartbeatState {
     /// The members on this node, by group.
     members: BTreeMap<GroupId, Weak<dyn QuiescentMember>>,
     /// The groups that this node leads and whose followers it wants to be idle.
-    led: BTreeMap<GroupId, Led>,
+    led: BTreeMap<GroupId, LedGroupState>,
     /// Changes with `led`. It is never 0, which stands for an unknown list. Each process of a node begins
     /// with a random version, so that another node does not mistake a new list for an old one.
     version: u64,
@@ -45,7 +45,7 @@ struct HeartbeatState {
     leaders: BTreeMap<MemberId, LeadingNode>,
 }
 
-struct Led {
+struct LedGroupState {
     group: LedGroup,
     /// The other members of the group, with their voting status.
     others: Vec<(MemberId, bool)>,
@@ -61,7 +61,7 @@ struct Led {
 struct Follower {
     /// The version of the list that it has.
     version: u64,
-    answered: Option<Instant>,
+    responded: Option<Instant>,
     /// When the first heartbeat was sent to it.
     met: Option<Instant>,
     is_asked: bool,
@@ -79,7 +79,7 @@ struct LeadingNode {
 pub(crate) enum Agreement {
     Waits,
     Given,
-    Refused,
+    Rejected,
 }
 
 impl HeartbeatState {
@@ -89,12 +89,12 @@ impl HeartbeatState {
 
     /// Returns how many of the group's voters have responded recently, and how many there are, both including
     /// this node.
-    fn count_answers(&self, led: &Led, is_recent: impl Fn(Instant) -> bool) -> (usize, usize) {
+    fn count_responses(&self, led: &LedGroupState, is_recent: impl Fn(Instant) -> bool) -> (usize, usize) {
         let voters = led.others.iter().filter(|(_, votes)| *votes);
-        let has_answered = |(id, _): &&(MemberId, bool)| {
-            self.followers.get(id).is_some_and(|follower| follower.answered.is_some_and(&is_recent))
+        let has_responded = |(id, _): &&(MemberId, bool)| {
+            self.followers.get(id).is_some_and(|follower| follower.responded.is_some_and(&is_recent))
         };
-        (1 + voters.clone().filter(has_answered).count(), 1 + voters.count())
+        (1 + voters.clone().filter(has_responded).count(), 1 + voters.count())
     }
 }
 
@@ -135,7 +135,7 @@ impl CoalescedHeartbeats {
             let (since, is_recent) = (led.since, |at| self.stalls.silence(at, now) <= timeout);
             let is_open = |id: &MemberId| {
                 state.followers.get(id).is_none_or(|follower| {
-                    let last = follower.answered.max(follower.met);
+                    let last = follower.responded.max(follower.met);
                     follower.version < since && last.is_none_or(is_recent)
                 })
             };
@@ -143,21 +143,21 @@ impl CoalescedHeartbeats {
                 return Agreement::Waits;
             }
             // Nodes that do not respond have to ask for votes when they return, which wakes the leader.
-            let (answered, voters) = state.count_answers(led, is_recent);
-            if answered <= voters / 2 {
-                return Agreement::Refused;
+            let (responded, voters) = state.count_responses(led, is_recent);
+            if responded <= voters / 2 {
+                return Agreement::Rejected;
             }
             state.led.entry(group.group).and_modify(|led| led.is_accepted = true);
             return Agreement::Given;
         }
-        let was_refused = state.led.get(&group.group).is_some_and(|led| led.is_refused);
+        let was_rejected = state.led.get(&group.group).is_some_and(|led| led.is_refused);
         state.change_list();
         let since = state.version;
-        let led = Led { group, others, since, is_refused: false, is_accepted: false };
+        let led = LedGroupState { group, others, since, is_refused: false, is_accepted: false };
         state.led.insert(group.group, led);
         drop(state);
         self.begun.notify_one();
-        if was_refused { Agreement::Refused } else { Agreement::Waits }
+        if was_rejected { Agreement::Rejected } else { Agreement::Waits }
     }
 
     /// Records that this node does not lead a group any more.
@@ -178,8 +178,8 @@ impl CoalescedHeartbeats {
     }
 
     /// Returns when a node last answered a heartbeat.
-    pub(crate) fn answered(&self, node: MemberId) -> Option<Instant> {
-        self.state.lock().followers.get(&node)?.answered
+    pub(crate) fn responded(&self, node: MemberId) -> Option<Instant> {
+        self.state.lock().followers.get(&node)?.responded
     }
 
     /// Handles the heartbeat of another node. `led` is None if its list has not changed since the last
@@ -220,34 +220,35 @@ impl CoalescedHeartbeats {
 
     /// Handles a heartbeat response, or its absence (None). Wakes the leaders of groups that do not follow
     /// them, because another node may lead there by now.
-    fn note_answer(&self, from: MemberId, answer: Option<(u64, Vec<GroupId>)>, now: Instant) {
+    fn record_response(&self, from: MemberId, reply: Option<(u64, Vec<GroupId>)>, now: Instant) {
         let mut state = self.state.lock();
         let HeartbeatState { followers, led, members, .. } = &mut *state;
         let Some(follower) = followers.get_mut(&from) else { return };
         follower.is_asked = false;
-        let Some((version, busy)) = answer else { return };
-        follower.answered = Some(now);
+        let Some((version, busy)) = reply else { return };
+        follower.responded = Some(now);
         follower.version = version;
-        let mut astray = Vec::new();
+        let mut diverged = Vec::new();
         for group in busy {
             if let Some(led) = led.get_mut(&group).filter(|led| led.since <= version) {
                 led.is_refused = true;
-                astray.extend(members.get(&group).and_then(Weak::upgrade));
+                diverged.extend(members.get(&group).and_then(Weak::upgrade));
             }
         }
         drop(state);
-        astray.iter().for_each(|member| member.wake());
+        diverged.iter().for_each(|member| member.wake());
     }
 
     /// Wakes members whose leader, or whose majority, does not respond. Returns the heartbeats that are due.
     fn next_round(&self, now: Instant, timeout: Duration) -> Vec<(MemberId, Request)> {
         let mut state = self.state.lock();
-        let is_cut_off = |(group, led): (&GroupId, &Led)| {
-            let (answered, voters) = state.count_answers(led, |at| self.stalls.silence(at, now) <= timeout);
-            (led.is_accepted && answered <= voters / 2).then_some(*group)
+        let is_isolated = |(group, led): (&GroupId, &LedGroupState)| {
+            let (responded, voters) =
+                state.count_responses(led, |at| self.stalls.silence(at, now) <= timeout);
+            (led.is_accepted && responded <= voters / 2).then_some(*group)
         };
-        let cut_off: Vec<GroupId> = state.led.iter().filter_map(is_cut_off).collect();
-        for group in &cut_off {
+        let isolated: Vec<GroupId> = state.led.iter().filter_map(is_isolated).collect();
+        for group in &isolated {
             state.led.remove(group);
             state.change_list();
         }
@@ -257,14 +258,14 @@ impl CoalescedHeartbeats {
         let silent: Vec<MemberId> = state.leaders.iter().filter_map(is_silent).collect();
         state.leaders.retain(|id, _| !silent.contains(id));
         let heartbeats = state.due(now, timeout);
-        if silent.is_empty() && cut_off.is_empty() {
+        if silent.is_empty() && isolated.is_empty() {
             return heartbeats;
         }
         let members = state.members.clone();
         drop(state);
         for (group, member) in members {
             let Some(member) = member.upgrade() else { continue };
-            let is_due = |under: Leadership| silent.contains(&under.node) || cut_off.contains(&group);
+            let is_due = |under: Leadership| silent.contains(&under.node) || isolated.contains(&group);
             if member.idle_under().is_some_and(is_due) {
                 member.wake();
             }
@@ -289,8 +290,8 @@ impl HeartbeatState {
         let version = self.version;
         // A node that follows no group any more has to learn that.
         self.followers.retain(|id, follower| {
-            let is_there = follower.answered.is_some_and(|at| now - at <= timeout);
-            wanted.contains(id) || (is_there && follower.version != version)
+            let exists = follower.responded.is_some_and(|at| now - at <= timeout);
+            wanted.contains(id) || (exists && follower.version != version)
         });
         let list = || self.led.values().map(|led| led.group).collect();
         let due = self.followers.iter_mut().filter(|(_, follower)| !follower.is_asked);
@@ -314,12 +315,12 @@ pub(crate) async fn watch_nodes<T: Runtime>(inner: Arc<MemberState<T>>) {
         for (to, beat) in inner.heartbeats.next_round(T::now(), timeout) {
             let inner = Arc::clone(&inner);
             drop(T::Rt::spawn(async move {
-                let answer = inner.call(to, Channel::Heartbeat, &beat, timeout).await;
-                let answer = match answer.map(Response::decode) {
+                let reply = inner.call(to, Channel::Heartbeat, &beat, timeout).await;
+                let reply = match reply.map(Response::decode) {
                     Ok(Ok(Response::Beat { version, busy })) => Some((version, busy)),
                     _ => None,
                 };
-                inner.heartbeats.note_answer(to, answer, T::now());
+                inner.heartbeats.record_response(to, reply, T::now());
             }));
         }
         T::Rt::sleep(interval).await;

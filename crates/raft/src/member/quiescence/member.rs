@@ -201,28 +201,28 @@ impl<T: Runtime> MemberState<T> {
         let mut changes = self.raft.metrics();
         // The watcher detects and reports the failure.
         drop(self.raft.trigger().heartbeat().await);
-        let answered = async {
+        let responded = async {
             while metrics(self).last_quorum_acked.is_none_or(|at| at.elapsed() >= lease) {
                 if changes.changed().await.is_err() {
                     return;
                 }
             }
         };
-        drop(T::Rt::timeout(lease, answered).await);
+        drop(T::Rt::timeout(lease, responded).await);
     }
 }
 
 /// The watcher's state for detecting an idle group.
 #[derive(Default)]
-pub(crate) struct Quiet {
+pub(crate) struct IdleDetector {
     /// The last applied entry and the number of writes, and since when they have not changed.
     since: Option<((LogIndex, u64), Instant)>,
 }
 
-impl Quiet {
+impl IdleDetector {
     /// Stops the timers of a leader if its group is idle. `leads` is its leadership and whether all entries are
     /// applied.
-    pub(crate) fn look<T: Runtime>(
+    pub(crate) fn check_idle<T: Runtime>(
         &mut self,
         inner: &Arc<MemberState<T>>,
         current: &Metrics<T>,
@@ -269,7 +269,7 @@ impl Quiet {
         };
         match agreement {
             Agreement::Waits => {}
-            Agreement::Refused => self.since = None,
+            Agreement::Rejected => self.since = None,
             Agreement::Given => inner.stop_unless_written(leadership, seen.1),
         }
     }

@@ -25,4 +25,4 @@ mod heartbeats;
 mod member;
 
 pub(crate) use self::heartbeats::{CoalescedHeartbeats, watch_nodes};
-pub(crate) use self::member::{Quiescence, QuiescentMember, Quiet};
+pub(crate) use self::member::{IdleDetector, Quiescence, QuiescentMember};

@@ -103,7 +103,7 @@ impl ProposalLog for FakeLog {
                 return Box::pin(async { Err(ProposeError::NotLeader { leader: Some(2) }) });
             }
             Fortune::RefuseNoRoom => {
-                return Box::pin(async { Err(ProposeError::NoRoom("on purpose".into())) });
+                return Box::pin(async { Err(ProposeError::NoSpace("on purpose".into())) });
             }
             Fortune::RefuseBroken => {
                 return Box::pin(async { Err(ProposeError::Panicked(PanicId::default())) });

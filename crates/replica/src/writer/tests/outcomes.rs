@@ -87,7 +87,7 @@ fn the_table_has_every_error_of_a_proposal() {
     let fortune = |error: &ProposeError| match error {
         ProposeError::NotLeader { .. } => Fortune::RefuseNotLeader,
         ProposeError::NoQuorum => Fortune::Refuse,
-        ProposeError::NoRoom(_) => Fortune::RefuseNoRoom,
+        ProposeError::NoSpace(_) => Fortune::RefuseNoRoom,
         ProposeError::Panicked(_) => Fortune::RefuseBroken,
         ProposeError::Unknown => Fortune::Lose,
         ProposeError::Fatal(_) => Fortune::Fail,
@@ -95,7 +95,7 @@ fn the_table_has_every_error_of_a_proposal() {
     for error in [
         ProposeError::NotLeader { leader: None },
         ProposeError::NoQuorum,
-        ProposeError::NoRoom("on purpose".into()),
+        ProposeError::NoSpace("on purpose".into()),
         ProposeError::Panicked(PanicId::default()),
         ProposeError::Unknown,
         ProposeError::Fatal(String::new()),

@@ -12,7 +12,7 @@
 //! and a disk that hangs. There are also disks that lie about having synced, to prove that the checks find
 //! it.
 
-mod folder;
+mod directory;
 mod image;
 mod view;
 
@@ -25,10 +25,10 @@ use parking_lot::Mutex;
 use samyama_raft::MemberId;
 use samyama_raft::disk::Disk;
 
-use self::folder::{File, Folder, Inode};
+use self::directory::{Directory, File, Inode};
 use self::image::BLOCK;
-use self::view::{Passage, View};
-use super::life::Life;
+use self::view::{CallOutcome, View};
+use super::process::SimProcess;
 use super::runtime::{now, sleep, sleep_until};
 use crate::world::World;
 
@@ -64,7 +64,7 @@ pub enum NameOrder {
 
 /// The faults of a disk.
 #[derive(Default)]
-struct Switches {
+struct DiskFaults {
     /// The kind of call that is going to fail, and the number of such calls until then.
     fail: Option<(Call, u64)>,
     /// The number of calls until the node crashes inside one.
@@ -79,8 +79,8 @@ struct Switches {
 
 #[derive(Default)]
 struct FileContent {
-    folders: BTreeMap<&'static str, Folder>,
-    switches: Switches,
+    directories: BTreeMap<&'static str, Directory>,
+    faults: DiskFaults,
 }
 
 /// The disk of one node. It persists across restarts.
@@ -109,7 +109,7 @@ impl Drive {
     pub async fn wait(&self) {
         sleep(self.world.delay(self.latency)).await;
         loop {
-            let until = self.content.lock().switches.hangs_until;
+            let until = self.content.lock().faults.hangs_until;
             match until.filter(|until| *until > now()) {
                 Some(until) => sleep_until(until).await,
                 None => return,
@@ -118,57 +118,57 @@ impl Drive {
     }
 
     pub fn hang(&self, duration: Duration) {
-        self.content.lock().switches.hangs_until = Some(now() + duration);
+        self.content.lock().faults.hangs_until = Some(now() + duration);
     }
 
     pub fn fail_at(&self, call: Call, nth: u64) {
-        self.content.lock().switches.fail = Some((call, nth));
+        self.content.lock().faults.fail = Some((call, nth));
     }
 
     pub fn crash_at(&self, nth: u64) {
-        self.content.lock().switches.crash_in = Some(nth);
+        self.content.lock().faults.crash_in = Some(nth);
     }
 
     pub fn set_full(&self, is_full: bool) {
-        self.content.lock().switches.is_full = is_full;
+        self.content.lock().faults.is_full = is_full;
     }
 
     /// Removes all faults, including those that are still to come.
     pub fn heal(&self) {
-        let switches = &mut self.content.lock().switches;
+        let faults = &mut self.content.lock().faults;
         // A node may notice only now that a call has failed.
-        *switches = Switches { has_failed: switches.has_failed, ..Switches::default() };
+        *faults = DiskFaults { has_failed: faults.has_failed, ..DiskFaults::default() };
     }
 
     /// Returns whether the disk is full. A call that needs more space asks this, and has to fail if it is.
     fn is_full(&self) -> bool {
-        let switches = &mut self.content.lock().switches;
-        if switches.is_full {
-            switches.has_failed = true;
+        let faults = &mut self.content.lock().faults;
+        if faults.is_full {
+            faults.has_failed = true;
             self.world.count("writes that found the disk full");
         }
-        switches.is_full
+        faults.is_full
     }
 
     /// Changes the disk as a power failure does: only a part of what was not synced is left.
     pub fn lose_power(&self) {
         self.thaw();
         let mut content = self.content.lock();
-        for (name, folder) in &mut content.folders {
+        for (name, directory) in &mut content.directories {
             let kept = match self.order {
-                NameOrder::Journal => self.world.between(0, folder.pending.len() as u64) as usize,
-                NameOrder::Any => folder.pending.len(),
+                NameOrder::Journal => self.world.between(0, directory.pending.len() as u64) as usize,
+                NameOrder::Any => directory.pending.len(),
             };
-            let pending = std::mem::take(&mut folder.pending);
+            let pending = std::mem::take(&mut directory.pending);
             let lost = pending.len();
             for change in pending.iter().take(kept) {
                 if self.order == NameOrder::Journal || self.world.chance(0.5) {
-                    Folder::apply(&mut folder.durable, change);
+                    Directory::apply(&mut directory.durable, change);
                 }
             }
-            folder.seen = folder.durable.clone();
+            directory.seen = directory.durable.clone();
             let files: Vec<(String, File)> =
-                folder.seen.iter().map(|(name, file)| (name.clone(), Arc::clone(file))).collect();
+                directory.seen.iter().map(|(name, file)| (name.clone(), Arc::clone(file))).collect();
             let mut torn = 0;
             for (_, file) in files {
                 torn += self.tear(&mut file.lock());
@@ -207,39 +207,43 @@ impl Drive {
 
     /// Lets a new process use the disk after the last one has crashed inside a call.
     pub fn thaw(&self) {
-        let switches = &mut self.content.lock().switches;
-        switches.is_frozen = false;
-        switches.crash_in = None;
-        switches.has_failed = false;
+        let faults = &mut self.content.lock().faults;
+        faults.is_frozen = false;
+        faults.crash_in = None;
+        faults.has_failed = false;
     }
 
     /// Returns whether a call has failed in the current process. That is a valid reason for the node to stop.
     pub fn has_failed(&self) -> bool {
-        self.content.lock().switches.has_failed
+        self.content.lock().faults.has_failed
     }
 
     /// Returns a copy that contains only what was synced.
     pub fn durable_copy(&self) -> Arc<Drive> {
         let copy = Drive::new(self.node, Arc::clone(&self.world), self.latency, DiskDefect::None, self.order);
         let content = self.content.lock();
-        for (name, folder) in &content.folders {
-            let files = folder.durable.iter().map(|(name, file)| {
+        for (name, directory) in &content.directories {
+            let files = directory.durable.iter().map(|(name, file)| {
                 let durable = file.lock().durable.clone();
                 let inode = Inode { seen: durable.clone(), durable, ..Inode::default() };
                 (name.clone(), Arc::new(Mutex::new(inode)))
             });
             let durable: BTreeMap<String, File> = files.collect();
-            let folder = Folder { seen: durable.clone(), durable, pending: Vec::new() };
-            copy.content.lock().folders.insert(name, folder);
+            let directory = Directory { seen: durable.clone(), durable, pending: Vec::new() };
+            copy.content.lock().directories.insert(name, directory);
         }
         copy
     }
 
-    /// Returns a directory as one process sees it. `life` is None for checks from outside, which bypass
+    /// Returns a directory as one process sees it. `process` is None for checks from outside, which bypass
     /// faults.
-    pub fn folder(self: &Arc<Self>, name: &'static str, life: Option<&Arc<Life>>) -> Arc<dyn Disk> {
-        self.content.lock().folders.entry(name).or_default();
-        Arc::new(View { drive: Arc::clone(self), name, life: life.cloned() })
+    pub fn directory(
+        self: &Arc<Self>,
+        name: &'static str,
+        process: Option<&Arc<SimProcess>>,
+    ) -> Arc<dyn Disk> {
+        self.content.lock().directories.entry(name).or_default();
+        Arc::new(View { drive: Arc::clone(self), name, process: process.cloned() })
     }
 
     /// Returns how many bytes of a write are written if it is cut short. It ends at the end of a block.
@@ -250,37 +254,37 @@ impl Drive {
     }
 
     /// Decides the outcome of a disk operation. Every operation starts here.
-    fn enter(&self, life: Option<&Arc<Life>>, call: Call) -> io::Result<Passage> {
+    fn enter(&self, process: Option<&Arc<SimProcess>>, call: Call) -> io::Result<CallOutcome> {
         let mut content = self.content.lock();
-        let switches = &mut content.switches;
-        if switches.is_frozen || life.is_some_and(|life| life.is_over()) {
+        let faults = &mut content.faults;
+        if faults.is_frozen || process.is_some_and(|process| process.is_over()) {
             return Err(io::Error::other("the node has crashed"));
         }
-        if life.is_none() {
-            return Ok(Passage::Free);
+        if process.is_none() {
+            return Ok(CallOutcome::Free);
         }
-        if let Some((failing, left)) = &mut switches.fail
+        if let Some((failing, left)) = &mut faults.fail
             && *failing == call
         {
             *left = left.saturating_sub(1);
             if *left == 0 {
-                switches.fail = None;
-                switches.has_failed = true;
+                faults.fail = None;
+                faults.has_failed = true;
                 self.world.count("disk errors");
                 self.world.note(|| format!("disk {}: {call:?} fails", self.node));
-                return Ok(Passage::Fails);
+                return Ok(CallOutcome::Fails);
             }
         }
-        if let Some(left) = &mut switches.crash_in {
+        if let Some(left) = &mut faults.crash_in {
             *left = left.saturating_sub(1);
             if *left == 0 {
-                switches.crash_in = None;
-                switches.is_frozen = true;
+                faults.crash_in = None;
+                faults.is_frozen = true;
                 self.world.count("crashes during a disk operation");
                 self.world.note(|| format!("disk {}: the node crashes in {call:?}", self.node));
-                return Ok(Passage::Crashes);
+                return Ok(CallOutcome::Crashes);
             }
         }
-        Ok(Passage::Free)
+        Ok(CallOutcome::Free)
     }
 }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use samyama_raft::disk::{Disk, DiskFile};
 
-use super::folder::{Change, File, Folder};
+use super::directory::{Change, Directory, File};
 use super::image::BLOCK;
 use super::{Call, DiskDefect, Drive};
-use crate::platform::life::Life;
+use crate::platform::process::SimProcess;
 
 /// The offset of the kind in the header of a log record, and the kind of a vote.
 const RECORD_KIND_AT: usize = 12;
@@ -17,7 +17,7 @@ const RECORD_KIND_VOTE: u8 = 2;
 
 /// The outcome of a disk operation.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Passage {
+pub enum CallOutcome {
     Free,
     /// The call does only a part of its work and fails.
     Fails,
@@ -29,7 +29,7 @@ pub enum Passage {
 pub struct View {
     pub drive: Arc<Drive>,
     pub name: &'static str,
-    pub life: Option<Arc<Life>>,
+    pub process: Option<Arc<SimProcess>>,
 }
 
 fn full() -> io::Error {
@@ -42,33 +42,33 @@ fn broken() -> io::Error {
 
 impl View {
     /// Applies a directory operation.
-    fn change(&self, call: impl FnOnce(&mut Folder) -> io::Result<()>) -> io::Result<()> {
-        let passage = self.drive.enter(self.life.as_ref(), Call::Names)?;
-        if passage == Passage::Fails {
+    fn change(&self, call: impl FnOnce(&mut Directory) -> io::Result<()>) -> io::Result<()> {
+        let call_outcome = self.drive.enter(self.process.as_ref(), Call::Names)?;
+        if call_outcome == CallOutcome::Fails {
             return Err(broken());
         }
         // Even if the node crashes here, the change is made. It may not be durable.
         let done = self.with(call);
-        self.end(passage)?;
+        self.end(call_outcome)?;
         done
     }
 
-    fn with<R>(&self, work: impl FnOnce(&mut Folder) -> R) -> R {
-        work(self.drive.content.lock().folders.entry(self.name).or_default())
+    fn with<R>(&self, work: impl FnOnce(&mut Directory) -> R) -> R {
+        work(self.drive.content.lock().directories.entry(self.name).or_default())
     }
 
-    fn end(&self, passage: Passage) -> io::Result<()> {
-        end(passage, self.life.as_ref())
+    fn end(&self, call_outcome: CallOutcome) -> io::Result<()> {
+        end(call_outcome, self.process.as_ref())
     }
 }
 
-fn end(passage: Passage, life: Option<&Arc<Life>>) -> io::Result<()> {
-    match passage {
-        Passage::Free => Ok(()),
-        Passage::Fails => Err(broken()),
-        Passage::Crashes => {
-            if let Some(life) = life {
-                life.doom();
+fn end(call_outcome: CallOutcome, process: Option<&Arc<SimProcess>>) -> io::Result<()> {
+    match call_outcome {
+        CallOutcome::Free => Ok(()),
+        CallOutcome::Fails => Err(broken()),
+        CallOutcome::Crashes => {
+            if let Some(process) = process {
+                process.doom();
             }
             Err(io::Error::other("the node has crashed"))
         }
@@ -77,57 +77,57 @@ fn end(passage: Passage, life: Option<&Arc<Life>>) -> io::Result<()> {
 
 impl Disk for View {
     fn open(&self, name: &str) -> io::Result<Arc<dyn DiskFile>> {
-        let passage = self.drive.enter(self.life.as_ref(), Call::Names)?;
-        self.end(passage)?;
-        let there = self.with(|folder| folder.seen.get(name).cloned());
+        let call_outcome = self.drive.enter(self.process.as_ref(), Call::Names)?;
+        self.end(call_outcome)?;
+        let there = self.with(|directory| directory.seen.get(name).cloned());
         let file = match there {
             Some(file) => file,
-            None if self.life.is_some() && self.drive.is_full() => return Err(full()),
-            None => self.with(|folder| {
+            None if self.process.is_some() && self.drive.is_full() => return Err(full()),
+            None => self.with(|directory| {
                 let file = File::default();
-                folder.note(Change::Made(name.to_owned(), Arc::clone(&file)));
+                directory.note(Change::Made(name.to_owned(), Arc::clone(&file)));
                 file
             }),
         };
         let what = format!("{}/{name}", self.name);
-        Ok(Arc::new(OpenFile { drive: Arc::clone(&self.drive), what, file, life: self.life.clone() }))
+        Ok(Arc::new(OpenFile { drive: Arc::clone(&self.drive), what, file, process: self.process.clone() }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.change(|folder| {
-            if !folder.seen.contains_key(from) {
+        self.change(|directory| {
+            if !directory.seen.contains_key(from) {
                 return Err(io::ErrorKind::NotFound.into());
             }
-            folder.note(Change::Renamed(from.to_owned(), to.to_owned()));
+            directory.note(Change::Renamed(from.to_owned(), to.to_owned()));
             Ok(())
         })
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.change(|folder| {
-            if !folder.seen.contains_key(name) {
+        self.change(|directory| {
+            if !directory.seen.contains_key(name) {
                 return Err(io::ErrorKind::NotFound.into());
             }
-            folder.note(Change::Removed(name.to_owned()));
+            directory.note(Change::Removed(name.to_owned()));
             Ok(())
         })
     }
 
     fn sync_directory(&self) -> io::Result<()> {
-        let passage = self.drive.enter(self.life.as_ref(), Call::Sync)?;
-        if passage == Passage::Free {
-            self.with(|folder| {
-                folder.pending.clear();
-                folder.durable = folder.seen.clone();
+        let call_outcome = self.drive.enter(self.process.as_ref(), Call::Sync)?;
+        if call_outcome == CallOutcome::Free {
+            self.with(|directory| {
+                directory.pending.clear();
+                directory.durable = directory.seen.clone();
             });
         }
-        self.end(passage)
+        self.end(call_outcome)
     }
 
     fn list(&self) -> io::Result<Vec<String>> {
-        let passage = self.drive.enter(self.life.as_ref(), Call::Read)?;
-        self.end(passage)?;
-        Ok(self.with(|folder| folder.seen.keys().cloned().collect()))
+        let call_outcome = self.drive.enter(self.process.as_ref(), Call::Read)?;
+        self.end(call_outcome)?;
+        Ok(self.with(|directory| directory.seen.keys().cloned().collect()))
     }
 
     fn describe(&self, name: &str) -> String {
@@ -139,13 +139,13 @@ struct OpenFile {
     drive: Arc<Drive>,
     what: String,
     file: File,
-    life: Option<Arc<Life>>,
+    process: Option<Arc<SimProcess>>,
 }
 
 impl DiskFile for OpenFile {
     fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let passage = self.drive.enter(self.life.as_ref(), Call::Read)?;
-        end(passage, self.life.as_ref())?;
+        let call_outcome = self.drive.enter(self.process.as_ref(), Call::Read)?;
+        end(call_outcome, self.process.as_ref())?;
         let inode = self.file.lock();
         if offset + buffer.len() as u64 > inode.seen.len {
             return Err(io::ErrorKind::UnexpectedEof.into());
@@ -155,15 +155,15 @@ impl DiskFile for OpenFile {
     }
 
     fn write_all_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let passage = self.drive.enter(self.life.as_ref(), Call::Write)?;
+        let call_outcome = self.drive.enter(self.process.as_ref(), Call::Write)?;
         let mut inode = self.file.lock();
-        let room = inode.seen.len.max(inode.reserved);
-        if self.life.is_some() && offset + bytes.len() as u64 > room && self.drive.is_full() {
+        let space = inode.seen.len.max(inode.reserved);
+        if self.process.is_some() && offset + bytes.len() as u64 > space && self.drive.is_full() {
             return Err(full());
         }
-        let written = match passage {
-            Passage::Free => bytes,
-            Passage::Fails | Passage::Crashes => &bytes[..self.drive.short(offset, bytes.len())],
+        let written = match call_outcome {
+            CallOutcome::Free => bytes,
+            CallOutcome::Fails | CallOutcome::Crashes => &bytes[..self.drive.short(offset, bytes.len())],
         };
         inode.seen.write(written, offset);
         let end_block = (offset + written.len() as u64).div_ceil(BLOCK);
@@ -174,20 +174,20 @@ impl DiskFile for OpenFile {
             let crc = crc32c::crc32c(bytes);
             format!("disk {} {}: {} bytes at {offset}, {crc:08x}", self.drive.node, self.what, bytes.len())
         });
-        end(passage, self.life.as_ref())
+        end(call_outcome, self.process.as_ref())
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        let passage = self.drive.enter(self.life.as_ref(), Call::Sync)?;
+        let call_outcome = self.drive.enter(self.process.as_ref(), Call::Sync)?;
         let mut inode = self.file.lock();
         let is_lie = match self.drive.lie {
             DiskDefect::None => false,
             DiskDefect::Syncs(one_in) => self.drive.world.between(1, one_in) == 1,
             DiskDefect::Votes => inode.ends_with_vote,
         };
-        match passage {
-            Passage::Free if is_lie => self.drive.world.count("syncs silently skipped"),
-            Passage::Free => {
+        match call_outcome {
+            CallOutcome::Free if is_lie => self.drive.world.count("syncs silently skipped"),
+            CallOutcome::Free => {
                 let pending = std::mem::take(&mut inode.pending);
                 let inode = &mut *inode;
                 for number in pending {
@@ -197,19 +197,19 @@ impl DiskFile for OpenFile {
             }
             // After a failed sync the memory no longer has what was written, and the disk has only some of
             // it. A second sync would find nothing to do.
-            Passage::Fails => drop(self.drive.tear(&mut inode)),
-            Passage::Crashes => {}
+            CallOutcome::Fails => drop(self.drive.tear(&mut inode)),
+            CallOutcome::Crashes => {}
         }
         drop(inode);
         self.drive.world.note(|| format!("disk {} {}: sync", self.drive.node, self.what));
-        end(passage, self.life.as_ref())
+        end(call_outcome, self.process.as_ref())
     }
 
     fn reserve(&self, bytes: u64) -> io::Result<()> {
-        let passage = self.drive.enter(self.life.as_ref(), Call::Write)?;
-        end(passage, self.life.as_ref())?;
+        let call_outcome = self.drive.enter(self.process.as_ref(), Call::Write)?;
+        end(call_outcome, self.process.as_ref())?;
         let mut inode = self.file.lock();
-        if bytes > inode.seen.len.max(inode.reserved) && self.life.is_some() && self.drive.is_full() {
+        if bytes > inode.seen.len.max(inode.reserved) && self.process.is_some() && self.drive.is_full() {
             return Err(full());
         }
         inode.reserved = inode.reserved.max(bytes);

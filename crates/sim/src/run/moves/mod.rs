@@ -23,7 +23,7 @@ use samyama_raft::replicas::{ReplicaStatus, WantedGroup};
 use samyama_raft::{GroupId, LogIndex, Member, MemberId};
 
 use crate::cluster::{Cluster, Running, until};
-use crate::faults::break_things;
+use crate::faults::inject_faults;
 use crate::platform::runtime::{Simulated, now, sleep};
 use crate::setup::Setup;
 use crate::world::World;
@@ -37,10 +37,10 @@ const CLIENTS: usize = 3;
 pub const LARGE_BYTES: usize = 700 << 10;
 
 /// The scenario of such a run.
-pub async fn storm(world: Arc<World>, setup: Setup) {
+pub async fn random_scenario(world: Arc<World>, setup: Setup) {
     let Some(cluster) = begin(&world, setup).await else { return };
     let clients = join_all((0..CLIENTS).map(|_| client(&cluster)));
-    let (operating, breaking) = (operator::operate(&cluster), break_things(Arc::clone(&cluster)));
+    let (operating, breaking) = (operator::operate(&cluster), inject_faults(Arc::clone(&cluster)));
     let all = futures_util::future::join3(clients, operating, breaking);
     drop(SimRuntime::timeout(3 * cluster.setup.safety, all).await);
     conclude(&cluster).await;
@@ -77,15 +77,17 @@ pub async fn conclude(cluster: &Arc<Cluster>) {
             sleep(Duration::from_millis(50)).await;
         }
     };
-    let judging = async {
-        operator::change(cluster, |list| list.databases.values_mut().for_each(|one| one.is_stopped = false))
-            .await;
+    let verifying = async {
+        operator::change(cluster, |list| {
+            list.databases.values_mut().for_each(|entry| entry.is_stopped = false)
+        })
+        .await;
         if settles(cluster).await {
             operator::change(cluster, |list| list.databases.clear()).await;
             settles(cluster).await;
         }
     };
-    select(std::pin::pin!(restarting), std::pin::pin!(judging)).await;
+    select(std::pin::pin!(restarting), std::pin::pin!(verifying)).await;
 }
 
 /// Returns the member through which clients can use a database on a node.
@@ -178,11 +180,13 @@ async fn check_settled(cluster: &Cluster) -> Result<(), String> {
         cluster.leader().and_then(|id| cluster.running(id)).ok_or("the system group has no leader")?;
     let (status, list) = (leader.member.status(), cluster.moves.lists.newest());
     let wanted = list.wanted(&status);
-    for (group, one) in &wanted.groups {
-        check_placed(cluster, *group, one).await.map_err(|what| format!("group {group} {what}: {one:?}"))?;
+    for (group, entry) in &wanted.groups {
+        check_placed(cluster, *group, entry)
+            .await
+            .map_err(|what| format!("group {group} {what}: {entry:?}"))?;
     }
     for node in status.members.iter().map(|member| member.id) {
-        let is_left = |group: &GroupId| !wanted.groups.get(group).is_some_and(|one| one.includes(node));
+        let is_left = |group: &GroupId| !wanted.groups.get(group).is_some_and(|entry| entry.includes(node));
         let on_disk = cluster.groups_on_disk(node, list.last_group).map_err(|error| error.to_string())?;
         if let Some(group) = on_disk.into_iter().find(is_left) {
             return Err(format!("node {node} still has data of group {group}"));

@@ -118,9 +118,9 @@ async fn add_node(cluster: &Cluster) {
 /// Removes a node from the cluster, and shuts it down permanently as soon as that is acknowledged.
 async fn remove_node(cluster: &Cluster) {
     let members: Vec<MemberId> =
-        status(cluster).iter().flat_map(|status| &status.members).map(|one| one.id).collect();
+        status(cluster).iter().flat_map(|status| &status.members).map(|entry| entry.id).collect();
     let Some(id) = cluster.world.pick(&members).copied().filter(|_| members.len() > 2) else { return };
-    change(cluster, |list| list.databases.values_mut().for_each(|one| one.is_stopped = false)).await;
+    change(cluster, |list| list.databases.values_mut().for_each(|entry| entry.is_stopped = false)).await;
     if step(cluster, Change::Remove { id }).await {
         cluster.retire(id);
         cluster.world.count("nodes removed");

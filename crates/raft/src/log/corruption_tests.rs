@@ -26,7 +26,7 @@ fn options(segment_bytes: u64) -> LogOptions {
     LogOptions { segment_bytes, sync: true, memory_bytes_max: usize::MAX }
 }
 
-fn read(image: Image, segment_bytes: u64) -> Result<(Content, Option<Repair>), DamageError> {
+fn read(image: Image, segment_bytes: u64) -> Result<(Content, Option<Repair>), CorruptionError> {
     let (log, _, repair) = Log::open(World::after(image).disk("log"), OWNER, options(segment_bytes))?;
     let entries = log.read(0..u64::MAX, usize::MAX).unwrap();
     Ok((Content { entries, purged: log.ends().0, vote: log.vote() }, repair))
@@ -67,9 +67,9 @@ fn segments(image: &Image) -> Vec<String> {
 }
 
 /// Opens the log and returns whether it was rejected. Panics if the log opens with other content than before.
-fn assert_refused_or_same(image: Image, segment_bytes: u64, before: &Content, what: &str) -> bool {
+fn assert_rejected_or_same(image: Image, segment_bytes: u64, before: &Content, what: &str) -> bool {
     match read(image, segment_bytes) {
-        Err(DamageError::Damaged { file, what: why, .. }) => {
+        Err(CorruptionError::Corrupt { file, what: why, .. }) => {
             assert!(file.starts_with("log/") && !why.is_empty(), "{what}: {file}: {why}");
             true
         }
@@ -82,27 +82,27 @@ fn assert_refused_or_same(image: Image, segment_bytes: u64, before: &Content, wh
 }
 
 #[test]
-fn every_flipped_bit_is_refused_or_harmless() {
+fn every_flipped_bit_is_rejected_or_harmless() {
     let (world, ..) = make(OWNER, 4096, 24);
     let image = world.live();
     let (before, repair) = read(image.clone(), 4096).unwrap();
     assert!(repair.is_none() && before.entries.len() > 5 && before.purged.is_some());
-    let (mut flips, mut refused) = (0, 0);
+    let (mut flips, mut rejected) = (0, 0);
     for name in segments(&image) {
         for bit in 0..image.content("log", &name).unwrap().len() * 8 {
             let mut image = image.clone();
             image.content_mut("log", &name)[bit / 8] ^= 1 << (bit % 8);
             let what = format!("{name}, byte {}, bit {}", bit / 8, bit % 8);
-            refused += usize::from(assert_refused_or_same(image, 4096, &before, &what));
+            rejected += usize::from(assert_rejected_or_same(image, 4096, &before, &what));
             flips += 1;
         }
     }
-    println!("{flips} flipped bits, {refused} refused");
-    assert!(flips > 90_000 && refused > 50_000, "{flips} flips, {refused} refused");
+    println!("{flips} flipped bits, {rejected} refused");
+    assert!(flips > 90_000 && rejected > 50_000, "{flips} flips, {rejected} refused");
 }
 
 #[test]
-fn a_thousand_flipped_bits_of_a_larger_log_are_refused_or_harmless() {
+fn a_thousand_flipped_bits_of_a_larger_log_are_rejected_or_harmless() {
     let (world, ..) = make(OWNER, 128 << 10, 2_000);
     let image = world.live();
     let (before, _) = read(image.clone(), 128 << 10).unwrap();
@@ -116,7 +116,7 @@ fn a_thousand_flipped_bits_of_a_larger_log_are_refused_or_harmless() {
         let content = image.content_mut("log", name);
         let at = (random >> 20) as usize % content.len();
         content[at] ^= 1 << (random >> 61);
-        assert_refused_or_same(image, 128 << 10, &before, &format!("{name}, byte {at}"));
+        assert_rejected_or_same(image, 128 << 10, &before, &format!("{name}, byte {at}"));
     }
 }
 
@@ -156,13 +156,13 @@ fn a_tail_torn_at_any_byte_is_cut_and_reported() {
 }
 
 #[test]
-fn a_lost_block_before_the_last_batch_is_refused() {
+fn a_lost_block_before_the_last_batch_is_rejected() {
     for block in [BLOCK, 4096] {
         let (world, ..) = make(OWNER, 16 << 10, 80);
         let image = world.live();
         let (before, _) = read(image.clone(), 16 << 10).unwrap();
         let last_batch = world.last_write();
-        let (mut tried, mut refused) = (0, 0);
+        let (mut tried, mut rejected) = (0, 0);
         for name in segments(&image) {
             let len = image.content("log", &name).unwrap().len();
             for start in (0..len).step_by(block) {
@@ -176,15 +176,15 @@ fn a_lost_block_before_the_last_batch_is_refused() {
                 content[start..end].fill(0);
                 tried += 1;
                 let what = format!("{name}: {block} bytes at {start} lost");
-                refused += usize::from(assert_refused_or_same(image, 16 << 10, &before, &what));
+                rejected += usize::from(assert_rejected_or_same(image, 16 << 10, &before, &what));
             }
         }
-        assert!(tried > 5 && refused == tried, "{tried} lost, {refused} refused");
+        assert!(tried > 5 && rejected == tried, "{tried} lost, {rejected} refused");
     }
 }
 
 #[test]
-fn an_older_block_put_back_is_refused() {
+fn an_older_block_put_back_is_rejected() {
     // The log grows after `earlier` was taken. Then blocks of the earlier files are put into the later ones.
     let (world, log, mut writer) = make(OWNER, 64 << 10, 40);
     let earlier = world.live();
@@ -212,7 +212,7 @@ fn an_older_block_put_back_is_refused() {
             content[block.clone()].copy_from_slice(&old[block]);
             tried += 1;
             assert!(
-                assert_refused_or_same(
+                assert_rejected_or_same(
                     image,
                     64 << 10,
                     &before,
@@ -226,7 +226,7 @@ fn an_older_block_put_back_is_refused() {
 }
 
 #[test]
-fn swapped_and_repeated_records_are_refused() {
+fn swapped_and_repeated_records_are_rejected() {
     let (world, log, mut writer) = make(OWNER, 64 << 10, 6);
     let leader = Leadership { term: 1, node: 2 };
     let start = world.last_write().end();
@@ -248,15 +248,20 @@ fn swapped_and_repeated_records_are_refused() {
         let (first, second) = (content[place(from)].to_vec(), content[place(to)].to_vec());
         content[place(from)].copy_from_slice(&second);
         content[place(to)].copy_from_slice(&first);
-        assert!(assert_refused_or_same(swapped, 64 << 10, &before, &format!("{from} and {to} swapped")));
+        assert!(assert_rejected_or_same(swapped, 64 << 10, &before, &format!("{from} and {to} swapped")));
         let mut repeated = image.clone();
         repeated.content_mut("log", &name)[place(to)].copy_from_slice(&first);
-        assert!(assert_refused_or_same(repeated, 64 << 10, &before, &format!("{from} in the place of {to}")));
+        assert!(assert_rejected_or_same(
+            repeated,
+            64 << 10,
+            &before,
+            &format!("{from} in the place of {to}")
+        ));
     }
 }
 
 #[test]
-fn missing_segments_are_refused() {
+fn missing_segments_are_rejected() {
     // Nothing in this log is purged, so its first segment is needed.
     let world = World::default();
     let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, options(4096)).unwrap();
@@ -280,12 +285,12 @@ fn missing_segments_are_refused() {
     for name in &names[..names.len() - 1] {
         let mut image = image.clone();
         image.remove("log", name);
-        assert!(assert_refused_or_same(image, 4096, &before, &format!("{name} removed")));
+        assert!(assert_rejected_or_same(image, 4096, &before, &format!("{name} removed")));
     }
 }
 
 #[test]
-fn segments_and_records_of_another_node_are_refused() {
+fn segments_and_records_of_another_node_are_rejected() {
     let other = [8; 24];
     let ((world, ..), (foreign, ..)) = (make(OWNER, 4096, 40), make(other, 4096, 40));
     let (image, foreign) = (world.live(), foreign.live());
@@ -301,7 +306,7 @@ fn segments_and_records_of_another_node_are_refused() {
         // The records are at the same place and have the same sequence numbers, but belong to another node.
         let mut with_records = image.clone();
         with_records.content_mut("log", name)[BLOCK..].copy_from_slice(&there[BLOCK..]);
-        assert!(assert_refused_or_same(with_records, 4096, &before, &format!("{name}: foreign records")));
+        assert!(assert_rejected_or_same(with_records, 4096, &before, &format!("{name}: foreign records")));
     }
     // A segment under the name of another segment.
     let mut renamed = image.clone();
@@ -311,7 +316,7 @@ fn segments_and_records_of_another_node_are_refused() {
 }
 
 #[test]
-fn a_log_of_a_later_version_is_called_that() {
+fn a_newer_log_version_is_reported() {
     let (world, ..) = make(OWNER, 4096, 10);
     let mut image = world.live();
     let name = segments(&image).pop().unwrap();

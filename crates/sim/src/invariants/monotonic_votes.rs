@@ -7,12 +7,12 @@ use samyama_raft::{Leadership, MemberId};
 use super::{Event, Invariant};
 
 #[derive(Default)]
-pub struct VotesForward {
+pub struct MonotonicVotes {
     /// The highest vote that each node has accepted.
     promised: BTreeMap<MemberId, Leadership>,
 }
 
-impl VotesForward {
+impl MonotonicVotes {
     fn compare(&self, node: MemberId, what: &str, vote: Option<Leadership>) -> Result<(), String> {
         match self.promised.get(&node) {
             Some(promised) if vote.is_none_or(|vote| vote < *promised) => Err(format!(
@@ -23,12 +23,12 @@ impl VotesForward {
     }
 }
 
-impl Invariant for VotesForward {
+impl Invariant for MonotonicVotes {
     fn name(&self) -> &'static str {
         "votes never go back"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
             Event::Promised { node, vote } => {
                 let promised = self.promised.entry(*node).or_insert(vote.leader);

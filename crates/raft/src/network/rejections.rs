@@ -12,7 +12,7 @@ const WINDOW: Duration = Duration::from_secs(1);
 const ADDRESSES_MAX: usize = 10_000;
 
 /// Recently rejected connections.
-pub struct Refusals {
+pub struct Rejections {
     /// The wait for each rejection from the same address in the current window and the one before it.
     wait_each: Duration,
     wait_max: Duration,
@@ -21,7 +21,7 @@ pub struct Refusals {
     before: HashMap<IpAddr, u32>,
 }
 
-impl Refusals {
+impl Rejections {
     /// Makes a connection wait for `wait_each` times the number of rejections, and at most for `wait_max`.
     pub fn new(wait_each: Duration, wait_max: Duration) -> Self {
         let (present, before) = Default::default();
@@ -29,7 +29,7 @@ impl Refusals {
     }
 
     /// Records that a connection from this address was rejected.
-    pub fn note(&mut self, address: IpAddr, now: Instant) {
+    pub fn record(&mut self, address: IpAddr, now: Instant) {
         self.turn(now);
         *self.present.entry(address).or_default() += 1;
     }
@@ -38,8 +38,8 @@ impl Refusals {
     pub fn wait(&mut self, address: IpAddr, now: Instant) -> Duration {
         self.turn(now);
         let count = |window: &HashMap<IpAddr, u32>| window.get(&address).copied().unwrap_or(0);
-        let refused = count(&self.present).saturating_add(count(&self.before));
-        self.wait_each.saturating_mul(refused).min(self.wait_max)
+        let rejected = count(&self.present).saturating_add(count(&self.before));
+        self.wait_each.saturating_mul(rejected).min(self.wait_max)
     }
 
     /// Begins a new window if the current one is over.
@@ -63,19 +63,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_refused_often_waits_and_is_forgiven() {
+    fn repeated_rejections_throttle_an_address_temporarily() {
         let wait_max = Duration::from_millis(50);
-        let mut refusals = Refusals::new(Duration::from_micros(100), wait_max);
+        let mut rejections = Rejections::new(Duration::from_micros(100), wait_max);
         let at = |last| IpAddr::V4(Ipv4Addr::new(10, 0, 0, last));
-        let began = refusals.began;
-        assert_eq!(refusals.wait(at(1), began), Duration::ZERO);
-        (0..30).for_each(|_| refusals.note(at(1), began));
-        assert_eq!(refusals.wait(at(1), began), Duration::from_millis(3));
-        assert_eq!(refusals.wait(at(2), began), Duration::ZERO, "others do not wait");
-        assert_eq!(refusals.wait(at(1), began + WINDOW), Duration::from_millis(3));
-        assert_eq!(refusals.wait(at(1), began + 2 * WINDOW), Duration::ZERO);
-        (0..100_000).for_each(|_| refusals.note(at(1), began + 2 * WINDOW));
-        assert_eq!(refusals.wait(at(1), began + 2 * WINDOW), wait_max);
-        assert_eq!(refusals.wait(at(1), began + 9 * WINDOW), Duration::ZERO);
+        let began = rejections.began;
+        assert_eq!(rejections.wait(at(1), began), Duration::ZERO);
+        (0..30).for_each(|_| rejections.record(at(1), began));
+        assert_eq!(rejections.wait(at(1), began), Duration::from_millis(3));
+        assert_eq!(rejections.wait(at(2), began), Duration::ZERO, "others do not wait");
+        assert_eq!(rejections.wait(at(1), began + WINDOW), Duration::from_millis(3));
+        assert_eq!(rejections.wait(at(1), began + 2 * WINDOW), Duration::ZERO);
+        (0..100_000).for_each(|_| rejections.record(at(1), began + 2 * WINDOW));
+        assert_eq!(rejections.wait(at(1), began + 2 * WINDOW), wait_max);
+        assert_eq!(rejections.wait(at(1), began + 9 * WINDOW), Duration::ZERO);
     }
 }

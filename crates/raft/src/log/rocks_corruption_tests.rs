@@ -49,7 +49,8 @@ fn history(directory: &Path) -> Vec<(Files, Content)> {
     let (_, mut log) = RocksLog::open(directory, &OWNER, true, usize::MAX).unwrap();
     let mut states = Vec::new();
     for (records, term, entries) in steps {
-        let batch: Vec<_> = records.iter().flat_map(|one| GROUPS.map(|group| (group, one.clone()))).collect();
+        let batch: Vec<_> =
+            records.iter().flat_map(|record| GROUPS.map(|group| (group, record.clone()))).collect();
         log.write(&batch).unwrap();
         states.push((files_in(directory), (Some(vote(term)), entries)));
     }
@@ -88,15 +89,15 @@ fn unnoticed_flips(files: &Files, content: &Content, step: usize) -> Vec<(String
     let places =
         files.iter().flat_map(|(name, bytes)| (0..bytes.len()).step_by(step).map(|at| (name.clone(), at)));
     let is_unnoticed = |(name, at): &(String, usize)| {
-        let mut damaged = files.clone();
-        damaged.get_mut(name).unwrap()[*at] ^= 1 << (at % 8);
-        matches!(recovers(&damaged, content), Ok(false))
+        let mut corrupt = files.clone();
+        corrupt.get_mut(name).unwrap()[*at] ^= 1 << (at % 8);
+        matches!(recovers(&corrupt, content), Ok(false))
     };
     places.filter(is_unnoticed).collect()
 }
 
 #[test]
-fn a_flipped_bit_is_refused_or_changes_nothing() {
+fn a_flipped_bit_is_rejected_or_changes_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let (mut files, content) = history(directory.path()).pop().unwrap();
     assert_eq!(unnoticed_flips(&files, &content, 1), []);

@@ -28,11 +28,11 @@ use crate::world::World;
 pub type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 thread_local! {
-    static CURRENT: RefCell<Option<Arc<Life>>> = const { RefCell::new(None) };
+    static CURRENT: RefCell<Option<Arc<SimProcess>>> = const { RefCell::new(None) };
 }
 
 /// One run of a node's process.
-pub struct Life {
+pub struct SimProcess {
     pub node: MemberId,
     /// The number of this process. The first one is 1.
     pub number: u32,
@@ -47,11 +47,11 @@ pub struct Life {
     is_doomed: AtomicBool,
     /// Whether the node was asked to stop.
     is_leaving: AtomicBool,
-    state: Mutex<LifeState>,
+    state: Mutex<ProcessState>,
 }
 
 #[derive(Default)]
-struct LifeState {
+struct ProcessState {
     is_paused: bool,
     /// The wakers of the tasks that were due while the process was paused.
     waiting: Vec<Waker>,
@@ -67,16 +67,16 @@ struct Slot {
 }
 
 /// Returns the process whose task is being polled.
-pub fn current() -> Option<Arc<Life>> {
+pub fn current() -> Option<Arc<SimProcess>> {
     CURRENT.with(|current| current.borrow().clone())
 }
 
 /// Makes a process the current one until it is dropped.
-struct Scope(Option<Arc<Life>>);
+struct Scope(Option<Arc<SimProcess>>);
 
 impl Scope {
-    fn enter(life: &Arc<Life>) -> Scope {
-        Scope(CURRENT.with(|current| current.replace(Some(Arc::clone(life)))))
+    fn enter(process: &Arc<SimProcess>) -> Scope {
+        Scope(CURRENT.with(|current| current.replace(Some(Arc::clone(process)))))
     }
 }
 
@@ -87,7 +87,7 @@ impl Drop for Scope {
     }
 }
 
-impl Life {
+impl SimProcess {
     pub fn new(
         node: MemberId,
         number: u32,
@@ -95,8 +95,8 @@ impl Life {
         drive: Arc<Drive>,
         give_way: f64,
         clock_rate: f64,
-    ) -> Arc<Life> {
-        Arc::new(Life {
+    ) -> Arc<SimProcess> {
+        Arc::new(SimProcess {
             node,
             number,
             world,
@@ -161,7 +161,7 @@ impl Life {
             state.tasks.insert(id, Arc::clone(&slot));
             id
         };
-        drop(SimRuntime::spawn(Guarded { life: Arc::clone(self), slot, id, gave_way: false }));
+        drop(SimRuntime::spawn(Guarded { process: Arc::clone(self), slot, id, gave_way: false }));
     }
 
     /// Ends the process. All its tasks are dropped wherever they are.
@@ -190,7 +190,7 @@ impl Life {
         self.state.lock().is_paused = true;
     }
 
-    pub fn go_on(&self) {
+    pub fn resume(&self) {
         let waiting = {
             let mut state = self.state.lock();
             state.is_paused = false;
@@ -208,7 +208,7 @@ impl Life {
 
 /// The part of a task that the executor has.
 struct Guarded {
-    life: Arc<Life>,
+    process: Arc<SimProcess>,
     slot: Arc<Slot>,
     id: u64,
     gave_way: bool,
@@ -218,18 +218,18 @@ impl Future for Guarded {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let life = Arc::clone(&self.life);
-        if life.is_dead() {
+        let process = Arc::clone(&self.process);
+        if process.is_dead() {
             return Poll::Ready(());
         }
         {
-            let mut state = life.state.lock();
+            let mut state = process.state.lock();
             if state.is_paused {
                 state.waiting.push(context.waker().clone());
                 return Poll::Pending;
             }
         }
-        if !self.gave_way && life.world.chance(life.give_way) {
+        if !self.gave_way && process.world.chance(process.give_way) {
             self.gave_way = true;
             context.waker().wake_by_ref();
             return Poll::Pending;
@@ -238,21 +238,21 @@ impl Future for Guarded {
         let Some(mut work) = self.slot.work.lock().take() else { return Poll::Ready(()) };
         *self.slot.waker.lock() = Some(context.waker().clone());
         let polled = {
-            let _scope = Scope::enter(&life);
+            let _scope = Scope::enter(&process);
             let polled = work.as_mut().poll(context);
-            if polled.is_ready() || life.is_over() {
+            if polled.is_ready() || process.is_over() {
                 drop(work);
             } else {
                 *self.slot.work.lock() = Some(work);
             }
             polled
         };
-        if life.is_over() {
-            life.end();
+        if process.is_over() {
+            process.end();
             return Poll::Ready(());
         }
         if polled.is_ready() {
-            life.state.lock().tasks.remove(&self.id);
+            process.state.lock().tasks.remove(&self.id);
         }
         polled
     }
@@ -266,20 +266,20 @@ where
     F::Output: Send + 'static,
 {
     let (sender, receiver) = tokio::sync::oneshot::channel();
-    let life = current();
-    let witness = life.clone();
+    let process = current();
+    let witness = process.clone();
     let work = async move {
         let outcome = AssertUnwindSafe(future).catch_unwind().await.map_err(|payload| {
             let what = panics::describe(&*payload);
-            if let Some(life) = &witness {
-                life.world.find(format!("node {} panicked: {what}", life.node));
+            if let Some(process) = &witness {
+                process.world.find(format!("node {} panicked: {what}", process.node));
             }
             SimJoinError::Panic(what)
         });
         drop(sender.send(outcome));
     };
-    match life {
-        Some(life) => life.adopt(Box::pin(work)),
+    match process {
+        Some(process) => process.adopt(Box::pin(work)),
         None => drop(SimRuntime::spawn(work)),
     }
     Join(receiver)

@@ -54,7 +54,7 @@ fn a_log_that_fails_while_its_disk_is_full_no_longer_reports_a_shortage() {
 }
 
 #[test]
-fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
+fn a_full_disk_is_detected_before_accepting_writes() {
     let world = World::default();
     let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
     let acknowledged = Arc::new(AtomicUsize::new(0));
@@ -70,9 +70,9 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
     assert!(log.shortage().unwrap().contains("no space for the log"), "{:?}", log.shortage());
     assert_eq!(acknowledged.load(Ordering::Relaxed), appended, "accepted writes still fit");
     // Votes are still written.
-    let told = Arc::new(AtomicUsize::new(0));
+    let notified = Arc::new(AtomicUsize::new(0));
     for term in 1..20 {
-        let counter = Arc::clone(&told);
+        let counter = Arc::clone(&notified);
         let callback = FlushCallback::new(move |outcome| {
             assert!(outcome.is_ok(), "{outcome:?}");
             counter.fetch_add(1, Ordering::Relaxed);
@@ -80,8 +80,8 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
         log.save_vote(Vote { leader: Leadership { term, node: 1 }, committed: false }, callback).unwrap();
         while writer.step() == WriteProgress::Wrote {}
     }
-    assert_eq!(told.load(Ordering::Relaxed), 19, "votes found no space");
-    assert_eq!(world.writes_refused(), 0, "something was written that had no space");
+    assert_eq!(notified.load(Ordering::Relaxed), 19, "votes found no space");
+    assert_eq!(world.writes_rejected(), 0, "something was written that had no space");
     // The log opens again although no space is left.
     drop(writer);
     let (log, mut writer, repair) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
@@ -102,7 +102,7 @@ fn a_full_disk_is_met_before_anything_is_accepted_that_does_not_fit() {
 }
 
 #[test]
-fn what_is_forced_upon_a_full_log_waits_in_order_and_is_written_later() {
+fn writes_to_a_full_log_wait_in_order() {
     let world = World::default();
     let (log, mut writer, _) = Log::open(world.disk("log"), OWNER, OPTIONS).unwrap();
     let acknowledged = Arc::new(AtomicUsize::new(0));
@@ -113,7 +113,7 @@ fn what_is_forced_upon_a_full_log_waits_in_order_and_is_written_later() {
     }
     let before = acknowledged.load(Ordering::Relaxed);
     assert!(before > 10 && before < 60, "{before} of 60 were acknowledged");
-    assert_eq!(world.writes_refused(), 0, "something was written that had no space");
+    assert_eq!(world.writes_rejected(), 0, "something was written that had no space");
     // The vote must not be written before the entries that wait.
     log.save_vote(
         Vote { leader: Leadership { term: 1, node: 1 }, committed: false },
@@ -180,7 +180,7 @@ impl DiskFile for SlowZerosFile {
 }
 
 #[test]
-fn zeros_ahead_never_reach_what_a_faster_pen_has_written() {
+fn zero_filling_never_overwrites_records() {
     let directory = tempfile::tempdir().unwrap();
     let (sender, begun) = channel();
     let disk = || Arc::new(SlowZeros(RealDisk::new(directory.path()).unwrap(), sender.clone()));

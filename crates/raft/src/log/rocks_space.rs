@@ -22,7 +22,7 @@ impl FreeSpace {
     /// Sets or clears the shortage in `gauges`.
     ///
     /// # Errors
-    /// [`WriteError::NoRoom`] if a batch of this size must wait.
+    /// [`WriteError::NoSpace`] if a batch of this size must wait.
     pub(super) fn check(&self, batch_bytes: u64, gauges: &Gauges) -> Result<(), WriteError> {
         // If the space cannot be measured, the write itself will report the error.
         let Ok(disk) = rustix::fs::fstatvfs(&self.0) else { return Ok(()) };
@@ -35,8 +35,8 @@ impl FreeSpace {
                 FREE_BYTES_MIN >> 20
             )
         };
-        gauges.set_room(left_bytes.saturating_sub(MARGIN_BYTES));
+        gauges.set_space(left_bytes.saturating_sub(MARGIN_BYTES));
         gauges.set_shortage((left_bytes < FREE_BYTES_MIN).then(why));
-        if left_bytes < MARGIN_BYTES { Err(WriteError::NoRoom(why())) } else { Ok(()) }
+        if left_bytes < MARGIN_BYTES { Err(WriteError::NoSpace(why())) } else { Ok(()) }
     }
 }

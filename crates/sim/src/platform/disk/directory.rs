@@ -33,7 +33,7 @@ pub enum Change {
 }
 
 #[derive(Default)]
-pub struct Folder {
+pub struct Directory {
     /// The files that a program sees.
     pub seen: BTreeMap<String, File>,
     /// The files whose names are durable.
@@ -42,7 +42,7 @@ pub struct Folder {
     pub pending: Vec<Change>,
 }
 
-impl Folder {
+impl Directory {
     pub fn apply(names: &mut BTreeMap<String, File>, change: &Change) {
         match change {
             Change::Made(name, file) => drop(names.insert(name.clone(), Arc::clone(file))),

@@ -8,23 +8,23 @@ use samyama_raft::{LogIndex, MemberId};
 use super::{Event, Invariant};
 
 #[derive(Default)]
-pub struct OrderOfMarks {
+pub struct LogPositions {
     /// The term and the applied index of each node when it was last sampled.
     before: BTreeMap<MemberId, (u64, LogIndex)>,
 }
 
-impl Invariant for OrderOfMarks {
+impl Invariant for LogPositions {
     fn name(&self) -> &'static str {
         "log positions are ordered"
     }
 
-    fn see(&mut self, event: &Event) -> Result<(), String> {
+    fn observe(&mut self, event: &Event) -> Result<(), String> {
         match event {
             Event::Began { node, .. } => {
                 self.before.remove(node);
                 Ok(())
             }
-            Event::Looked { node, log, status, .. } => {
+            Event::Sampled { node, log, status, .. } => {
                 // `purged` and `last` are taken from the log, because `status` is not an atomic snapshot.
                 let (purged, last) = log.ends();
                 let (purged, last) = (purged.map_or(0, |id| id.index), last.map_or(0, |id| id.index));
