@@ -38,14 +38,14 @@ class Cursor:
 
     def take(self, count: int) -> bytes:
         if count > self.left:
-            raise self.damage(f"cut short: {count} bytes are due, {self.left} are there")
+            raise self.damage(f"truncated: expected {count} bytes, found {self.left}")
         taken = self._data[self.at : self.at + count]
         self.at += count
         return taken
 
     def u8(self) -> int:
         if self.at >= len(self._data):
-            raise self.damage("cut short: a byte is due")
+            raise self.damage("truncated: expected another byte")
         self.at += 1
         return self._data[self.at - 1]
 
@@ -72,7 +72,7 @@ class Cursor:
                 break
             shift += 7
         if value >> 64:
-            raise self.damage("a number of more than 64 bits")
+            raise self.damage("varint exceeds 64 bits")
         return value
 
     def int_(self) -> int:
@@ -84,7 +84,7 @@ class Cursor:
         """Read the number of items that follow. Each must take at least one byte."""
         count = self.uint()
         if count > self.left:
-            raise self.damage(f"{count} items announced, {self.left} bytes left")
+            raise self.damage(f"{count} items declared, {self.left} bytes left")
         return count
 
     def text(self) -> str:
@@ -109,8 +109,8 @@ class Cursor:
         try:
             return raw.decode("utf-8")
         except UnicodeDecodeError as error:
-            raise self.damage(f"text that is not UTF-8: {error}") from None
+            raise self.damage(f"invalid UTF-8: {error}") from None
 
     def expect_end(self, what: str) -> None:
         if self.left:
-            raise self.damage(f"{self.left} bytes are left behind {what}")
+            raise self.damage(f"{self.left} bytes are left after {what}")

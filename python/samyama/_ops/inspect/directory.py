@@ -262,7 +262,7 @@ def replay(
     files = snapshot_files(snapshots_of(directory, group))
     result = Replay.of_snapshot(files[0], progress) if files else Replay(Graph(), None)
     if at is not None and result.index is not None and at < result.index:
-        raise ValueError(f"the newest snapshot ends at {result.index}, behind {at}")
+        raise ValueError(f"the newest snapshot ends at {result.index}, after {at}")
     for entry in log.groups[group].entries if group in log.groups else ():
         if result.index is not None and entry.id.index <= result.index:
             continue

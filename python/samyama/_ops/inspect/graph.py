@@ -114,7 +114,7 @@ class Graph:
 
     def finish_transaction(self, number: int) -> None:
         expected = self.transaction_number + 1
-        self._demand(number == expected, f"transaction {number} stands where {expected} is due")
+        self._demand(number == expected, f"found transaction {number}, expected {expected}")
         self.transaction_number = number
 
     def labelled(self, label: str) -> dict[int, dict[str, Any]]:
@@ -146,19 +146,19 @@ class Graph:
         return relationship
 
     def _add_index(self, index: Index) -> None:
-        self._demand(index.name not in self.indexes, f"index `{index.name}` exists already")
+        self._demand(index.name not in self.indexes, f"index `{index.name}` already exists")
         self.indexes[index.name] = index
         self._add(index.fact)
 
     def _create_node(self, effect: CreateNode) -> None:
-        self._demand(effect.id not in self.nodes, f"node {effect.id} exists already")
+        self._demand(effect.id not in self.nodes, f"node {effect.id} already exists")
         self.nodes[effect.id] = Node(set(effect.labels), dict(effect.properties))
         self.next_node = max(self.next_node, effect.id + 1)
         self._add(node_facts(effect.id, effect.labels, effect.properties))
 
     def _create_relationship(self, effect: CreateRelationship) -> None:
         id = effect.id
-        self._demand(id not in self.relationships, f"relationship {id} exists already")
+        self._demand(id not in self.relationships, f"relationship {id} already exists")
         for node in (effect.start, effect.end):
             self._node(node)
         self.relationships[id] = Relationship(

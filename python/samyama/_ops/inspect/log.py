@@ -130,10 +130,10 @@ def read_header(file: Path, number: int, data: bytes, owner: bytes | None) -> Se
     if len(data) < HEADER_BYTES:
         raise Damage(file, len(data), "the file is shorter than a header")
     if data[:8] != b"SAMYAWAL":
-        raise Damage(file, 0, "it does not begin with a log segment's magic")
+        raise Damage(file, 0, "bad magic number for a log segment")
     stored = int.from_bytes(data[HEADER_BYTES - 4 : HEADER_BYTES], "little")
     if crc32c(data[: HEADER_BYTES - 4]) != stored:
-        raise Damage(file, HEADER_BYTES - 4, "the header's checksum is wrong")
+        raise Damage(file, HEADER_BYTES - 4, "header checksum mismatch")
     cursor = Cursor(data[8 : HEADER_BYTES - 4], file, 8)
     version = int.from_bytes(cursor.take(2), "little")
     if version != 1:
@@ -210,7 +210,7 @@ class _LogReader:
             if record is None:
                 break
             if segment.sealed:
-                raise Damage(segment.file, at, "records stand behind the seal")
+                raise Damage(segment.file, at, "found records after the seal")
             self._note(segment, record)
             segment.records.append(record)
             at += head.extent
@@ -254,8 +254,8 @@ class _LogReader:
                 raise Damage(
                     segment.file,
                     at,
-                    f"record {expected} cannot be read, but record {later.sequence} of a later flush stands "
-                    f"{distance} bytes behind it",
+                    f"record {expected} cannot be read, but record {later.sequence} of a later flush follows "
+                    f"{distance} bytes after it",
                 )
         head = read_head(data, at, seed)
         if head is None:
@@ -277,12 +277,12 @@ class _LogReader:
     def _refuse_head(self, segment: Segment, head: Head) -> None:
         at, expected = segment.end, self.sequence
         if head.sequence != expected:
-            raise Damage(segment.file, at, f"record {head.sequence} stands where {expected} is due")
+            raise Damage(segment.file, at, f"found record {head.sequence}, expected {expected}")
         if head.version != 1:
             raise Damage(
                 segment.file,
                 at,
-                f"record {expected} has format version {head.version}: a later program wrote it",
+                f"record {expected} has format version {head.version}: a newer release wrote it",
             )
 
     def _describe_gap(self, following: Segment) -> Damage:
@@ -344,14 +344,14 @@ def _append(group: GroupLog, record: Record) -> None:
         case Kind.entry, Entry():
             expected = None if state.last is None else state.last.index + 1
             if expected not in (None, value.id.index):
-                raise ValueError(f"entry {value.id.index} stands where {expected} is due")
+                raise ValueError(f"found entry {value.id.index}, expected {expected}")
             term = value.id.leader.term
             if term and (state.vote is None or state.vote.leader < value.id.leader):
-                raise ValueError(f"an entry of term {term} stands before a vote of that term")
+                raise ValueError(f"an entry of term {term} precedes a vote of that term")
             group.entries.append(value)
         case Kind.vote, Vote():
             if state.vote is not None and state.vote > value:
-                raise ValueError("a vote goes back")
+                raise ValueError("the vote moves backwards")
         case Kind.truncation, (LogId() | None) as keep:
             _truncate(group, keep)
         case Kind.purge, LogId():
@@ -385,8 +385,8 @@ def _check_mark(group: GroupLog, mark: LogId) -> None:
     position = mark.index - entries[0].id.index if entries else -1
     if 0 <= position < len(entries) and entries[position].id != mark:
         raise ValueError(
-            f"entry {mark.index} is marked as committed with term {mark.leader.term}, and the one "
-            f"there is of term {entries[position].id.leader.term}"
+            f"entry {mark.index} is marked as committed with term {mark.leader.term}, but the "
+            f"stored entry has term {entries[position].id.leader.term}"
         )
 
 

@@ -141,7 +141,7 @@ def _read_id(cursor: Cursor, previous: int) -> int:
 def _read_relationship(cursor: Cursor, id: int, nodes: array[int]) -> CreateRelationship:
     start, end, type = cursor.uint(), cursor.uint(), cursor.uint()
     if max(start, end) >= len(nodes):
-        raise cursor.damage(f"no node has the position {max(start, end)}")
+        raise cursor.damage(f"no node at position {max(start, end)}")
     return CreateRelationship(id, nodes[start], nodes[end], type, read_properties(cursor))
 
 
@@ -309,7 +309,7 @@ class Snapshot(GraphFile):
         start = self._cursor(8, what)
         length, crc = start.u32(), start.u32()
         if length > bytes_max:
-            raise Damage(self.file, start.offset - 8, f"{length} bytes are announced for {what}")
+            raise Damage(self.file, start.offset - 8, f"{length} bytes are declared for {what}")
         offset, content = self._take(length, what)
         if crc32c(content) != crc:
             raise Damage(self.file, offset, f"the checksum of {what} is wrong")
@@ -317,7 +317,7 @@ class Snapshot(GraphFile):
 
     def _read_head(self) -> SnapshotHead:
         if self._cursor(8, "its head").take(8) != b"SAMYSNAP":
-            raise Damage(self.file, 0, "it does not begin with a snapshot's magic")
+            raise Damage(self.file, 0, "bad magic number for a snapshot")
         cursor = self._read_block("its head", HEAD_BYTES_MAX)
         offset = cursor.offset
         if (version := cursor.u8()) != 2:
@@ -333,7 +333,7 @@ class Snapshot(GraphFile):
         ids_max = cursor.u64()
         index, term = (last.index, last.leader.term) if last else (0, 0)
         if self.file.name != (name := f"snap-{index:016x}-{term:016x}"):
-            raise Damage(self.file, offset, f"it was renamed: by its head it is {name}")
+            raise Damage(self.file, offset, f"it was renamed: its header identifies it as {name}")
         return SnapshotHead(cluster, last, membership_id, membership, ids_max)
 
     def _read_state(self) -> SnapshotState:
@@ -357,11 +357,11 @@ class Snapshot(GraphFile):
         return SnapshotState(applied, leader, ranges, parts, keys, self._read_history())
 
     def _read_history(self) -> range:
-        head = self._read_block("the head of the history", HEAD_BYTES_MAX)
+        head = self._read_block("the history header", HEAD_BYTES_MAX)
         base = last = head.u64()
         head.take(8 + 16 + 8)
         for _ in range(head.u64()):
-            segment = self._read_block("a segment of the history", self.bytes)
+            segment = self._read_block("a history segment", self.bytes)
             if segment.u64() != last:
                 raise segment.damage("the history has a gap")
             segment.take(8 + 16)

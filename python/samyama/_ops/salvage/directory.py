@@ -161,7 +161,7 @@ def salvage(
 
 def _check(source: Path, target: Path) -> None:
     if not (source / "log").is_dir() or not segment_files(source / "log"):
-        raise Refused(f"{source}: this is no data directory with a log in segment files")
+        raise Refused(f"{source}: this is not a data directory with a log in segment files")
     if target.exists() or target.resolve().is_relative_to(source.resolve()):
         raise Refused(f"{target}: give a directory that does not exist, outside of {source}")
 
