@@ -18,8 +18,7 @@ pub const PROCEDURES: &[Native] = &[
     },
     Native {
         signature: "apoc.util.sleep(duration :: INTEGER)",
-        description: "Sleep for the given number of milliseconds, or until the transaction times out or is \
-             terminated.",
+        description: "Sleep for the given milliseconds, unless the transaction ends first.",
         ..Native::read(sleep)
     },
     Native {
