@@ -203,7 +203,7 @@ def main(nodes: int, count: int, seed: int, path: Path | None) -> None:
         f"request, {statistics.median(patient):.0f} and {patient[-1]:.0f} ms."
     )
     console.print(
-        f"Writes acknowledged by the minority: 0. Its linearizable reads were rejected after {reads[-1]:.0f} ms at most "
+        f"The minority acknowledged no write. Its linearizable reads failed after {reads[-1]:.0f} ms at most "
         f"(the limit is {READ_TIMEOUT_MS} ms), its stale reads worked."
     )
     console.print(
