@@ -6,13 +6,13 @@ use samyama_exec::ExecError;
 
 use crate::computation::Computation;
 
-/// For each node, the positions of the nodes to which its relationships lead, in ascending order. A property of the relationships
-/// is an array in the order of `targets`.
+/// The sorted target positions of each node's relationships. Relationship properties are arrays parallel to
+/// `targets`.
 pub struct Adjacency {
-    /// One more than there are nodes.
+    /// The length is the node count plus one.
     pub(crate) offsets: Vec<usize>,
     pub(crate) targets: Vec<u32>,
-    /// Whether each relationship is there in both directions, with the same properties.
+    /// Whether each relationship is stored in both directions, with the same properties.
     pub(crate) is_undirected: bool,
 }
 
@@ -62,14 +62,14 @@ impl Adjacency {
     }
 }
 
-/// An adjacency with the weights of its relationships. Without weights, each is 1.
+/// An adjacency with optional weights, which default to 1.
 #[derive(Clone, Copy)]
 pub struct Topology<'a> {
     pub adjacency: &'a Adjacency,
     pub weights: Option<&'a [f64]>,
 }
 
-/// The same, with the arrays that an algorithm has made for itself.
+/// A [`Topology`] that owns its arrays.
 pub struct OwnedTopology {
     pub adjacency: Adjacency,
     pub weights: Option<Vec<f64>>,
@@ -125,7 +125,8 @@ impl<'a> Topology<'a> {
         }
     }
 
-    /// Refuses weights with which a search for cheap paths or a high modularity has no meaning, and may not end.
+    /// Rejects weights for which shortest paths and modularity are undefined and the search may not
+    /// terminate.
     pub fn require_plain_weights(self, job: &Computation<'_>) -> Result<Self, ExecError> {
         match self.weights.into_iter().flatten().find(|weight| !(0.0..=1e150).contains(*weight)) {
             None => Ok(self),
@@ -136,13 +137,13 @@ impl<'a> Topology<'a> {
         }
     }
 
-    /// Returns the graph with each relationship turned around, or None if that is the same graph.
+    /// Returns the transposed graph, or None if the graph is its own transpose.
     pub fn reversed(self, job: &Computation<'_>) -> Result<Option<OwnedTopology>, ExecError> {
         let Adjacency { targets, is_undirected, .. } = self.adjacency;
         if *is_undirected {
             return Ok(None);
         }
-        // The entry after a node's own is its next free place, and in the end the offset of the next node.
+        // The entry after a node's own serves as its write cursor and ends up as the next node's offset.
         let mut offsets = vec![0; self.node_count() + 2];
         targets.iter().for_each(|target| offsets[*target as usize + 2] += 1);
         (2..offsets.len()).for_each(|index| offsets[index] += offsets[index - 1]);
@@ -166,7 +167,7 @@ impl<'a> Topology<'a> {
         }))
     }
 
-    /// Returns the graph with the relationships of both, which have the same nodes, and both have weights or none.
+    /// Returns the union of two graphs on the same nodes. Both must be weighted, or both unweighted.
     pub fn joined(self, other: Self, job: &Computation<'_>) -> Result<OwnedTopology, ExecError> {
         let mut joined =
             OwnedTopology { adjacency: Adjacency::new(true), weights: self.weights.map(|_| Vec::new()) };
@@ -180,7 +181,7 @@ impl<'a> Topology<'a> {
         Ok(joined)
     }
 
-    /// Returns the graph without loops, and with one relationship for all parallel ones, which has the sum of their weights.
+    /// Removes self-loops and merges parallel relationships, summing their weights.
     pub fn simplified(self, job: &Computation<'_>) -> Result<OwnedTopology, ExecError> {
         let adjacency = Adjacency::new(self.adjacency.is_undirected);
         let mut simple = OwnedTopology { adjacency, weights: self.weights.map(|_| Vec::new()) };

@@ -3,13 +3,13 @@
 use samyama_exec::expression::value_bytes;
 use samyama_graph::Value;
 
-/// Stands for a missing integer, as in GDS. A missing float is NaN.
+/// The sentinel for a missing integer, as in GDS. A missing float is NaN.
 pub const NO_INTEGER: i64 = i64::MIN;
 
 pub enum Array {
     Integers(Vec<i64>),
     Floats(Vec<f64>),
-    /// Lists of `dimension` floats, one after the other. `dimension` is not 0.
+    /// Contiguous vectors of `dimension` floats. `dimension` is nonzero.
     Embeddings {
         dimension: usize,
         coordinates: Vec<f32>,
@@ -89,7 +89,7 @@ impl Array {
         }
     }
 
-    /// Returns the values at some indexes, and a missing value for each None.
+    /// Gathers values by index. None yields a missing value.
     pub(crate) fn pick(&self, indexes: impl Iterator<Item = Option<usize>>) -> Self {
         match self {
             Self::Integers(items) => {
@@ -116,8 +116,8 @@ impl Array {
         }
     }
 
-    /// Makes the array of a property. The error is a value that is no number or list of numbers, or that is only one of these
-    /// while an earlier value is the other.
+    /// Builds a property array. The error is a value that is neither a number nor a list of numbers, or that
+    /// mixes the two kinds.
     pub(crate) fn of_property(mut values: Vec<Value>) -> Result<Self, Value> {
         for value in &mut values {
             if let Value::Vector(vector) = value {

@@ -1,4 +1,4 @@
-//! Runs an operation within its statement: on free cores, with a report of its progress, and only as long as the statement may run.
+//! Runs an operation on idle cores, with progress reporting and statement cancellation.
 
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
@@ -11,13 +11,13 @@ use samyama_exec::procedure::ProcedureContext;
 use samyama_exec::{ExecError, Reservation};
 use samyama_graph::Value;
 
-/// About as many nodes and relationships are visited between two checks of the statement.
+/// Approximate number of nodes and relationships visited between cancellation checks.
 const CHECK_STEPS: usize = 1 << 15;
 const GROWTH_STEP_BYTES: usize = 256 << 10;
-/// The nodes of one piece of parallel work, if each takes as long as its relationships.
+/// Nodes per parallel task when the work per node is linear in its degree.
 pub const CHUNK_NODES: usize = 2048;
 
-/// The part of an operation that is done. Other threads read it.
+/// The completed fraction of an operation, readable from other threads.
 #[derive(Default)]
 pub struct TaskProgress(AtomicU32);
 
@@ -33,7 +33,7 @@ pub struct Computation<'a> {
     progress: &'a TaskProgress,
     threads_max: usize,
     steps: Cell<usize>,
-    /// The number of the current round, and the most that there can be.
+    /// The current round and the maximum number of rounds.
     round: Cell<(usize, usize)>,
     reserved: RefCell<Vec<Reservation>>,
     /// The part of `reserved` that is not used yet.
@@ -65,7 +65,8 @@ impl<'a> Computation<'a> {
         ExecError::call_failed("procedure", &self.context.declaration().name, why)
     }
 
-    /// Fails if the statement has to end. The memory of the operation is reserved, so the statement's own limit must not see it.
+    /// Fails if the statement must abort. The operation's memory is reserved separately and is excluded from
+    /// the statement's limit.
     fn check(&self) -> Result<(), ExecError> {
         untracked(|| {
             add_to_balance(self.balance_before_bytes.wrapping_sub(balance_bytes()));
@@ -73,7 +74,7 @@ impl<'a> Computation<'a> {
         })
     }
 
-    /// Counts a node with so many relationships, and fails if the statement has to end.
+    /// Accounts for one node and its relationships. Fails if the statement must abort.
     #[inline]
     pub(crate) fn step(&self, relationships: usize) -> Result<(), ExecError> {
         let steps = self.steps.get() + 1 + relationships;
@@ -81,7 +82,7 @@ impl<'a> Computation<'a> {
         if steps < CHECK_STEPS { Ok(()) } else { self.check() }
     }
 
-    /// Counts a value whose size the caller could not know beforehand, and reserves memory for such values.
+    /// Reserves memory for a value whose size was not known in advance.
     pub(crate) fn grow(&self, value: &Value) -> Result<(), ExecError> {
         self.grow_by(value_bytes(value))
     }
@@ -89,7 +90,7 @@ impl<'a> Computation<'a> {
     /// Reserves memory until the operation ends.
     ///
     /// # Errors
-    /// The node or the user has not that much left.
+    /// The node or user memory budget is exhausted.
     pub fn grow_by(&self, bytes: usize) -> Result<(), ExecError> {
         let bytes = bytes.min(isize::MAX as usize / 4);
         let missing = bytes.saturating_sub(self.spare_bytes.get());
@@ -110,7 +111,7 @@ impl<'a> Computation<'a> {
     fn report(&self, part_of_round: f32) {
         let (round, rounds) = self.round.get();
         let fraction = (round as f32 + part_of_round) / rounds.max(1) as f32;
-        // The bits of positive floats have the order of their values.
+        // Positive floats sort in the same order as their bit patterns.
         self.progress.0.fetch_max(fraction.min(1.0).to_bits(), Ordering::Relaxed);
     }
 

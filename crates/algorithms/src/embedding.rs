@@ -25,7 +25,7 @@ fn add_scaled(sum: &mut [f32], vector: &[f32], factor: f32) {
     sum.iter_mut().zip(vector).for_each(|(sum, one)| *sum += factor * one);
 }
 
-/// Returns the factor that gives a vector the length 1, or 0 if it has no direction.
+/// Returns the factor that normalizes a vector, or 0 if it has no direction.
 fn inverse_length(vector: &[f32]) -> f32 {
     Some(1.0 / vector.iter().map(|one| one * one).sum::<f32>().sqrt())
         .filter(|factor| factor.is_finite())

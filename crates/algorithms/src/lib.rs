@@ -1,11 +1,12 @@
-//! The loops of the graph algorithms (`gds.*`). `python/samyama/_engine/gds` has the catalog, the configurations and the modes.
+//! Graph algorithm kernels (`gds.*`). `python/samyama/_engine/gds` has the catalog, the configurations and
+//! the modes.
 //!
 //! A projection consists of immutable arrays: an [`Adjacency`] for each type of relationship, and an [`Array`] for the ids of the
 //! nodes, for each label and for each property. Nodes are numbered from 0 in the order of their ids; that number is a node's
 //! *position*. An *operation* takes an input struct and returns new arrays. It runs on the thread of the statement, and
 //! borrows free cores through its [`Computation`].
 //!
-//! Every operation gives the same bits on any number of threads: one thread computes each float, or the sums are integers.
+//! Results are bit-identical for any thread count: one thread computes each float, or the sums are integers.
 //! The caller reserves the memory beforehand.
 
 mod adjacency;

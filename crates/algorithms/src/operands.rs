@@ -10,7 +10,7 @@ use samyama_graph::Value;
 use crate::adjacency::{Adjacency, Topology};
 use crate::array::{Array, number_of};
 
-/// A value on its way to or from Python, where a list is a tuple.
+/// A value passed to or from Python. Lists map to tuples.
 #[derive(Clone)]
 pub enum Operand {
     Value(Value),
@@ -34,7 +34,7 @@ pub trait IntoOperand {
 
 impl Operand {
     /// # Errors
-    /// The operand has another type. That is a bug, because Python validates what users pass.
+    /// The operand has the wrong type. That is a bug, because Python validates what users pass.
     pub fn read<'a, T: FromOperand<'a>>(&'a self, name: &str) -> Result<T, ExecError> {
         T::from_operand(self)
             .ok_or_else(|| ExecError::internal(format!("`{name}`: expected {}", T::python_type())))

@@ -11,7 +11,7 @@ use crate::array::Array;
 use crate::operands::{FromOperand, Operand};
 use crate::paths::{ForestView, as_lists};
 
-/// A batch has about this many numbers.
+/// Approximate number of values per batch.
 const BATCH_VALUES: usize = 4096;
 
 /// Each column is an array, or one value for all rows.
@@ -26,7 +26,7 @@ impl TableRows {
         Self { columns, left: first..end.map_or(count, |end| end.min(count)) }
     }
 
-    /// Returns the next rows, as many as have about `values_max` numbers.
+    /// Returns the next rows, totaling about `values_max` numbers.
     pub fn take(&mut self, values_max: usize) -> ProcedureRows {
         let (mut rows, mut values) = (Vec::new(), 0);
         while values < values_max
@@ -58,7 +58,7 @@ impl RowCursor for TableRows {
 pub struct PathRows {
     forest: Operand,
     is_traversal: bool,
-    /// Whether the ids are those of nodes in the database.
+    /// Whether the ids refer to stored nodes.
     are_stored: bool,
     next: usize,
 }
@@ -94,7 +94,7 @@ impl RowCursor for PathRows {
     }
 }
 
-/// Returns copies of the nodes as they are now, joined by relationships that are not in the graph. A node that is gone has only its id.
+/// Returns copies of the current nodes, joined by virtual relationships. A deleted node has only its id.
 fn virtual_path(
     steps: &[(i64, f64)],
     index: Option<usize>,
@@ -109,8 +109,8 @@ fn virtual_path(
         if let Some(&(start, before)) = at.checked_sub(1).map(|previous| &steps[previous]) {
             let properties =
                 Arc::new(Map::from_pairs(index.map(|_| ("cost".into(), Value::Float(cost - before)))));
-            // Drivers and DISTINCT merge relationships by their ids, also those of different calls. A counter would not do,
-            // because each call that a follower relays is a statement of its own.
+            // Drivers and DISTINCT deduplicate relationships by id, even across calls. A counter would not
+            // work, because each call forwarded by a follower is a separate statement.
             let mut content = Digest::default();
             content.bytes(type_name.as_bytes()).value(&Value::Map(Arc::clone(&properties)));
             content.value(&Value::Integer(start)).value(&Value::Integer(id));

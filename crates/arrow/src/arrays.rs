@@ -22,7 +22,7 @@ use crate::column_type::{ColumnType, fields_of, point_fields};
 use crate::{ConversionError, decode};
 
 const SECOND_NS: i128 = 1_000_000_000;
-/// A batch may have one cell for each byte of its values, and this many more.
+/// A batch may have one cell per byte of input, plus this allowance.
 const SPARE_CELLS: usize = 1 << 20;
 /// Data is held by an array, by the body of its message and by the stream. The last two may double while they grow.
 const COPIES: usize = 4;
@@ -36,7 +36,8 @@ type BuiltArray = Result<ArrayRef, ConversionError>;
 struct Cells<'a>(&'a ColumnType, &'a [&'a Value]);
 
 pub struct ArrayBuilder<'m> {
-    /// A map has a cell for each key of all other maps in its column, so few values could need much memory and time.
+    /// Each map needs a cell for every key in its column, so a small input could use a lot of memory and
+    /// time.
     pub cells_left: usize,
     pub memory: &'m mut OutputMemory,
 }
@@ -112,7 +113,7 @@ impl<'m> ArrayBuilder<'m> {
         }
     }
 
-    /// Converts an array to a type that later rows have made wider.
+    /// Casts an array to the wider type required by later rows.
     pub fn widen(&mut self, array: &ArrayRef, narrow: &ColumnType, wide: &ColumnType) -> BuiltArray {
         let nulls = array.nulls().cloned();
         match (narrow, wide) {

@@ -1,4 +1,4 @@
-//! The type of a column, and how it follows from its values.
+//! Column types and type inference.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,9 +8,9 @@ use samyama_graph::Value;
 
 use crate::ConversionError;
 
-/// Readers of Arrow refuse types that nest more than 64 levels deep.
+/// Arrow readers reject types nested more than 64 levels deep.
 const DEPTH_MAX: usize = 32;
-/// The maps in one column may have this many different keys, because each becomes a field.
+/// Maximum distinct map keys per column. Each key becomes a field.
 const KEYS_MAX: usize = 4_096;
 
 #[derive(Clone, PartialEq)]
@@ -23,7 +23,7 @@ pub enum ColumnType {
     Bytes,
     Date,
     LocalTime,
-    /// Microseconds cover all years that are in use, and nanoseconds only those from 1678 to 2261.
+    /// Microseconds cover all practical years; nanoseconds cover only 1678 to 2261.
     Timestamp {
         is_zoned: bool,
         has_nanoseconds: bool,
@@ -76,7 +76,7 @@ impl ColumnType {
         }
     }
 
-    /// Becomes the narrowest type that also has this value. `keys` counts the keys of maps in the whole type.
+    /// Widens the type just enough to hold this value. `keys` counts the map keys in the whole type.
     pub fn widen(&mut self, value: &Value, depth: usize, keys: &mut usize) -> Result<(), ConversionError> {
         if depth > DEPTH_MAX || *keys > KEYS_MAX {
             return Err(ConversionError(format!(
@@ -126,7 +126,7 @@ impl ColumnType {
         Ok(())
     }
 
-    /// Returns the type of a value without looking into it.
+    /// Returns a value's type without inspecting its contents.
     pub fn outermost(value: &Value) -> Result<Self, ConversionError> {
         let refused = |what: &str, instead: &str| {
             Err(ConversionError(format!(

@@ -1,4 +1,5 @@
-//! Reads a table that is a parameter. `samyama._base.arrow_parameters.encode_table` has cast its columns to the few types that are read here.
+//! Decodes a table parameter. `samyama._base.arrow_parameters.encode_table` has cast its columns to the few
+//! types supported here.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ type Decoded = Result<Vec<Value>, ConversionError>;
 /// Returns a map for each row of a stream. The stream must come from this process, because the reader trusts its sizes.
 ///
 /// # Errors
-/// A column has another type, or two have the same name.
+/// A column has an unsupported type or a duplicate name.
 pub fn decode_table(stream: &[u8]) -> Decoded {
     let mut rows = Vec::new();
     for batch in StreamReader::try_new(stream, None)? {
@@ -87,7 +88,7 @@ pub fn values(array: &dyn Array) -> Decoded {
     Ok(values)
 }
 
-/// Converts an array of 64-bit times. `make` gets the seconds, and the nanoseconds after them.
+/// Converts an array of 64-bit timestamps. `make` receives seconds and subsecond nanoseconds.
 fn of_ticks(array: &dyn Array, unit: TimeUnit, make: fn(i64, u32) -> Value) -> Vec<Value> {
     let ticks_per_second = match unit {
         TimeUnit::Second => 1,

@@ -1,7 +1,7 @@
-//! Converts rows to the stream format of Apache Arrow, and back. `docs/howto/dataframes.md` lists the types.
+//! Converts rows to and from the Apache Arrow stream format. `docs/howto/dataframes.md` lists the types.
 //!
-//! A column of Arrow has one type, and a column of Cypher has none. So the encoder derives each type from the rows that it has when
-//! it writes for the first time, unless the caller has declared it. A value that does not fit exactly is an error.
+//! Arrow columns are typed and Cypher columns are not, so the encoder infers undeclared types from the rows
+//! buffered before its first write. Lossy conversions are errors.
 
 mod arrays;
 mod column_type;
@@ -25,7 +25,7 @@ pub use self::decode::decode_table;
 /// A batch ends when its values take this much memory.
 pub const BATCH_BYTES: usize = 2 << 20;
 
-/// Says why values cannot be converted, and what to do about it.
+/// A conversion failure, with a suggested fix.
 #[derive(Debug)]
 pub struct ConversionError(String);
 
@@ -73,7 +73,7 @@ struct ArrayBatch {
 #[derive(Default)]
 pub struct ArrowEncoder {
     columns: Vec<Column>,
-    /// The open batch: its values, row after row, their number of rows and their size.
+    /// The open batch: values in row-major order, row count and size.
     values: Vec<Value>,
     rows: usize,
     bytes: usize,
@@ -82,7 +82,7 @@ pub struct ArrowEncoder {
 }
 
 impl ArrowEncoder {
-    /// `declared` has the names of some columns with those of their types, such as `LIST<FLOAT>`.
+    /// `declared` maps column names to type names such as `LIST<FLOAT>`.
     ///
     /// # Errors
     /// There is no such column or type.
@@ -110,7 +110,7 @@ impl ArrowEncoder {
         }
     }
 
-    /// Builds the arrays at once, while the values are in the processor's cache.
+    /// Builds the arrays eagerly, while the values are still in the CPU cache.
     fn close_batch(&mut self, memory: &mut OutputMemory) {
         let (width, mut builder) = (self.columns.len(), ArrayBuilder::new(self.bytes, memory));
         let arrays = self.columns.iter_mut().enumerate().map(|(position, column)| {
@@ -138,7 +138,7 @@ impl ArrowEncoder {
     /// with the schema.
     ///
     /// # Errors
-    /// A value has no type in Arrow, or not that of its column.
+    /// A value has no Arrow type or does not match its column.
     pub fn encode(&mut self, is_last: bool, memory: &mut OutputMemory) -> Result<Vec<u8>, ConversionError> {
         if is_last && self.rows > 0 {
             self.close_batch(memory);
@@ -167,8 +167,8 @@ impl ArrowEncoder {
     }
 }
 
-/// Returns what follows the last batch of a stream that has failed. The format has no message for errors, and readers accept a stream
-/// without its end marker. So this begins a message that is longer than `text`, which no reader accepts.
+/// Returns the trailer of a failed stream. Arrow has no error message, and readers tolerate a missing end
+/// marker, so this emits a truncated message containing `text`, which every reader rejects.
 pub fn broken_end(text: &[u8]) -> Vec<u8> {
     let length = i32::try_from(text.len() + 8).unwrap_or(i32::MAX);
     [&[0xff; 4], &length.to_le_bytes(), text].concat()

@@ -1,8 +1,8 @@
 //! Message framing: a message is a sequence of chunks (length, bytes) that ends with an empty chunk.
 //!
-//! [`Dechunker`] extracts the messages from the bytes that have arrived, however the network has split them.
-//! A message in one chunk, as nearly all are, is returned without a copy. Other messages are put together
-//! first. An empty chunk between two messages is a keep-alive and is skipped.
+//! [`Dechunker`] extracts messages from received bytes, regardless of packet boundaries. Single-chunk
+//! messages, the common case, are returned without copying; others are reassembled. An empty chunk between
+//! messages is a keep-alive and is skipped.
 
 use bytes::{Buf, BytesMut};
 
@@ -24,10 +24,10 @@ pub struct MessageTooLong {
 #[derive(Default)]
 pub struct Dechunker {
     received: BytesMut,
-    /// Chunks of the message that is being put together.
+    /// The message being reassembled.
     assembled: Vec<u8>,
     in_message: bool,
-    /// The number of bytes at the front of `received` that belong to the message that was returned last.
+    /// Bytes at the front of `received` that belong to the last returned message.
     handed_out: usize,
     /// The buffer space that is reserved for the next read, or 0 before the first one.
     read_bytes: usize,
@@ -44,8 +44,8 @@ impl Dechunker {
         &mut self.received
     }
 
-    /// Returns the same buffer with enough free space for a large read. The space that happens to be free
-    /// might hold only one message when eight have arrived.
+    /// Returns the buffer with capacity for a large read. Otherwise it might fit only one of several pending
+    /// messages.
     pub fn roomy_buffer(&mut self) -> &mut BytesMut {
         self.release();
         let (len, free) = (self.received.len(), self.received.capacity() - self.received.len());
@@ -58,7 +58,7 @@ impl Dechunker {
         &mut self.received
     }
 
-    /// Returns how many bytes have arrived that do not belong to a returned message.
+    /// Returns the number of received bytes not yet returned as a message.
     pub fn pending_bytes(&self) -> usize {
         self.received.len() - self.handed_out + self.assembled.len()
     }
@@ -86,8 +86,8 @@ impl Dechunker {
                 return Err(MessageTooLong { bytes_max });
             }
             if rest.len() < length + 2 {
-                // A message can be returned without a copy only if its end mark has arrived too. If just the
-                // end mark is missing, the chunk is copied to `assembled`.
+                // Zero-copy requires the end marker too. If only the marker is missing, copy the chunk to
+                // `assembled`.
                 if rest.len() < length {
                     return Ok(None);
                 }
@@ -127,12 +127,12 @@ pub fn begin_message(out: &mut Vec<u8>) -> usize {
     start
 }
 
-/// Returns at most how many bytes [`end_message`] adds to a message of this length.
+/// Returns an upper bound on the bytes that [`end_message`] adds to a message of this length.
 pub fn framing_bytes(length: usize) -> usize {
     2 * (length / CHUNK_BYTES_MAX + 1)
 }
 
-/// Ends the message that began at `start`: writes the chunk headers and the end mark.
+/// Ends the message that began at `start`: writes the chunk headers and the end marker.
 pub fn end_message(out: &mut Vec<u8>, start: usize) {
     let length = out.len() - start - 2;
     debug_assert!(length > 0, "a message has at least a two-byte header");
@@ -215,11 +215,11 @@ mod tests {
             dechunker.buffer().extend_from_slice(&framed(&vec![7; length]));
             assert_eq!(dechunker.next_message(100).is_ok(), fits, "{length} bytes of 100");
         }
-        // The declared length alone is refused, before its bytes arrive.
+        // The declared length is rejected before the payload arrives.
         let mut dechunker = Dechunker::new();
         dechunker.buffer().extend_from_slice(&[0xFF, 0xFF]);
         assert_eq!(dechunker.next_message(100), Err(MessageTooLong { bytes_max: 100 }));
-        // Small chunks without an end add up.
+        // Small chunks of an unterminated message count toward the limit.
         let mut dechunker = Dechunker::new();
         for _ in 0..34 {
             dechunker.buffer().extend_from_slice(&[0, 3, 1, 2, 3]);

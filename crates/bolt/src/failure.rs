@@ -1,5 +1,4 @@
-//! Creates the failures of the protocol itself, and encodes and decodes all failures in the form of each
-//! protocol version.
+//! Protocol-level failures, and the FAILURE encoding of each protocol version.
 
 use samyama_api::Failure;
 use samyama_graph::entity_records::NoEntities;
@@ -8,13 +7,13 @@ use samyama_graph::{Map, Value};
 use crate::packstream::{EncodeError, Encoder, write_value};
 use crate::version::{Dialect, Version};
 
-/// The GQL status of a failure for which no better one is known.
+/// The fallback GQL status.
 pub const GQL_STATUS_UNKNOWN: &str = "50N42";
 
-/// How deep diagnostic records may be nested. Only this project writes them, and none is nested deeper.
+/// Maximum nesting depth of diagnostic records. The server never generates deeper ones.
 const DIAGNOSTICS_DEPTH_MAX: usize = 16;
 
-/// Writes the dictionary of a FAILURE message in the form of the protocol version.
+/// Writes FAILURE metadata for the given protocol version.
 pub(crate) fn write_failure(
     out: &mut Vec<u8>,
     failure: &Failure,

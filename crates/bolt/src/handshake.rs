@@ -1,8 +1,8 @@
-//! The handshake: the first bytes of a connection, before there are messages.
+//! Version negotiation at the start of a connection.
 //!
 //! A client sends the magic and four proposals. The server chooses a version, or, if the client asks for the
 //! manifest, lists all versions that it supports and lets the client choose. Clients of other protocols that
-//! connect to this port are recognised by their first bytes.
+//! connect to this port are recognized by their first bytes.
 
 use crate::version::{SUPPORTED, Version};
 
@@ -17,14 +17,14 @@ const MANIFEST_V1: [u8; 4] = [0x00, 0x00, 0x01, 0xFF];
 /// pieces.
 pub const MANIFEST: [u8; 22] = [0, 0, 1, 0xFF, 4, 0, 1, 1, 6, 0, 2, 8, 5, 0, 4, 4, 5, 0, 0, 4, 4, 0];
 
-/// The answer to a client with which the server shares no version.
+/// The response when there is no common version.
 pub const NO_VERSION: [u8; 4] = [0; 4];
 
-/// A fatal TLS alert, handshake_failure, for a client that begins TLS where there is none. With it, the client
-/// says what is wrong instead of "connection reset".
+/// A fatal TLS alert (handshake_failure) for clients that attempt TLS on a plaintext port, so that they
+/// report a better error than "connection reset".
 pub const TLS_ALERT: [u8; 7] = [0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x28];
 
-/// The longest capabilities field that is accepted, in bytes. No known capability needs as much.
+/// Maximum length of the capabilities field. All known capabilities fit.
 const VARINT_BYTES_MAX: usize = 5;
 
 /// The protocol of a client.
@@ -36,7 +36,7 @@ pub enum ClientKind {
     Unknown,
 }
 
-/// Recognises a client's protocol by the first four bytes that it sends.
+/// Detects the client's protocol from its first four bytes.
 pub fn caller(first: [u8; 4]) -> ClientKind {
     match &first {
         bytes if *bytes == MAGIC => ClientKind::Bolt,
@@ -46,7 +46,7 @@ pub fn caller(first: [u8; 4]) -> ClientKind {
     }
 }
 
-/// The server's answer to a client's four proposals.
+/// The server's response to a client's four proposals.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Choice {
     Version(Version),
@@ -55,7 +55,7 @@ pub enum Choice {
     None,
 }
 
-/// Chooses a version. The first proposal that matches wins, and inside its range the highest minor version.
+/// Selects the highest supported minor version of the first matching proposal.
 pub fn choose(proposals: [u8; 16]) -> Choice {
     let (proposals, _) = proposals.as_chunks::<4>();
     for proposal in proposals {
@@ -72,8 +72,7 @@ pub fn choose(proposals: [u8; 16]) -> Choice {
     Choice::None
 }
 
-/// Returns the four bytes with which the server confirms a version. A client's choice from the manifest has
-/// the same form.
+/// Encodes the server's version confirmation. A client's manifest selection has the same format.
 pub fn confirmation(version: Version) -> [u8; 4] {
     [0, 0, version.minor, version.major]
 }
@@ -103,7 +102,7 @@ impl Varint {
     }
 }
 
-/// Returns the bytes with which a client asks for one of up to four versions, the preferred one first.
+/// Encodes a client handshake proposing up to four versions, in order of preference.
 pub fn proposal_of(versions: &[Version]) -> [u8; 20] {
     let mut bytes = [0; 20];
     let words = std::iter::once(MAGIC).chain(versions.iter().copied().map(confirmation));

@@ -1,7 +1,6 @@
 //! The Bolt protocol: handshake, chunks, PackStream, messages and session states.
 //!
-//! The server half serves a [`Backend`]. The client half is used for forwarding, benchmarks and tests. Of the
-//! project's other crates, this one uses only `samyama_graph`, for its values.
+//! The server exposes a [`Backend`]. The client is used for forwarding, benchmarks and tests.
 
 pub mod chunk;
 pub mod client;

@@ -1,18 +1,17 @@
-//! All limits of this crate. Reaching one is an error that names it.
+//! Protocol limits. Exceeding one produces an error that names it.
 
 use std::time::Duration;
 
 use samyama_api::TransactionOptions;
 
-/// The largest message from a client that has not authenticated yet, in bytes. A token may have 32 KiB.
+/// Maximum message size before authentication. Allows for a 32 KiB token.
 pub const MESSAGE_BYTES_MAX_BEFORE_AUTHENTICATION: usize = 36 * 1024;
 
 /// The largest message from an authenticated client, in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// How many bytes a client may send ahead of the running request. The server continues to read while a
-/// request runs, so that it always sees a RESET. A client that sends more than this gets an error that says
-/// so, and loses the connection.
+/// Maximum bytes pipelined after the running request. The server keeps reading during a request so that it
+/// always sees a RESET. A client that exceeds the limit gets an error and is disconnected.
 pub const PIPELINED_BYTES_MAX: usize = 2 * MESSAGE_BYTES_MAX;
 
 /// How deep lists, dictionaries and structures may be nested in a message from a client. The message itself
@@ -22,7 +21,8 @@ pub const NESTING_DEPTH_MAX: usize = 64;
 /// How deep lists and maps may be nested in a result. Cypher can build deeper values than a client may send.
 pub const RESULT_NESTING_DEPTH_MAX: usize = 256;
 
-/// The same for a summary, and for any message from a server. A plan takes two levels for each of at most 250 operators.
+/// Maximum nesting depth of summaries and other server messages. A plan takes two levels for each of at most
+/// 250 operators.
 pub const ANSWER_NESTING_DEPTH_MAX: usize = 512;
 
 /// How many bytes a forwarding member may add to a client's message.
@@ -42,27 +42,27 @@ pub const PARAMETERS_MAX: usize = 65_535;
 /// How many results may be open at the same time in one explicit transaction.
 pub const OPEN_RESULTS_MAX: usize = 1_000;
 
-/// When the waiting answers reach this size, they are written to the socket even if more requests wait.
+/// Buffered responses are flushed at this size, even if more requests are queued.
 pub const FLUSH_BYTES: usize = 64 * 1024;
 
 /// The capacity that a connection's buffers keep after a burst.
 pub const BUFFER_BYTES_KEPT: usize = 256 * 1024;
 
-/// The capacity that each of them keeps while the connection waits for a request. Nobody is charged for it.
+/// The capacity each buffer retains while the connection is idle. It is not charged to any budget.
 pub const IDLE_BUFFER_BYTES: usize = 16 * 1024;
 
-/// The longest HTTP request that opens a WebSocket, in bytes. Browsers send all cookies of the host with it, and those of
-/// `localhost` are shared by everything that a developer runs there.
+/// Maximum size of a WebSocket upgrade request. It carries all of the host's cookies, and every application
+/// on `localhost` shares those.
 pub const WEB_REQUEST_BYTES_MAX: usize = 32 * 1024;
 
-/// The largest message of a WebSocket, in bytes. A message of Bolt may be spread over many. The JavaScript driver sends
-/// 1,400 bytes in each. The message is kept in memory until it is complete, whoever sends it.
+/// Maximum WebSocket message size. A Bolt message may span many; the JavaScript driver sends 1,400 bytes in
+/// each. Messages are buffered until complete, even for unauthenticated clients.
 pub const WEB_MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
-/// How much is read from a WebSocket at a time, in bytes. Each has a buffer of this size.
+/// Read buffer size per WebSocket.
 pub const WEB_READ_BUFFER_BYTES: usize = 8 * 1024;
 
-/// After so many messages without content, other connections have their turn.
+/// Yield to other connections after this many messages without payload.
 pub const WEB_MESSAGES_AT_ONCE: usize = 64;
 
 /// The time limit from accepting a connection to the end of the handshake.
@@ -71,30 +71,30 @@ pub const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time limit from the end of the handshake to the first successful authentication.
 pub const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a client may leave answers unread while there are more to send. Neo4j has the same limit. It can
-/// be long, because notebooks read slowly and the amount of data that waits for them is limited.
+/// How long a client may stall the server's writes, as in Neo4j. Notebooks read slowly and buffered output is
+/// bounded, so this is generous.
 pub const WRITE_STALL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// After a client has broken the protocol, the server reads and discards up to this many further bytes before
-/// it closes the connection. Otherwise the client might not receive the answer that says what is wrong.
+/// After a protocol violation, the server drains up to this many bytes before closing. Otherwise the client
+/// might miss the error response.
 pub const LINGER_BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// How long the server does this at most.
+/// Maximum time spent draining.
 pub const LINGER_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// A connection whose requests have run for this long lets other connections have their turn.
+/// A connection yields to others after running requests for this long.
 pub const TURN_TIME_MAX: Duration = Duration::from_millis(1);
 
-/// How many waiting statements a backend is told about in advance.
+/// Maximum number of queued statements announced to the backend in advance.
 pub const ANNOUNCED_MAX: usize = 256;
 
-/// Limits of a load: connections, unanswered requests on each, threads, and duration.
+/// Load generator limits: connections, pipeline depth, threads and duration.
 pub const LOAD_CONNECTIONS_MAX: usize = 10_000;
 pub const LOAD_DEPTH_MAX: usize = 4_096;
 pub const LOAD_THREADS_MAX: usize = 64;
 pub const LOAD_DURATION_MS_MAX: u64 = 24 * 3_600_000;
 
-/// The longest text that a load generates for a parameter.
+/// Maximum length of a generated string parameter.
 pub const LOAD_TEXT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The limits that an operator can change. Their defaults are the constants above.
@@ -129,7 +129,7 @@ impl Default for ProtocolLimits {
     }
 }
 
-/// The most notification categories that a client may disable. Each is compared with each warning.
+/// Maximum number of notification categories that a client may disable. Each is compared with each warning.
 const DISABLED_CATEGORIES_MAX: usize = 64;
 /// The length of the name of a notification category or severity.
 const NOTIFICATION_NAME_BYTES_MAX: usize = 64;

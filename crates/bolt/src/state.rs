@@ -1,10 +1,9 @@
-//! The states of a session as a table: what happens to each request in each state, and which state follows a
-//! successful request.
+//! The session state machine: how each request is handled in each state, and the resulting transitions.
 //!
-//! This deviates from the Bolt documents in two points, both in the client's favour: ROLLBACK is accepted
-//! while results are open (and drops them), and RESET before authentication succeeds, but does not
-//! authenticate the client. COMMIT while results are open is refused, as documented: a statement starts with
-//! its first PULL, so such a commit would acknowledge a statement that never ran.
+//! This is more lenient than the Bolt specification in two ways: ROLLBACK is accepted while results are open
+//! (and drops them), and RESET before authentication succeeds, but does not authenticate the client. COMMIT
+//! while results are open is rejected, as specified: a statement starts with its first PULL, so such a commit
+//! would acknowledge a statement that never ran.
 
 /// The state of a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,7 +16,7 @@ pub enum ConnectionState {
     /// The result of an auto-commit statement is open.
     Streaming,
     TxReady,
-    /// An explicit transaction is open, and so are results in it.
+    /// An explicit transaction has open results.
     TxStreaming,
     /// A request has failed. Requests are ignored until RESET.
     Failed,
@@ -96,8 +95,7 @@ impl RequestKind {
         }
     }
 
-    /// Returns true if this request is not executed when a RESET has arrived behind it. This applies only to
-    /// statements and transactions.
+    /// Returns true if a queued RESET cancels this request. Applies only to statements and transactions.
     pub fn is_interrupted_by_reset(self) -> bool {
         matches!(
             self,
@@ -115,9 +113,9 @@ impl RequestKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Execute,
-    /// Answer IGNORED.
+    /// Send IGNORED.
     Ignore,
-    /// Answer FAILURE and close.
+    /// Send FAILURE and close.
     Refuse,
 }
 

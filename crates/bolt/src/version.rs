@@ -28,7 +28,7 @@ pub const SUPPORTED: [Version; 11] = [
 ];
 
 impl Version {
-    /// The version in which every value can be sent.
+    /// Supports every value type.
     pub const NEWEST: Self = Self::new(6, 1);
 
     pub const fn new(major: u8, minor: u8) -> Self {
@@ -62,7 +62,7 @@ impl Version {
         self.is_at_least(5, 7)
     }
 
-    /// Returns true if the answers to RUN and BEGIN name the database that was chosen for the client.
+    /// Returns true if RUN and BEGIN responses include the resolved database name.
     pub const fn names_home_database(self) -> bool {
         self.is_at_least(5, 8)
     }
@@ -87,7 +87,7 @@ pub struct Dialect {
     /// Whether datetimes are sent with UTC seconds (`I`, `i`). If not, they are sent with the seconds of the
     /// local clock (`F`, `f`).
     pub utc_datetimes: bool,
-    /// Whether these types are sent as what they are. If not, the client gets a placeholder that names the type.
+    /// Whether these types are sent natively rather than as placeholders.
     pub vectors: bool,
     pub uuids: bool,
 }
@@ -103,7 +103,8 @@ impl Dialect {
         }
     }
 
-    /// Returns the dialect for parameters. A server must refuse a value that it does not know, and not store its placeholder.
+    /// Returns the dialect for parameters. A server must reject an unsupported value rather than store its
+    /// placeholder.
     pub fn without_placeholders(self) -> Self {
         Self { vectors: true, uuids: true, ..self }
     }

@@ -1,7 +1,6 @@
-//! Tests the client half against the server half over a real socket. The backend does what the text of the
-//! query says (see `script`).
+//! Client-server tests over a real socket, with a scripted backend (see `script`).
 
-#![allow(clippy::expect_used)] // A test that cannot set itself up has failed.
+#![allow(clippy::expect_used)] // Setup failures should panic.
 
 mod script;
 
@@ -42,7 +41,7 @@ async fn client(version: Version) -> Client {
 
 const NEWEST: Version = Version::new(5, 8);
 
-/// Returns the next answer in short form: S for SUCCESS (S+ if there are more records), R for RECORD, I for
+/// Returns the next response in short form: S for SUCCESS (S+ if there are more records), R for RECORD, I for
 /// IGNORED, and F with the last part of the code for FAILURE.
 async fn short(client: &mut Client<impl AsyncRead + AsyncWrite + Unpin>) -> String {
     let answer =
@@ -152,7 +151,7 @@ async fn transactions_and_long_records() {
         other => panic!("{other:?}"),
     }
     assert_eq!(answers(&mut client, 2).await, "S S");
-    // A COMMIT without a transaction is refused, and the connection ends.
+    // COMMIT outside a transaction is rejected and closes the connection.
     client.send_commit();
     client.flush().await.expect("it is sent");
     assert_eq!(answers(&mut client, 2).await, "F Invalid closed");
@@ -197,7 +196,8 @@ async fn what_has_arrived_behind_a_statement_is_announced_with_it() {
     }
 }
 
-/// The server reads on while it cannot write. It once waited for further bytes afterwards, with those requests in its queue.
+/// The server keeps reading while writes are blocked. It must then process the queued requests without
+/// waiting for more input.
 #[tokio::test]
 async fn requests_that_arrive_while_answers_are_stuck_are_answered() {
     // The pipe holds only a part of the first result.

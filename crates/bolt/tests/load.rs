@@ -1,6 +1,6 @@
-//! Tests the load generator against a server whose backend does what the text of the query says.
+//! Tests the load generator against a scripted backend.
 
-#![allow(clippy::expect_used)] // A test that cannot set itself up has failed.
+#![allow(clippy::expect_used)] // Setup failures should panic.
 
 mod script;
 
@@ -11,7 +11,7 @@ use samyama_bolt::{ProtocolLimits, ServerConfig, serve_connection};
 use script::Script;
 use tokio::net::{TcpListener, TcpSocket};
 
-/// Starts a server in a thread of its own, which ends with the test's process. Returns its address.
+/// Starts a server on a background thread and returns its address.
 fn server() -> String {
     let (sender, receiver) = std::sync::mpsc::channel();
     std::thread::spawn(move || {

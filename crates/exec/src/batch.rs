@@ -9,7 +9,7 @@ pub struct Batch {
     pub values: Vec<Value>,
     /// Number of rows. Stored separately, because a result may have no columns.
     pub rows: usize,
-    /// Estimated memory of the values in bytes. A part that several values share is counted for each of them.
+    /// Estimated memory of the values. Shared parts are counted once per reference.
     pub bytes: usize,
 }
 

@@ -1,4 +1,4 @@
-//! Errors of an execution, with the names of the openCypher TCK and the status codes of Neo4j.
+//! Execution errors, with openCypher TCK names and Neo4j status codes.
 //!
 //! There is one constructor for each combination of type, detail and code, so that callers do
 //! not write codes themselves.
@@ -13,10 +13,10 @@ pub enum ErrorKind {
     MemoryLimit,
     TimedOut,
     Cancelled,
-    /// The statement has used up its time in the writer. The caller rolls it back and runs it elsewhere;
-    /// clients never see this error.
+    /// The statement exhausted its time budget on the writer. The caller rolls it back and reruns it
+    /// elsewhere; clients never see this error.
     BudgetSpent,
-    /// The plan does not fit this executor or is damaged. This is a bug.
+    /// The plan is corrupt or incompatible with this executor. This is a bug.
     Internal,
 }
 
@@ -45,7 +45,8 @@ impl ExecError {
         gql_status: &'static str,
         message: impl Into<String>,
     ) -> Self {
-        // A message can quote a value of any size, and is copied on its way to the client, who gets only its beginning.
+        // Messages can quote arbitrarily large values and are copied several times, so they are truncated to
+        // this size.
         const MESSAGE_BYTES_MAX: usize = 64 << 10;
         let mut message: String = message.into();
         message.truncate(message.floor_char_boundary(MESSAGE_BYTES_MAX));
@@ -85,7 +86,7 @@ impl ExecError {
         Self::query("SyntaxError", detail, "Neo.ClientError.Statement.SyntaxError", "42001", message)
     }
 
-    /// A statement on a composite database gives a node, relationship or path to another graph.
+    /// A statement on a composite database passes a node, relationship or path to another graph.
     pub fn import_of_entity(name: &str, graph: &str) -> Self {
         let message = format!(
             "Importing entity values to a graph with a USE clause is not supported. Attempted to import \
@@ -107,7 +108,7 @@ impl ExecError {
         Self::query("EntityNotFound", "", code, "42N01", message)
     }
 
-    /// `graph.byElementId` got an element id of no graph of the composite database.
+    /// The id passed to `graph.byElementId` does not belong to any constituent graph.
     pub fn no_graph_of(element_id: &str) -> Self {
         let message = format!(
             "No database is corresponding to `graph.byElementId({element_id})`. Verify that the elementId is correct."
@@ -135,7 +136,7 @@ impl ExecError {
         Self::query("SemanticError", "", "Neo.ClientError.Statement.AccessMode", "42N03", message)
     }
 
-    /// A transaction on a composite database writes to a graph in which it has read too much before.
+    /// A composite transaction writes to a graph after reading too much of it.
     pub fn too_much_read(graph: &str) -> Self {
         Self::memory_limit(format!(
             "The transaction read too much data in {graph} before its first write there. Write first, or \
@@ -143,13 +144,13 @@ impl ExecError {
         ))
     }
 
-    /// Something that only composite databases have.
+    /// The feature requires a composite database.
     pub fn only_on_composite(what: &str) -> Self {
         let message = format!("{what} is only supported on composite databases.");
         Self::query("SemanticError", "", "Neo.ClientError.Statement.SemanticError", "42N72", message)
     }
 
-    /// A statement on a composite database used its graph, but it has none of its own.
+    /// A statement accessed the graph of a composite database, which has none.
     pub fn no_graph_here() -> Self {
         let message = "Graph access operations are not supported on composite databases. Select a graph with USE \
              first.";
@@ -196,7 +197,7 @@ impl ExecError {
         }
     }
 
-    /// The user may not do this.
+    /// Permission denied.
     pub fn forbidden(message: impl Into<String>) -> Self {
         Self::query("SecurityError", "Forbidden", "Neo.ClientError.Security.Forbidden", "42NFF", message)
     }
@@ -221,8 +222,8 @@ impl ExecError {
         Self::query("ProcedureError", "ProcedureNotFound", code, "42N08", message)
     }
 
-    /// A function or procedure has failed. The message has the form in which Neo4j reports an
-    /// exception of a plug-in, because some clients search it for their own messages.
+    /// A function or procedure failed. The message follows Neo4j's format for plugin exceptions, which some
+    /// clients parse.
     pub fn call_failed(what: &str, name: &str, message: &str) -> Self {
         let message =
             format!("Failed to invoke {what} `{name}`: Caused by: java.lang.RuntimeException: {message}");
@@ -230,7 +231,7 @@ impl ExecError {
         Self::query("ProcedureError", "ProcedureCallFailed", code, "52N37", message)
     }
 
-    /// A query exceeded a limit: memory, list length, string length or nesting. Running it again cannot help.
+    /// A query exceeded a limit: memory, list length, string length or nesting. Not retryable.
     pub fn memory_limit(message: impl Into<String>) -> Self {
         ExecError {
             kind: ErrorKind::MemoryLimit,
@@ -242,7 +243,7 @@ impl ExecError {
         }
     }
 
-    /// All statements together need more memory than the process has left. Running it again later can help.
+    /// The process-wide memory budget is exhausted. Retryable.
     pub fn shared_memory_used(bytes_max: u64) -> Self {
         let message = format!(
             "The graph and the running statements together need more memory than limits.memory_bytes_max \
@@ -252,7 +253,7 @@ impl ExecError {
         ExecError { code, error_type: "MemoryPoolOutOfMemoryError", ..Self::memory_limit(message) }
     }
 
-    /// The process has so little memory left that the graph may not grow.
+    /// Graph growth was rejected because the process is low on memory.
     pub fn graph_may_not_grow(bytes_max: u64, bytes: usize) -> Self {
         let used = match bytes >> 20 {
             0 => "is in use".into(),

@@ -1,5 +1,4 @@
-//! The parsers of this crate, for the fuzzer in `tools/fuzz`. Each function may refuse its input, but must neither
-//! panic nor use up its stack.
+//! Parser entry points for `tools/fuzz`. Each may reject its input but must not panic or overflow the stack.
 
 use samyama_graph::Value;
 
@@ -20,7 +19,8 @@ pub fn regular_expression(text: &str) {
     }
 }
 
-/// The lines are a pattern, a time zone and a text. The text is read by the pattern, and as each temporal type.
+/// The lines are a pattern, a time zone and an input string, which is parsed with the pattern and as each
+/// temporal type.
 pub fn date_pattern(text: &str) {
     let mut lines = text.splitn(3, '\n');
     let [format, zone_name, text] = std::array::from_fn(|_| lines.next().unwrap_or_default());

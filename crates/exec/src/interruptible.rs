@@ -1,4 +1,4 @@
-//! Checks the limits of a statement inside the sorts of the standard library, which only unwinding can leave.
+//! Checks statement limits inside standard library sorts, which can only be aborted by unwinding.
 
 use std::cmp::Ordering;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -6,7 +6,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use crate::ExecError;
 use crate::expression::Context;
 
-/// Lets a comparison end the work of [`interruptibly`].
+/// Lets a comparator abort [`interruptibly`].
 pub(crate) struct Checkpoint<'c, 'a>(&'c Context<'a>);
 
 impl Checkpoint<'_, '_> {
@@ -29,7 +29,7 @@ pub(crate) fn interruptibly<T>(
     })
 }
 
-/// Sorts stably. After an error, the items are in any order.
+/// A stable sort. After an error, the order is unspecified.
 pub(crate) fn sort_interruptibly<T>(
     items: &mut [T],
     context: &Context<'_>,

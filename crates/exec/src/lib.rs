@@ -2,7 +2,7 @@
 //!
 //! A [`Plan`] is decoded from the planner's MessagePack document and validated once. An [`Execution`] runs it
 //! on a view (reads) or on a draft (writes); the caller fetches the rows batch by batch. The executor does
-//! what the plan says: it never decides what a query means, and it does not optimise. For the same plan,
+//! what the plan says: it never decides what a query means, and it does not optimize. For the same plan,
 //! graph, parameters and [`ClockAndSeed`] (clock and random seed) the result is always the same.
 //!
 //! There are two runtimes. `operators` runs any plan row by row, and `columns` runs large reads in chunks.

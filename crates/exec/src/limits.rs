@@ -3,8 +3,8 @@
 /// Maximum nesting depth of a plan document, counted in MessagePack maps and lists: an operator below another
 /// one adds one level, an argument of a function adds two.
 pub const PLAN_DEPTH_MAX: usize = 4_096;
-/// Maximum number of operators below each other in a plan that EXPLAIN or PROFILE shows. The client receives
-/// such a plan as nested maps.
+/// Maximum operator depth of a plan that EXPLAIN or PROFILE shows. The client receives such a plan as nested
+/// maps.
 pub const SHOWN_OPERATORS_MAX: usize = 250;
 /// Maximum size of a plan document in bytes.
 pub const PLAN_BYTES_MAX: usize = 64 << 20;
@@ -21,21 +21,22 @@ pub const VALUE_DEPTH_MAX: usize = 256;
 pub const CSV_RECORD_BYTES_MAX: usize = 16 << 20;
 /// Maximum size of a compiled regular expression in bytes.
 pub const REGEX_BYTES_MAX: usize = 10 << 20;
-/// A statement on a thread that others wait for moves to the pool if a compiled regular expression is larger than this.
+/// A statement on a serving thread moves to the pool if a compiled regular expression exceeds this size.
 pub const QUICK_REGEX_BYTES_MAX: usize = 128 << 10;
-/// A string that is longer than this may take long to process, so the limits of time are checked each time.
+/// Time limits are checked before every operation on a string longer than this.
 pub const QUICK_OPERAND_LENGTH_MAX: usize = 4 << 10;
-/// A statement on a thread that others wait for moves to the pool before it works on a value with more parts than this.
+/// A statement on a serving thread moves to the pool before processing a value with more parts than this.
 pub(crate) const QUICK_OPERAND_PARTS_MAX: usize = 32 << 10;
-/// The same before it builds the operators of a plan with a larger document.
+/// Likewise before building operators for a plan document larger than this.
 pub(crate) const QUICK_PLAN_BYTES_MAX: usize = 128 << 10;
-/// The same before an effect on stored values of more than this size.
+/// Likewise before applying an effect to stored values larger than this.
 pub(crate) const QUICK_EFFECT_BYTES_MAX: u64 = 1 << 20;
-/// Maximum length of the text of a regular expression in bytes. Nothing can interrupt its compilation.
+/// Maximum length of a regular expression in bytes. Compilation is not interruptible.
 pub const REGEX_TEXT_BYTES_MAX: usize = 256 << 10;
-/// Maximum worst-case cost of one search with a regular expression, in steps of about 10 ns. Nothing can interrupt a search.
+/// Maximum worst-case cost of one search with a regular expression, in steps of about 10 ns. Searches are not
+/// interruptible.
 pub const REGEX_STEPS_MAX: usize = 2_000_000_000;
-/// A statement on a thread that others wait for moves to the pool if that cost is greater than this.
+/// A statement on a serving thread moves to the pool if that cost exceeds this.
 pub const QUICK_REGEX_STEPS_MAX: usize = 500_000;
 /// Maximum number of sets of Unicode characters in a regular expression. Folding the case of one takes up to 10 ms.
 pub const REGEX_UNICODE_SETS_MAX: usize = 64;
@@ -43,25 +44,26 @@ pub const REGEX_UNICODE_SETS_MAX: usize = 64;
 /// How many steps of a loop may pass before the clock and the cancel flag are checked again.
 pub(crate) const STEPS_PER_CHECK: usize = 1_024;
 
-/// Maximum length of a pattern for dates in bytes.
+/// Maximum length of a date pattern in bytes.
 pub const DATE_PATTERN_BYTES_MAX: usize = 4 << 10;
 /// Maximum length in bytes of the name of a new label, type, property key, index or constraint.
 pub const NAME_BYTES_MAX: usize = 16_383;
-/// Maximum product of the lengths of two strings whose edit distance is computed. Nothing can interrupt that.
+/// Maximum product of the lengths of two strings whose edit distance is computed. The computation is not
+/// interruptible.
 pub const EDIT_DISTANCE_STEPS_MAX: usize = 100_000_000;
-/// A statement on a thread that others wait for moves to the pool if that product is greater than this.
+/// A statement on a serving thread moves to the pool if that product exceeds this.
 pub const QUICK_EDIT_DISTANCE_STEPS_MAX: usize = 10_000;
 
 /// The default of `limits.read_set_entries_max`.
 pub const READ_SET_ENTRIES_DEFAULT: usize = 400_000;
 /// The length of the lists in a read set, which are searched linearly: names, predicate groups and ranges.
 pub(crate) const READ_LIST_MAX: usize = 64;
-/// A read set keeps no larger value as the bound of a range.
+/// Maximum size of a range bound stored in a read set.
 pub(crate) const READ_BOUND_BYTES_MAX: usize = 1_024;
 /// After this many reads, a query in a write transaction continues in the column runtime if its plan allows that.
 pub(crate) const READS_BEFORE_PROMOTION: usize = 1 << 17;
 
-/// More changes than this get a footprint.
+/// Larger change sets are summarized in a footprint.
 pub const UNSUMMARIZED_CHANGES_MAX: usize = 256;
-/// A footprint has the keys of this many indexes of each label or type. Lookups in further ones test each change.
+/// A footprint covers this many indexes per label or type. Lookups in the others test each change.
 pub const SUMMARIZED_INDEXES_MAX: usize = 8;

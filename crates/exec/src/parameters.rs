@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use samyama_graph::{Map, Value};
 
-/// The client's parameters by name, and the literals that the plan cache removed from
-/// the query text, by number.
+/// The client's parameters by name, and the literals that the plan cache extracted from the query text, by
+/// number.
 #[derive(Clone, Debug, Default)]
 pub struct Parameters {
     pub named: Arc<Map>,

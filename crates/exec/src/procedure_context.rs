@@ -1,4 +1,4 @@
-//! Implements what a procedure can do in the statement that calls it.
+//! The executor's implementation of the procedure context.
 
 use std::any::Any;
 use std::borrow::Cow;
@@ -20,11 +20,10 @@ use crate::{
     Caller, CompiledText, ExecError, InnerOutcome, Parameters, Plan, PlanKind, PlanMode, Read, WaitLimits,
 };
 
-/// The greatest depth to which queries of procedures may call procedures that run queries. A query can call itself through a
-/// parameter.
+/// Maximum nesting depth of procedure queries. A query can recurse through a parameter.
 const DEPTH_MAX: u32 = 8;
 
-/// The rows of a query, one in each batch, so that nothing is computed that the caller does not use. None after its end.
+/// Yields one row per batch to avoid computing unused rows. None once exhausted.
 struct QueryCursor(Option<NestedQuery>);
 
 impl RowCursor for QueryCursor {
@@ -42,7 +41,7 @@ impl<'a> CallContext<'_, 'a> {
         ExecError::call_failed("procedure", &self.declaration.name, why)
     }
 
-    /// Returns the statement for a change of the graph.
+    /// Returns the context for modifying the graph.
     fn writable(&mut self) -> Result<&mut Context<'a>, ExecError> {
         if self.declaration.mode.may_write() && !self.declaration.commits {
             Ok(self.context)
@@ -51,7 +50,8 @@ impl<'a> CallContext<'_, 'a> {
         }
     }
 
-    /// Returns why the procedure may not run a plan. Its caller was planned by the procedure's mode, and may run on a follower.
+    /// Returns why the procedure may not run a plan. The caller was planned according to the declared mode
+    /// and may run on a follower.
     fn objection_to(&self, plan: &Plan) -> Option<&'static str> {
         if plan.kind() != PlanKind::Read && !self.declaration.mode.may_write() {
             Some("its query may only read: move the write to the outer query")

@@ -17,7 +17,7 @@ impl Context<'_> {
         &mut profile[number]
     }
 
-    /// Measures a call of an operator. `rows` says how many rows the result of the call stands for.
+    /// Profiles one operator call. `rows` extracts the row count from its result.
     pub(crate) fn measure<T>(
         &mut self,
         number: usize,
@@ -36,7 +36,7 @@ impl Context<'_> {
         result
     }
 
-    /// Adds what another thread has measured.
+    /// Merges another thread's measurements.
     pub(crate) fn add_measurements(&mut self, hits: u64, profile: &[ProfileEntry]) {
         self.statement.hits += hits;
         for (number, other) in profile.iter().enumerate() {
@@ -49,8 +49,8 @@ impl Context<'_> {
     }
 }
 
-/// Appends the measurements of an operator and of those below it to `own`, each without those of its children.
-/// Returns the hits and the time of all of them together.
+/// Appends the exclusive measurements of each operator in the subtree to `own`. Returns the total hits and
+/// time.
 fn separate(operator: &Operator, measured: &[ProfileEntry], own: &mut Vec<ProfileEntry>) -> (u64, Duration) {
     let number = own.len();
     let entry = measured.get(number).copied().unwrap_or_default();

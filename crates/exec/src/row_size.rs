@@ -1,5 +1,5 @@
-//! Counts the names and properties of the nodes and relationships in a result row. The row has only their ids, but it is encoded as a whole,
-//! and a list can name one large node a thousand times.
+//! Estimates the encoded size of the entities in a result row. The row holds only ids, but is encoded all at
+//! once, and a list can reference one large node a thousand times.
 
 use std::ops::ControlFlow;
 
@@ -9,15 +9,15 @@ use crate::ExecError;
 use crate::expression::{Context, value_bytes};
 use crate::limits::QUICK_OPERAND_PARTS_MAX;
 
-/// A row of at most this size has too few entities to be worth the look-ups, unless they have to be unpacked.
+/// A row of at most this size has too few entities to be worth the lookups, unless they have to be unpacked.
 const SMALL_ROW_BYTES: usize = 4 * size_of::<Value>();
-/// Fewer bytes of entities in one row fit into the buffer that a connection has anyway.
+/// Below this size, a row's entities fit in the connection's existing buffer.
 const ENTITY_BYTES_FREE: usize = 64 << 10;
 
-/// Returns about how much memory a row needs until it is sent.
+/// Estimates the memory a row needs until it is sent.
 ///
 /// # Errors
-/// The statement does not have that much.
+/// The statement's memory limit would be exceeded.
 pub(crate) fn row_bytes<'v>(
     row: impl Iterator<Item = &'v Value> + Clone,
     context: &Context<'_>,

@@ -22,7 +22,7 @@ type Properties = Vec<(Arc<str>, Value)>;
 /// Returns the list of nodes and the list of relationships of the schema graph.
 ///
 /// # Errors
-/// The statement has too little memory or time. There can be a relationship for each pair of labels.
+/// The statement exceeds its memory or time limit. There can be a relationship for each pair of labels.
 pub fn parts(context: &dyn ProcedureContext) -> Result<(Value, Value), ExecError> {
     context.check_before_count()?;
     let graph = context.graph();

@@ -29,7 +29,7 @@ pub fn map_bytes(map: &Map) -> usize {
     map.iter().map(|(key, value)| key.len() + 32 + value_bytes(value)).sum()
 }
 
-/// Estimates the memory of a copy.
+/// Estimates the memory of a copied entity.
 fn copied_bytes(copied: &Copied) -> usize {
     match copied {
         Copied::Path(parts) => 40 + parts.iter().map(|part| copied_bytes(part)).sum::<usize>(),
@@ -50,15 +50,14 @@ pub(crate) fn checked(container: impl Into<Value>) -> Result<Value, ExecError> {
     check_new(&container).map(|()| container)
 }
 
-/// Does the same as [`checked`] for items that are added to a list. Returns the number of their parts.
+/// Like [`checked`], for items appended to a list. Returns their part count.
 pub(crate) fn check_items(items: &[Value]) -> Result<usize, ExecError> {
     let mut parts_left = LIST_LENGTH_MAX;
     items.iter().try_for_each(|item| visit(item, VALUE_DEPTH_MAX - 1, &mut parts_left))?;
     Ok(LIST_LENGTH_MAX - parts_left)
 }
 
-/// Does the same as [`checked`] for a value that was just made. A value that something else refers
-/// to was checked when it was made.
+/// Like [`checked`], but skips shared values, which were checked when they were created.
 pub(crate) fn check_new(value: &Value) -> Result<(), ExecError> {
     let is_new = match value {
         Value::List(items) => Arc::strong_count(items) == 1,
@@ -69,13 +68,13 @@ pub(crate) fn check_new(value: &Value) -> Result<(), ExecError> {
     if is_new { visit(value, VALUE_DEPTH_MAX, &mut { LIST_LENGTH_MAX }) } else { Ok(()) }
 }
 
-/// Returns whether a value has more than `parts_max` parts at all its levels together, in a time that `parts_max` bounds.
+/// Returns whether a value has more than `parts_max` nested parts, in O(`parts_max`) time.
 pub(crate) fn has_more_parts(value: &Value, mut parts_max: usize) -> bool {
     visit(value, usize::MAX, &mut parts_max).is_err()
 }
 
-/// Goes through a value, at most `levels` deep. A part that is contained twice counts twice: a map that contains
-/// another one twice, a hundred times over, needs little memory, but nothing could ever compare or send it.
+/// Traverses a value up to `levels` deep, counting shared parts once per reference. Repeated sharing can make
+/// a value small in memory but exponentially expensive to compare or send.
 fn visit(value: &Value, levels: usize, parts_left: &mut usize) -> Result<(), ExecError> {
     let mut enter = |parts: usize| {
         if levels == 0 {

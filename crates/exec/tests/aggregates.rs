@@ -55,7 +55,7 @@ fn numbers() {
     assert_eq!(aggregate(F::Avg, false, &rows, None), "2.25");
     assert_eq!(aggregate(F::StDevP, false, &integers(&[2, 4, 4, 4, 5, 5, 7, 9]), None), "2.0");
     assert_eq!(aggregate(F::StDev, false, &integers(&[5]), None), "0.0");
-    // Only the final sum must fit into 64 bits, not the sums on the way to it.
+    // Only the final sum must fit in 64 bits, not the intermediate ones.
     assert_eq!(aggregate(F::Sum, false, &integers(&[i64::MAX, 1, -1]), None), i64::MAX.to_string());
     assert_eq!(aggregate(F::Sum, false, &integers(&[i64::MAX, 1]), None), "ArithmeticError: IntegerOverflow");
     assert_eq!(aggregate(F::Sum, false, &[Value::from("a")], None), "TypeError: InvalidArgumentValue");

@@ -183,7 +183,7 @@ fn iteration() {
         (over(Q::Any, list([]), 1), "false"),
         (over(Q::Single, list([]), 1), "false"),
         (over(Q::Any, null(), 1), "null"),
-        // A single value counts as a list of one.
+        // A scalar is treated as a singleton list.
         (over(Q::Any, literal(1), 1), "true"),
     ]);
 }
@@ -235,8 +235,7 @@ fn entities_have_properties_labels_and_types() {
     ]);
 }
 
-/// A draft can get new names while a statement runs; expressions must then find them. Deleted entities must
-/// give the right answer or error.
+/// Expressions must see tokens created during the statement, and handle deleted entities correctly.
 #[test]
 fn a_draft_that_changes_is_followed() {
     let mut draft = Draft::new(&graph());

@@ -150,8 +150,8 @@ fn points() {
     ]);
 }
 
-/// Returns values that are likely to break a function: the limits of every type, including values that only a
-/// client or an old file can contain, and strings with characters of several bytes.
+/// Returns edge cases for every type, including values that only a client or an old file can supply, and
+/// multibyte strings.
 fn nasty_values() -> Vec<E> {
     let value = |value: Value| E::Literal { value };
     let zoned = |seconds, offset| {
@@ -217,7 +217,7 @@ fn every_function_survives_every_type() {
             }
             let sees_null =
                 matches!(name, "exists" | "range" | "valuetype" | "nullif" | "apoc.util.validatepredicate");
-            // APOC's functions have rules of their own for nulls.
+            // APOC functions have their own null handling.
             if count > 0 && !sees_null && !name.starts_with("apoc.") {
                 // As in Neo4j.
                 let rejects_null = name.ends_with(".truncate") || name.starts_with("datetime.fromepoch");
@@ -252,8 +252,8 @@ fn every_operator_survives_every_type() {
     }
 }
 
-/// Replaces or inserts characters, some of them with several bytes, at every position of texts that functions
-/// parse. No function may panic.
+/// Replaces or inserts characters, including multibyte ones, at every position of parsed strings. No function
+/// may panic.
 #[test]
 fn no_text_is_cut_inside_a_character() {
     let texts = [

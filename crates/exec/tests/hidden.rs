@@ -1,8 +1,8 @@
-//! Runs queries for a user who may not see everything, and compares the answers with those that everybody gets
-//! from a graph without the hidden part. Also shows what such a user may change, and what the errors say.
+//! Compares a restricted user's query results with unrestricted results on a graph without the hidden data.
+//! Also checks write privileges and error messages.
 //!
-//! `crates/graph/tests/hidden.rs` compares the functions of the graph in the same way. This test finds operators
-//! and procedures that get their data from anywhere else.
+//! `crates/graph/tests/hidden.rs` does the same for the graph API. This test catches operators and procedures
+//! that bypass it.
 
 #![allow(clippy::expect_used)]
 
@@ -94,7 +94,7 @@ fn rights() -> Arc<Rights> {
     Arc::new(Rights::new("alice", "neo4j", vec!["PUBLIC".into(), "clerk".into()], privileges))
 }
 
-/// Returns the graph from which the hidden part is removed.
+/// Returns the graph with the hidden data removed.
 fn without_the_hidden(whole: &Draft) -> View {
     let mut left = whole.clone();
     apply(&mut left, [1, 2, 3].map(|id| Effect::DeleteRelationship { id: RelationshipId(id) }));

@@ -1,5 +1,5 @@
 //! Tests of the plan document. Bytes that msgspec wrote (`tests/unit/plan_format/every_kind.py`) are decoded
-//! completely, and damaged bytes are refused with a message that names the error.
+//! completely, and corrupt input is rejected with a descriptive error.
 
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
@@ -126,7 +126,7 @@ fn nested(operators: usize, expressions: usize) -> Vec<u8> {
     bytes
 }
 
-/// Plans that nest up to the limit are decoded, deeper ones are refused. This must work with the 2 MiB of
+/// Plans that nest up to the limit are decoded, deeper ones are rejected. This must work with the 2 MiB of
 /// stack that a test has, also in a debug build, which needs the most stack per call.
 #[test]
 fn depth_is_bounded() {

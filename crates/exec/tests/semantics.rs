@@ -1,4 +1,4 @@
-//! Checks general rules of comparison, arithmetic and text conversion with generated values.
+//! Property tests for comparison, arithmetic and string conversion.
 #![allow(clippy::unwrap_used)]
 
 mod common;
@@ -114,7 +114,7 @@ proptest! {
         }
     }
 
-    /// A duration that is converted to text and back stays the same.
+    /// Durations round-trip through strings.
     #[test]
     fn durations_survive_their_text(months in any::<i32>(), days in any::<i32>(), seconds in any::<i32>(), ns in 0..1_000_000_000_i32) {
         let duration = Duration { months: months.into(), days: days.into(), seconds: seconds.into(), nanoseconds: ns };
@@ -123,7 +123,7 @@ proptest! {
         prop_assert!(equivalent(&original, &again), "{duration:?}");
     }
 
-    /// The same for dates. Also, adding the duration between two dates to the first one gives the second one.
+    /// Dates round-trip through strings, and `a + between(a, b) = b`.
     #[test]
     fn dates_survive_their_text_and_their_difference(a in -400_000_000_i64..400_000_000, b in -400_000_000_i64..400_000_000) {
         let date = |days| Value::Date(samyama_graph::Date { days });

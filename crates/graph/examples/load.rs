@@ -1,5 +1,5 @@
-//! Measures how much memory nodes and relationships take, how fast effects are applied, and how long it takes
-//! to count paths of three relationships. The same count in a plain array is the yardstick for that time.
+//! Benchmarks entity memory, effect throughput and three-hop path counting, with a plain array as the
+//! baseline.
 //!
 //! Run it with the number of nodes and the number of relationships per node:
 //! `cargo run --release --example load -- 1000000 10`.
@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use samyama_graph::*;
 
-/// The allocator of the shipped engine. How much memory the process takes depends on it.
+/// Use the production allocator, which affects memory usage.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -73,7 +73,7 @@ fn main() {
     assert_eq!(count_in_array(nodes, count, rounds), paths, "the store and the array have the same graph");
 }
 
-/// The start and the end of each relationship. They are the same in every run.
+/// Deterministic pseudorandom endpoints.
 fn random_ends(nodes: u64) -> impl Iterator<Item = (u64, u64)> {
     let mut seed = 1_u64;
     std::iter::repeat_with(move || {

@@ -37,7 +37,7 @@ fn graph() -> Result<View, ApplyError> {
     Ok(draft.freeze())
 }
 
-/// Prints the median over batches, which other load on the machine hardly changes.
+/// Prints the median batch time, which is robust to background load.
 fn measure_batches(name: &str, mut read: impl FnMut(&[u64]) -> u64) {
     let [ordered_ns, random_ns] = [NodeId, random_node].map(|node| {
         let ids: Vec<_> = (0..NODES).map(|number| node(number).0).collect();

@@ -1,8 +1,7 @@
 //! Compares values in the four ways that Cypher defines (CIP2016-06-14).
 //!
 //! - Equality (`=`) and comparability (`<`) are three-valued: the result can be null.
-//! - Equivalence (grouping, DISTINCT) and orderability (ORDER BY, indexes) are total: there is a result for
-//!   any two values.
+//! - Equivalence (grouping, DISTINCT) and orderability (ORDER BY, indexes) are defined for any two values.
 
 use std::cell::RefCell;
 use std::cmp::Ordering;
@@ -14,8 +13,8 @@ use crate::{Copied, DateTime, Duration, Map, Value, Zone};
 const MEMOIZED_LENGTH_MIN: usize = 64;
 
 thread_local! {
-    /// The long lists that this thread has hashed last, because a collected list is often a grouping key of many rows. The weak
-    /// reference keeps a list from being changed in place, and its address from being used again.
+    /// Caches the hashes of recent long lists, because a collected list is often the grouping key of many
+    /// rows. The weak reference prevents in-place mutation and address reuse.
     static HASHED: RefCell<[(Weak<Vec<Value>>, u64); 4]> = RefCell::default();
 }
 
@@ -39,7 +38,7 @@ pub fn compare_integer_float(integer: i64, float: f64) -> Option<Ordering> {
     }
 }
 
-/// Computes Cypher's `a = b`. None stands for null.
+/// Computes Cypher's `a = b`. None means null.
 pub fn equals(a: &Value, b: &Value) -> Option<bool> {
     match (a, b) {
         (Value::Null, _) | (_, Value::Null) => None,
@@ -132,7 +131,7 @@ fn compare_elements<'v>(
     tie: Ordering,
 ) -> Comparison {
     let difference = pairs.find_map(|(x, y)| match x {
-        // Asking `equals` first would traverse a container again at each level.
+        // Calling `equals` first would traverse a container again at each level.
         Value::List(_) | Value::Map(_) => {
             Some(compare(x, y)).filter(|found| *found != Comparison::Ordered(Ordering::Equal))
         }
@@ -214,7 +213,7 @@ fn order_any(a: &Value, b: &Value) -> Ordering {
         (Value::Node(x), Value::Node(y)) => x.cmp(y),
         (Value::Relationship(x), Value::Relationship(y)) => x.cmp(y),
         (Value::VirtualRelationship(x), Value::VirtualRelationship(y)) => x.id.cmp(&y.id),
-        // By id: those of virtual relationships are negative.
+        // Ordered by id. Virtual relationships have negative ids.
         (Value::VirtualRelationship(_), Value::Relationship(_)) => Ordering::Less,
         (Value::Relationship(_), Value::VirtualRelationship(_)) => Ordering::Greater,
         (Value::Copied(x), Value::Copied(y)) => type_rank(a).cmp(&type_rank(b)).then_with(|| x.order(y)),
@@ -242,7 +241,7 @@ fn order_any(a: &Value, b: &Value) -> Ordering {
             (x.seconds, x.nanoseconds).cmp(&(y.seconds, y.nanoseconds)).then_with(|| order_zones(x, y))
         }
         (Value::Duration(x), Value::Duration(y)) => order_durations(x, y),
-        // A copy comes after what is in the graph itself.
+        // Copied entities sort after stored ones.
         _ => {
             let is_copied = |value: &Value| matches!(value, Value::Copied(_));
             type_rank(a).cmp(&type_rank(b)).then(is_copied(a).cmp(&is_copied(b)))
@@ -293,14 +292,14 @@ fn order_durations(x: &Duration, y: &Duration) -> Ordering {
 }
 
 /// Returns true if the values are equivalent. Equivalence is like equality, except that null is equivalent to
-/// null and NaN to NaN, also inside lists and maps.
+/// null and NaN to NaN, including inside lists and maps.
 pub fn equivalent(a: &Value, b: &Value) -> bool {
     order(a, b) == Ordering::Equal
 }
 
-/// Returns true if both values have the same type and the same bits, also inside lists and maps. For example,
-/// `1` is not identical to `1.0`, `0.0` not to `-0.0`, and a duration of one day not to one of 24 hours.
-/// Storing a value can be skipped only if it is identical to the one that is already stored.
+/// Returns true if both values have the same type and the same bits, including inside lists and maps. For
+/// example, `1` is not identical to `1.0`, `0.0` not to `-0.0`, and a duration of one day not to one of 24
+/// hours. Storing a value can be skipped only if it is identical to the one that is already stored.
 pub fn identical(a: &Value, b: &Value) -> bool {
     let same = |x: f64, y: f64| x.to_bits() == y.to_bits();
     match (a, b) {

@@ -42,13 +42,13 @@ pub enum Effect {
     DeleteRelationship {
         id: RelationshipId,
     },
-    /// Sets a property. The value null removes it.
+    /// Sets a property, or removes it if the value is null.
     SetNodeProperty {
         id: NodeId,
         key: KeyId,
         value: Value,
     },
-    /// Sets a property. The value null removes it.
+    /// Sets a property, or removes it if the value is null.
     SetRelationshipProperty {
         id: RelationshipId,
         key: KeyId,
@@ -78,7 +78,7 @@ pub enum Effect {
     },
 }
 
-/// The reason why an effect was refused. The draft is as it was before the call.
+/// Why an effect was rejected. The draft is left unchanged.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ApplyError {
     #[error("node {} does not exist", .0.0)]
@@ -100,7 +100,7 @@ pub enum ApplyError {
     NameUnknown(Arc<str>),
     #[error("index `{index}` belongs to constraint `{constraint}`: drop the constraint instead")]
     IndexOwned { index: Arc<str>, constraint: Arc<str> },
-    /// The user for whom the draft is changed may not do this. The sentence names the user.
+    /// The user lacks the required privilege. The message names the user.
     #[error("{0}")]
     Forbidden(String),
     #[error("the limit {limit} of {value} is reached")]
@@ -110,7 +110,7 @@ pub enum ApplyError {
          data across several nodes."
     )]
     EntityTooLarge { bytes: u64 },
-    /// The effect does not belong to this graph. The cause is a bug or damage, never a mistake of the user.
+    /// The effect is inconsistent with this graph. This indicates a bug or corruption, never a user error.
     #[error("effect does not apply to the graph: {0}")]
     Inconsistent(String),
 }

@@ -1,4 +1,4 @@
-//! The content of the nodes and relationships to which the values of a result refer.
+//! Materializes the nodes and relationships referenced by a result.
 
 use std::collections::{BTreeMap, btree_map};
 use std::sync::Arc;
@@ -21,8 +21,7 @@ pub struct RelationshipRecord {
     pub properties: Vec<(Arc<str>, Value)>,
 }
 
-/// The content of the nodes and relationships that values refer to, as it was when each of them was first
-/// noted.
+/// The content of referenced entities, as of when each was first captured.
 #[derive(Clone, Debug, Default, BorshSerialize, BorshDeserialize)]
 pub struct EntityRecords {
     pub nodes: BTreeMap<NodeId, NodeRecord>,
@@ -30,7 +29,7 @@ pub struct EntityRecords {
 }
 
 impl EntityRecords {
-    /// Looks up every node and relationship that a value refers to, and keeps its content.
+    /// Captures every node and relationship that a value references.
     pub fn note(&mut self, value: &Value, entities: &dyn Entities) {
         match value {
             Value::Node(id) => self.note_node(*id, entities),

@@ -1,10 +1,9 @@
 //! The incremental fingerprint of a graph: the sum (modulo 2^128) of one hash per fact. An example of a fact
 //! is "node 7 has label 3".
 //!
-//! A sum does not depend on the order of its parts, and a change only has to add the hash of the new fact and
-//! subtract that of the old one. The hash function is our own and must never change: the members of a cluster
-//! compare their fingerprints, so it must give the same result on every machine and in every version. The
-//! fingerprint finds mistakes and damage. It does not protect against somebody who constructs collisions.
+//! The sum is order-independent, so a change just adds the new fact's hash and subtracts the old one. The
+//! hash function must never change, because cluster members compare fingerprints across machines and
+//! versions. It detects bugs and corruption but is not cryptographic.
 
 use crate::compare::type_rank;
 use crate::{Copied, NodeId, RelationshipId, Value, Zone};
@@ -118,7 +117,7 @@ impl FactHasher {
         }
     }
 
-    /// Adds what a copy says about its nodes and relationships.
+    /// Hashes a copied entity.
     fn copied(&mut self, copied: &Copied) -> &mut Self {
         if let Copied::Path(parts) = copied {
             return parts.iter().fold(self, |hasher, part| hasher.copied(part));
@@ -140,9 +139,8 @@ impl FactHasher {
     }
 }
 
-/// A hash of any bytes and values. Equal hashes mean that the data was the same. Like the fingerprint, the
-/// hash is the same on every machine and in every version, and does not protect against constructed
-/// collisions.
+/// A hash of arbitrary bytes and values. Like the fingerprint, it is stable across machines and versions, and
+/// is not cryptographic.
 pub struct Digest(FactHasher);
 
 impl Default for Digest {

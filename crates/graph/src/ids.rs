@@ -3,8 +3,8 @@
 
 use borsh::{BorshDeserialize, BorshSerialize};
 
-/// Identifies a node. A database can create at most [`IDS_MAX`](crate::limits::IDS_MAX) nodes over its whole life, because ids are not
-/// reused.
+/// Identifies a node. A database can create at most [`IDS_MAX`](crate::limits::IDS_MAX) nodes over its
+/// lifetime, because ids are not reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, BorshSerialize, BorshDeserialize)]
 pub struct NodeId(pub u64);
 

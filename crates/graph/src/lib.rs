@@ -2,8 +2,7 @@
 //!
 //! A [`View`] is an immutable graph as it was at one log index. Cloning it is cheap, and every thread can
 //! read it without locks. A [`Draft`] is a view that is being changed; [`Draft::apply`] is the only function
-//! in the whole program that changes the content of a graph. Both dereference to [`Graph`], which has all the
-//! functions that read.
+//! that changes the content of a graph. Both dereference to [`Graph`], which provides the read API.
 //!
 //! This crate is deterministic: it uses no clock, no randomness and no I/O, and no result depends on the timing
 //! of threads or on the iteration order of a hash map.

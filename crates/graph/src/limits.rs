@@ -1,8 +1,8 @@
-//! Limits of one graph. An effect that would exceed the limit on ids, labels, types or keys is refused with
+//! Limits of one graph. An effect that would exceed the limit on ids, labels, types or keys is rejected with
 //! `ApplyError::LimitReached`.
 
-/// The limit on node ids and on relationship ids. Ids are never reused. At a million new ones a second, they last for 142 years,
-/// and each is exact as a float, which is the only number that JavaScript has (decision 0128).
+/// The limit on node ids and on relationship ids. Ids are never reused. At a million new ones a second, they
+/// last for 142 years, and each is exact as a JavaScript number (decision 0128).
 pub const IDS_MAX: u64 = 1 << 52;
 pub const LABELS_MAX: u32 = 1 << 16;
 pub const TYPES_MAX: u32 = 1 << 16;

@@ -16,12 +16,12 @@ pub enum EntityKind {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, BorshSerialize, BorshDeserialize)]
 pub enum IndexKind {
     Range,
-    /// The same ordered index as `Range`. It also finds texts by a fragment: see [`IndexRange::fragment`].
+    /// The same ordered index as `Range`. It also supports substring search: see [`IndexRange::fragment`].
     Text,
     /// The same ordered index as `Range`. The kind is kept only to show the index as the user created it.
     Point,
-    /// An index of the words in texts. It can cover several labels (or types): `others` holds those after the
-    /// first. It contains every entity that has text in at least one of the keys.
+    /// A full-text index. It can cover several labels (or types): `others` holds those after the first. It
+    /// contains every entity that has text in at least one of the keys.
     Fulltext {
         others: Vec<EntityKind>,
         analyzer: Arc<str>,
@@ -120,8 +120,8 @@ pub struct IndexRange {
     /// A string with which the value of the next key must begin. If it is given, `lower` and `upper` are
     /// ignored.
     pub prefix: Option<Arc<str>>,
-    /// A string that the value of the only key should contain. A text index leaves out most entities without it, and
-    /// other indexes ignore it, so the caller has to test the entities that are found.
+    /// A substring hint for a single-key lookup. A text index eliminates most nonmatches and other indexes
+    /// ignore it, so the caller must recheck the results.
     pub fragment: Option<Arc<str>>,
     /// The lower and the upper corner of a box in which the value of the only key must lie. The height is not tested. If the
     /// lower corner has the greater x, the box crosses the 180th meridian.

@@ -6,7 +6,7 @@ use std::sync::{Arc, Weak};
 
 use crate::TokenKind;
 
-/// The names of one kind. The map is never iterated, so its order cannot reach a result.
+/// The names of one kind. The map is never iterated, so its order cannot affect results.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Names {
     names: Vec<Arc<str>>,

@@ -427,8 +427,8 @@ fn thousands_of_indexes_and_constraints_stand_beside_each_other() {
             Effect::CreateIndex(index)
         };
         draft.apply(&effect).expect("there is no bound");
-        // A change after a view was taken copies little, however many indexes there are. If it copied them all, this loop
-        // would take long.
+        // A change after a view was taken copies little, however many indexes there are. If it copied them
+        // all, this loop would be slow.
         views.push(draft.view());
         if views.len() > 3 {
             views.remove(0);

@@ -1,7 +1,7 @@
-//! Compares what a user sees of a graph with a graph from which everything is removed that the user may not
-//! see. Every public function that reads must give the same answer on both, for random graphs and privileges.
+//! Compares a restricted view with a graph from which the hidden data was removed. Every public read method
+//! must return the same result on both, for random graphs and privileges.
 //!
-//! What is hidden is decided here a second time, privilege by privilege, as Neo4j's manual describes it.
+//! Visibility is reimplemented here independently, following Neo4j's manual.
 
 #![allow(clippy::expect_used)]
 
@@ -10,11 +10,11 @@ use std::sync::Arc;
 
 use samyama_graph::*;
 
-/// How many pairs of a graph and privileges are compared.
+/// The number of random graph and privilege combinations.
 const CASES: u64 = 2_000;
 const NAMES: [&str; 3] = ["A", "B", "C"];
 
-/// A small generator of random numbers. The same seed always gives the same case.
+/// A small deterministic random number generator.
 struct Random(u64);
 
 impl Random {
@@ -94,7 +94,7 @@ fn random_graph(random: &mut Random, start: &Draft) -> Draft {
     draft
 }
 
-/// Returns one or a few privileges. Most lists begin with one that shows everything, so that some of it is left.
+/// Returns a few privileges, usually starting with a blanket grant so that something stays visible.
 fn random_privileges(random: &mut Random) -> Vec<Privilege> {
     use Action::{GraphActions, Match, Merge, Read, Traverse, Write};
     let mut rows = Vec::new();
@@ -129,7 +129,7 @@ fn segment(kind: &str, name: &str) -> Segment {
     if kind == "NODE" { Segment::Nodes(name) } else { Segment::Relationships(name) }
 }
 
-/// The privileges of a case, which decide what is hidden.
+/// The reference implementation of visibility.
 struct Judge<'a> {
     rows: &'a [Privilege],
 }
@@ -198,7 +198,7 @@ impl Judge<'_> {
     }
 }
 
-/// Writes what every reading function of a graph answers, one line for each call.
+/// Dumps the result of every read method, one line per call.
 fn answers(graph: &Graph) -> String {
     let mut out = String::new();
     macro_rules! note {
@@ -253,7 +253,7 @@ fn answers(graph: &Graph) -> String {
     out
 }
 
-/// Checks that the readers agree with the functions that read single values, also for ids that do not exist.
+/// Checks that batch readers agree with single-value reads, including for nonexistent ids.
 fn check_readers(graph: &Graph) {
     for token in 0..4 {
         let (key, label) = (KeyId(u32::from(token)), LabelId(token));
@@ -274,7 +274,7 @@ fn check_readers(graph: &Graph) {
     }
 }
 
-/// Writes the results of scans in steps of two, with the ids at which they go on.
+/// Dumps scans in batches of two, with their resume positions.
 fn scans(graph: &Graph, out: &mut String) {
     for label in [None, Some(0), Some(1), Some(2)] {
         let (mut found, mut next) = (Vec::new(), Some(NodeId(0)));
@@ -373,11 +373,11 @@ fn what_is_hidden_exists_for_no_function_that_reads() {
             assert_eq!(answers(&draft), whole);
         }
     }
-    // The cases would show little if most of them hid nothing or everything.
+    // The cases would prove little if most of them hid nothing or everything.
     assert!(restricted > CASES / 40 && emptied < CASES / 2, "{restricted} restricted, {emptied} empty");
 }
 
-/// A new function that reads must be compared above, or be listed here with those that show no content.
+/// Each new read method must be compared above or listed here as exposing no content.
 #[test]
 fn every_public_function_that_reads_is_compared() {
     const SHOW_NO_CONTENT: [&str; 14] = [

@@ -1,4 +1,4 @@
-//! A build gives the index of a scan, whichever versions of the graph it has followed.
+//! An online build must produce the same index as a full scan, whichever versions it followed.
 
 #![allow(clippy::unwrap_used)]
 
@@ -23,7 +23,7 @@ fn create(id: u64, number: u64) -> Effect {
     Effect::CreateNode { id: NodeId(id), labels: vec![LabelId(0)], properties: vec![(KEY, value(number))] }
 }
 
-/// Returns a follower's graph that has just applied a new index. None stands for a uniqueness constraint.
+/// Returns a follower's graph that has just applied a new index. None means a uniqueness constraint.
 fn populating(kind: Option<IndexKind>) -> Draft {
     let mut draft = Draft::new(&View::default().with_deferred_builds());
     for (kind, id) in [(TokenKind::Label, 0), (TokenKind::Label, 1), (TokenKind::PropertyKey, 0)] {
@@ -98,7 +98,8 @@ proptest! {
     }
 }
 
-/// Applies those changes to every second node that succeed. The last key stands for a constraint that is dropped again.
+/// Applies changes to every other node, ignoring failures. The last key means creating and dropping a
+/// constraint.
 fn change(draft: &mut Draft, parity: u64, steps: &[(u64, u64)]) -> Vec<Effect> {
     let effects_of = |&(node, key): &(u64, u64)| {
         let (id, entity, name) =

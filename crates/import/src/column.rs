@@ -13,7 +13,7 @@ use crate::kind::ColumnType;
 use crate::text;
 
 const NS_PER_SECOND: i64 = 1_000_000_000;
-/// Cypher's years have nine digits. This is a little less.
+/// Slightly below the range of Cypher's nine-digit years.
 const SECONDS_MAX: u64 = 31_000_000_000_000_000;
 
 /// The layouts in which Python passes a column.
@@ -40,9 +40,9 @@ pub struct Column<'a> {
     /// The column's field in the header, for messages.
     pub name: &'a str,
     pub kind: ColumnType,
-    /// The time zone or the coordinate system of texts that name none.
+    /// The default time zone or coordinate system.
     pub default: Option<&'a str>,
-    /// The unit of numbers that stand for times.
+    /// The resolution of numeric time values.
     pub ticks_per_second: i64,
     /// One bit for each row, which is 0 for null. None if there are no nulls.
     pub valid: Option<&'a [u8]>,
@@ -148,7 +148,7 @@ impl<'a> Column<'a> {
     }
 }
 
-/// Neo4j writes bytes with a sign, and most other programs without.
+/// Neo4j writes signed bytes, and most other programs unsigned.
 fn byte(value: &Value) -> Result<u8, String> {
     match value {
         Value::Integer(number @ -128..=255) => Ok(*number as u8),

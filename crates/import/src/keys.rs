@@ -1,4 +1,4 @@
-//! Finds nodes by the keys that the files give them.
+//! Maps import keys to node ids.
 
 use std::fmt;
 
@@ -6,16 +6,17 @@ use rustc_hash::FxHashMap;
 
 use crate::text::digits;
 
-/// These stand in the place of a node's id, if no node has a key or if several have it.
+/// Sentinels for a key that matches no node or several nodes.
 pub const MISSING: u32 = u32::MAX;
 pub const SEVERAL: u32 = u32::MAX - 1;
 
-/// The array for small integers may have this many places for each key. It then takes no more memory than a hash table.
+/// Maximum dense array slots per key, so that it is no larger than a hash table.
 const DENSE_PLACES_PER_KEY: usize = 4;
-/// It may have this many places more, because keys often begin at a number such as 10,000.
+/// An extra allowance, because keys often start at an offset such as 10,000.
 const DENSE_LEN_FREE: usize = 1 << 16;
 
-/// A key. The text `7` and the integer 7 are the same key, so that CSV can refer to Parquet. The text `07` is another.
+/// The string `7` and the integer 7 are the same key, so CSV can reference Parquet. The string `07` is a
+/// different key.
 #[derive(Clone, Copy)]
 pub enum ImportKey<'a> {
     Integer(i64),
@@ -48,10 +49,10 @@ impl fmt::Display for ImportKey<'_> {
 /// The nodes of one ID space.
 #[derive(Default)]
 pub struct KeyIndex {
-    /// The node of each small integer, or [`MISSING`]. Keys are often consecutive numbers, and for these an array is
-    /// several times as small and as fast as a hash table.
+    /// The node of each small integer, or [`MISSING`]. Keys are often consecutive numbers, and for these an
+    /// array is several times smaller and faster than a hash table.
     dense: Vec<u32>,
-    /// The integers that were too large for `dense` when they came, and the negative ones. No key is in both.
+    /// Negative keys, and those too large for `dense` when inserted. No key is in both.
     sparse: FxHashMap<i64, u32>,
     texts: FxHashMap<Box<[u8]>, u32>,
     /// The number of integers that were inserted.

@@ -15,7 +15,7 @@ use keys::{ImportKey, KeyIndex};
 pub use kind::ColumnType;
 pub use text::value as value_of_text;
 
-/// Some rows of a file of nodes or of relationships.
+/// A batch of node or relationship rows.
 pub struct EncodedRows<'a> {
     pub count: usize,
     /// The distinct sets of labels, or the distinct types, as sorted token ids.
@@ -28,11 +28,11 @@ pub struct EncodedRows<'a> {
     pub properties: Vec<(KeyId, Column<'a>)>,
 }
 
-/// A column whose values stand for nodes.
+/// A column of node keys.
 pub struct KeyColumn<'a> {
     /// The number of the ID space. Equal values in different spaces are different keys.
     pub space: usize,
-    /// Whether each node must have a value of its own.
+    /// Whether every node must have a unique value.
     pub is_id: bool,
     pub column: Column<'a>,
 }
@@ -44,7 +44,7 @@ pub type Rejected = Vec<(usize, RejectReason)>;
 pub enum RejectReason {
     /// An earlier node has the same id.
     DuplicateNode(String),
-    /// The start or the end of a relationship is no node.
+    /// A relationship endpoint does not exist.
     MissingNode(String),
     Other(String),
 }
@@ -55,7 +55,7 @@ impl<T: Into<String>> From<T> for RejectReason {
     }
 }
 
-/// Takes all nodes, and then all relationships.
+/// Accepts all nodes, then all relationships.
 pub struct Encoder {
     pub snapshot: SnapshotBuilder,
     spaces: Vec<KeyIndex>,
@@ -114,7 +114,7 @@ impl Encoder {
         })
     }
 
-    /// Looks up a whole column. The lookups have a loop of their own, so that their cache misses overlap.
+    /// Looks up a whole column in a tight loop, so that cache misses overlap.
     fn find_all(&self, keys: &KeyColumn<'_>, count: usize) -> Vec<u32> {
         const AT_ONCE: usize = 512;
         let (space, mut found) = (&self.spaces[keys.space], Vec::with_capacity(count));
@@ -127,7 +127,7 @@ impl Encoder {
     }
 }
 
-/// Returns the next id, if there is one.
+/// Returns the next id, unless ids are exhausted.
 fn check_room(count: u64) -> Result<u32, &'static str> {
     if count < keys::SEVERAL.into() {
         Ok(count as u32)

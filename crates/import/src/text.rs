@@ -29,7 +29,7 @@ fn unreadable(cell: &[u8], what: &str) -> String {
     format!("'{:.100}' is not {what}", String::from_utf8_lossy(cell))
 }
 
-/// `default` is the time zone or the coordinate system, if the text names none.
+/// `default` is the default time zone or coordinate system.
 pub fn value(cell: &[u8], kind: ColumnType, default: Option<&str>) -> Result<Value, String> {
     let text = || str::from_utf8(cell).map_err(|_| unreadable(cell, "UTF-8"));
     match kind {

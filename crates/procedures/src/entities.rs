@@ -1,4 +1,5 @@
-//! Finds the nodes or relationships that an argument of APOC stands for: one, its id, its element id, or a list of these.
+//! Resolves an APOC argument to nodes or relationships. Accepts an entity, an id, an element id, or a list of
+//! these.
 
 use samyama_exec::expression::functions::{element_id, excerpt};
 use samyama_exec::procedure::ProcedureContext;
@@ -7,7 +8,7 @@ use samyama_graph::{NodeId, RelationshipId, Value};
 
 use crate::native::{Native, failed, rows};
 
-/// What an entity of a list takes: its read record, and its row or its start of a traversal.
+/// Memory per list item: its read set entry, and its row or traversal start.
 const ITEM_BYTES: usize = 256;
 
 pub const PROCEDURES: &[Native] = &[

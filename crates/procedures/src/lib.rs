@@ -1,5 +1,6 @@
-//! The procedures that are written in Rust, because they work on each row or entity. All others are written in Python
-//! (`python/samyama/_engine/procedures`), except those that read the memory of the node (`samyama-session`).
+//! The procedures that are written in Rust, because they work on each row or entity. All others are written
+//! in Python (`python/samyama/_engine/procedures`), except those that read the node's in-memory state
+//! (`samyama-session`).
 //!
 //! Each file declares its procedures in a constant `PROCEDURES`, next to their code. They reach the graph only through
 //! [`samyama_exec::procedure::ProcedureContext`]. `docs/contributing.md` shows how to add one.

@@ -1,5 +1,5 @@
 //! `apoc.load.json`: returns a row for each document in a file, or for each map if the document is a list of
-//! maps. It can read the same files and addresses as LOAD CSV.
+//! maps. It can read the same files and URLs as LOAD CSV.
 
 use samyama_exec::ExecError;
 use samyama_exec::expression::functions::json::{from_json, parsed_bytes};

@@ -133,7 +133,7 @@ fn find_nodes(
         let has_value =
             |(key, value): &(KeyId, &Value)| equals(&graph.node_property(id, *key), value) == Some(true);
         let has_values = keys.as_ref().is_some_and(|keys| keys.iter().all(has_value));
-        // What the recorded lookup selects could match after a change of a label or of another property.
+        // Nodes selected by the recorded lookup could start to match if a label or another property changes.
         if has_values || !is_scan {
             context.graph_for(Read::Content(Entity::Node(id)));
         }

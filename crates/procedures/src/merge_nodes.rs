@@ -1,5 +1,5 @@
-//! `apoc.refactor.mergeNodes`. Nodes that were deleted before are skipped. Of relationships that become the same, the one with
-//! the least id stays.
+//! `apoc.refactor.mergeNodes`. Already deleted nodes are skipped. When relationships become duplicates, the
+//! lowest id survives.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ const PARALLEL_RELATIONSHIPS: &str = "
     WITH DISTINCT one ORDER BY id(one)
     WITH startNode(one) AS start, endNode(one) AS end, type(one) AS type, collect(one) AS same WHERE size(same) > 1
     RETURN same";
-/// The others are deleted first, because a uniqueness constraint does not let two entities have a value at the same time.
+/// Delete the others first to avoid a transient uniqueness violation.
 const REPLACE: &str = "FOREACH (other IN $others | DELETE other) WITH $kept AS kept SET kept += $properties";
 const COMBINE: &str = "
     WITH reduce(seen = [], value IN $values |
@@ -43,7 +43,7 @@ const COMBINE: &str = "
       WHEN all(value IN found WHERE valueType(value) = valueType(found[0])) THEN found
       ELSE [value IN found | toString(value)] END AS combined";
 
-/// What happens to a property that both entities have.
+/// How conflicting properties are resolved.
 #[derive(Clone, Copy, PartialEq)]
 enum Policy {
     Discard,
@@ -146,7 +146,7 @@ fn merge_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opene
     rows(vec![vec![node.clone()]])
 }
 
-/// Gives the properties of all entities to the first one, and deletes the others.
+/// Merges all properties into the first entity and deletes the rest.
 fn merge(entities: &[Value], policy: Policy, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
     let [kept, others @ ..] = entities else { return Ok(()) };
     let (own, mut changes) = (properties(kept, context)?, BTreeMap::new());

@@ -1,4 +1,4 @@
-//! Procedures that are Rust functions.
+//! Procedures implemented as Rust functions.
 
 use std::sync::Arc;
 
@@ -56,7 +56,7 @@ impl Native {
     }
 
     /// # Panics
-    /// The signature has another form than the one that is described. No node starts then, so every test fails.
+    /// The signature is malformed. This happens at startup, so any test catches it.
     pub fn to_procedure(&self) -> Arc<dyn Procedure> {
         let parsed = self.signature.strip_suffix(')').and_then(|text| text.split_once('(')).and_then(
             |(name, rest)| {
@@ -110,7 +110,8 @@ impl Procedure for NativeProcedure {
     }
 
     fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-        // A procedure may go through whole arguments, in which a shared part can occur any number of times. Queries only pass them on.
+        // A procedure may traverse its arguments, visiting a shared part once per reference. Queries only
+        // pass them along.
         if !self.runs_query {
             context.ensure_memory(arguments.iter().map(value_bytes).sum())?;
         }
@@ -118,12 +119,12 @@ impl Procedure for NativeProcedure {
     }
 }
 
-/// Returns a cursor over rows that are all known.
+/// Returns a cursor over materialized rows.
 pub fn rows(rows: ProcedureRows) -> Opened {
     Ok(Box::new(rows))
 }
 
-/// Returns the error of the procedure that runs.
+/// Builds an error attributed to the running procedure.
 pub fn failed(context: &dyn ProcedureContext, why: &str) -> ExecError {
     ExecError::call_failed("procedure", &context.declaration().name, why)
 }

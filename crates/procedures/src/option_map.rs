@@ -1,4 +1,4 @@
-//! Reads a map of options. A key is obeyed or refused, never ignored.
+//! Parses an options map. Every key is honored or rejected, never ignored.
 
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ impl OptionMap {
         Ok(self.read(key, "true or false", convert)?.unwrap_or(default))
     }
 
-    /// Accepts an option only if it asks for what is always done.
+    /// Accepts an option only if it is true, because the behavior cannot be disabled.
     pub fn always_true(&mut self, key: &'static str) -> Result<(), ExecError> {
         self.read(key, "true", |value| (*value == true.into()).then_some(())).map(drop)
     }
@@ -88,7 +88,7 @@ impl OptionMap {
         Ok(self.read(key, &names.join(" or "), convert)?.unwrap_or(choices[0].1))
     }
 
-    /// Refuses the options that nobody has read.
+    /// Rejects any unread options.
     pub fn finish(self) -> Result<(), ExecError> {
         match self.unread.iter().next() {
             Some((key, _)) => Err(self.refuse(&format!(

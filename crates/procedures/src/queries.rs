@@ -1,4 +1,4 @@
-//! Procedures that run one query: a text that is an argument, or one to which a user has given a name.
+//! Procedures that run a query, either passed as an argument or registered under a name.
 
 use std::sync::Arc;
 

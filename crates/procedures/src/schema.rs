@@ -58,7 +58,7 @@ fn indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
             }
             _ => Default::default(),
         });
-        // The figures cover what this user may not see, too.
+        // These statistics include hidden entities.
         let figures = <[u64; 2]>::from(if graph.is_restricted() || is_populating {
             (0, 0)
         } else {

@@ -1,4 +1,5 @@
-//! The number of shortest paths that lead through a node (Brandes, "A faster algorithm for betweenness centrality", 2001).
+//! The number of shortest paths that pass through a node (Brandes, "A faster algorithm for betweenness
+//! centrality", 2001).
 
 use std::collections::BinaryHeap;
 
@@ -11,7 +12,7 @@ use crate::computation::Computation;
 use crate::operands::input;
 use crate::paths::Cheapest;
 
-/// Scores are summed up as integers in this unit, so that the order of the sources does not matter.
+/// Scores are summed in fixed point, so the result is independent of source order.
 const UNITS_PER_PATH: f64 = (1u64 << 31) as f64;
 
 input! {
@@ -52,7 +53,8 @@ pub fn betweenness(input: Betweenness<'_>, job: &Computation<'_>) -> Result<Vec<
 #[derive(Clone, Copy)]
 struct Reached {
     distance: f64,
-    /// On the way out, the number of shortest paths. On the way back, what each of them adds to the dependency of a predecessor.
+    /// Forward pass: the number of shortest paths. Backward pass: each path's contribution to a predecessor's
+    /// dependency.
     paths: f64,
 }
 
@@ -60,7 +62,7 @@ const UNREACHED: Reached = Reached { distance: f64::INFINITY, paths: 0.0 };
 
 struct BrandesSearch {
     nodes: Vec<Reached>,
-    /// The reached nodes by their distance.
+    /// Visited nodes, ordered by distance.
     order: Vec<u32>,
     sums: Vec<u128>,
     has_overflowed: bool,

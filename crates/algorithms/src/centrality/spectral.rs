@@ -1,4 +1,5 @@
-//! PageRank, ArticleRank, eigenvector centrality and HITS. In each round, a node sums up what its incoming relationships bring.
+//! PageRank, ArticleRank, eigenvector centrality and HITS. In each round, a node sums the contributions of
+//! its incoming relationships.
 
 use samyama_exec::ExecError;
 
@@ -47,8 +48,8 @@ input! {
 
 /// Returns the scores, the number of rounds, and whether the scores converged.
 ///
-/// As in GDS, scores are not normalized, and the first round only starts them. A node passes on the increase of its score, unless
-/// that is within the tolerance.
+/// As in GDS, scores are not normalized and the first round only initializes them. A node propagates its
+/// score delta unless it is within the tolerance.
 pub fn page_rank(input: PageRank<'_>, job: &Computation<'_>) -> Result<(Vec<f64>, usize, bool), ExecError> {
     let (graph, damping) = (input.graph, input.damping);
     let (count, rounds, tolerance) = (graph.node_count(), input.rounds, input.tolerance);
@@ -96,7 +97,7 @@ input! {
 
 /// Returns the same as [`page_rank`].
 ///
-/// As in GDS, a node keeps its own score in each round, and passes on its score from before the normalization.
+/// As in GDS, a node keeps its own score in each round, and propagates its score from before normalization.
 pub fn eigenvector(
     input: Eigenvector<'_>,
     job: &Computation<'_>,

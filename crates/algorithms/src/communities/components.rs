@@ -61,8 +61,8 @@ input! {
     }
 }
 
-/// Gabow, "Path-based depth-first search for strong and biconnected components", 2000. It has a stack of its own, because a path
-/// can have all nodes.
+/// Gabow, "Path-based depth-first search for strong and biconnected components", 2000. Uses an explicit
+/// stack, because a path can span the whole graph.
 pub fn strong(input: StrongComponents<'_>, job: &Computation<'_>) -> Result<Vec<i64>, ExecError> {
     const NEW: u32 = u32::MAX;
     const DONE: u32 = u32::MAX - 1;

@@ -18,7 +18,7 @@ pub fn k_core(input: KCore<'_>, job: &Computation<'_>) -> Result<Vec<i64>, ExecE
     let adjacency = input.graph.adjacency;
     let count = adjacency.node_count();
     let mut degrees: Vec<usize> = (0..count).map(|node| adjacency.degree(node)).collect();
-    // `order` has the nodes by their remaining degree, and `starts` the index of the first node of each degree.
+    // `order` is sorted by remaining degree. `starts` holds the index of the first node of each degree.
     let mut starts = vec![0u32; degrees.iter().max().map_or(0, |most| most + 3)];
     degrees.iter().for_each(|degree| starts[degree + 2] += 1);
     (2..starts.len()).for_each(|degree| starts[degree] += starts[degree - 1]);

@@ -13,11 +13,11 @@ use samyama_exec::ExecError;
 use crate::array::NO_INTEGER;
 use crate::computation::Computation;
 
-/// The communities in which nodes begin. A node may have none.
+/// Optional initial communities.
 #[derive(Clone, Copy)]
 struct Seeds<'a> {
     values: &'a [i64],
-    /// It and all greater numbers are no seeds.
+    /// Greater than every seed.
     first_free: i64,
 }
 
@@ -30,7 +30,7 @@ impl<'a> Seeds<'a> {
         Ok(Some(Self { values, first_free: values.iter().copied().fold(-1, i64::max) + 1 }))
     }
 
-    /// Returns for each node the first node with the same seed.
+    /// Maps each node to the first node with the same seed.
     fn partition(self) -> Vec<u32> {
         let mut first = FxHashMap::default();
         let own = |(seed, node): (&i64, u32)| {
@@ -40,8 +40,8 @@ impl<'a> Seeds<'a> {
     }
 }
 
-/// Returns the ids of communities, whose numbers are less than that of the nodes. An id is the position of the first node. With
-/// seeds, it is the least seed in the community that no other one has taken, or else a new number.
+/// Assigns ids to communities, which must be numbered below the node count. The id is the position of the
+/// first member or, with seeds, the community's smallest unclaimed seed, falling back to a new number.
 fn community_ids(communities: &[u32], seeds: Option<Seeds<'_>>) -> Vec<i64> {
     let mut ids = vec![NO_INTEGER; communities.len()];
     if let Some(seeds) = seeds {
@@ -65,7 +65,7 @@ fn community_ids(communities: &[u32], seeds: Option<Seeds<'_>>) -> Vec<i64> {
     communities.iter().zip(0..).map(id_of).collect()
 }
 
-/// Sums up weights by community, for one node at a time.
+/// Accumulates weights by community, for one node at a time.
 struct Votes {
     /// NaN for a community without a vote.
     weights: Vec<f64>,
@@ -93,7 +93,7 @@ impl Votes {
         self.weights[community as usize].max(0.0)
     }
 
-    /// Yields each community with its sum, and forgets it. The iterator must be read to its end.
+    /// Yields and clears each community's sum. The iterator must be fully consumed.
     #[inline]
     fn drain(&mut self) -> impl Iterator<Item = (u32, f64)> {
         let weights = &mut self.weights;

@@ -1,4 +1,4 @@
-//! Louvain (Blondel et al., 2008) and Leiden (Traag et al., 2019): communities with a high modularity, on several levels.
+//! Louvain (Blondel et al., 2008) and Leiden (Traag et al., 2019): multilevel modularity optimization.
 
 use rand::SeedableRng;
 use rand::rngs::Xoshiro256PlusPlus;
@@ -68,7 +68,7 @@ fn singletons(count: usize) -> Vec<u32> {
 }
 
 impl ModularitySearch {
-    /// Moves nodes, and numbers the communities from 0. Returns their number.
+    /// Moves nodes and renumbers the communities from 0. Returns the community count.
     fn improve(
         &self,
         graph: Topology<'_>,
@@ -85,14 +85,14 @@ impl ModularitySearch {
         Ok(renumber(communities))
     }
 
-    /// Returns the levels that have gained something, and whether a further one would not.
+    /// Returns the levels that improved modularity, and whether the search converged.
     fn ascend(
         &self,
         original: Topology<'_>,
         mut communities: Vec<u32>,
         job: &Computation<'_>,
     ) -> Result<(Vec<Partition>, bool), ExecError> {
-        // `membership` has for each original node the node of the current level that contains it.
+        // `membership` maps each original node to its node at the current level.
         let (mut coarse, mut membership) = (None, singletons(original.node_count()));
         let (mut found, mut random) = (Vec::<Partition>::new(), Xoshiro256PlusPlus::seed_from_u64(self.seed));
         for number in 0..self.levels {
@@ -111,7 +111,7 @@ impl ModularitySearch {
                 None => communities.clone(),
             };
             let part_count = renumber(&mut parts);
-            // Leiden's next level can gain again as long as a community has several parts.
+            // Leiden's next level can still improve while any community has several parts.
             if part_count == parts.len() || (gain <= self.tolerance && part_count == count) {
                 return Ok((found, true));
             }
@@ -123,8 +123,9 @@ impl ModularitySearch {
         Ok((found, false))
     }
 
-    /// Lets single nodes leave the last communities, into which they have come with a whole group. That gains a few percent where
-    /// communities are faint. Each lower level of Louvain is then cut so that it still subdivides the last one.
+    /// Lets individual nodes leave the final communities, which they joined as part of a group. This gains a
+    /// few percent when community structure is weak. Louvain's lower levels are then split so that they still
+    /// refine the final one.
     fn correct(
         &self,
         graph: Topology<'_>,

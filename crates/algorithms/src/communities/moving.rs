@@ -8,7 +8,7 @@ use super::Votes;
 use crate::adjacency::{Adjacency, OwnedTopology, Topology};
 use crate::computation::Computation;
 
-/// An undirected graph. A partition of it has for each node a community, which is a number below that of the nodes.
+/// An undirected graph. A partition maps each node to a community number below the node count.
 pub struct Level<'a, 'c> {
     graph: Topology<'a>,
     strengths: Vec<f64>,
@@ -89,7 +89,7 @@ impl<'a, 'c> Level<'a, 'c> {
                 let price = strength * self.penalty;
                 let staying = votes.weight_of(own) - price * volumes[own as usize];
                 let (best, gain) = votes.drain().fold((own, staying), |best, (community, weight)| {
-                    // A volume is not negative, so it only has to be read if the weight alone is enough.
+                    // Volumes are nonnegative, so skip the lookup unless the weight alone could win.
                     let gain =
                         if weight > best.1 { weight - price * volumes[community as usize] } else { weight };
                     if gain > best.1 { (community, gain) } else { best }
@@ -140,7 +140,7 @@ impl<'a, 'c> Level<'a, 'c> {
             inside.for_each(|(target, weight)| votes.add(parts[target], weight));
             let candidates = votes.drain().filter_map(|(part, weight)| {
                 let gain = weight - strength * self.penalty * volumes[part as usize];
-                // The greatest sum of the gain and Gumbel noise has the wanted distribution.
+                // The Gumbel-max trick samples from the desired distribution.
                 (gain >= 0.0 && is_well_connected(part as usize))
                     .then(|| (part as usize, weight, gain - randomness * (-random.random::<f64>().ln()).ln()))
             });

@@ -1,4 +1,4 @@
-//! Counts the triangles of each node. Loops and parallel relationships make no further triangles.
+//! Per-node triangle counts, ignoring self-loops and parallel relationships.
 
 use samyama_exec::ExecError;
 
@@ -6,13 +6,13 @@ use crate::adjacency::{Adjacency, Topology};
 use crate::computation::Computation;
 use crate::operands::input;
 
-/// A node can take the square of its degree.
+/// The work per node can be quadratic in its degree.
 const CHUNK_NODES: usize = 128;
 
 input! {
     pub struct Triangles<'a> {
         graph: Topology<'a>,
-        /// A node with a higher degree is in no triangle, and has the count -1.
+        /// Nodes with a higher degree are excluded and get a count of -1.
         degree_max: usize,
     }
 }
@@ -25,7 +25,7 @@ pub fn triangles(
     let (adjacency, degree_max) = (input.graph.adjacency, input.degree_max);
     let count = adjacency.node_count();
     let distinct = |node: usize| adjacency.neighbors(node).chunk_by(u32::eq).map(|run| run[0]);
-    // Each relationship is kept at the end with the lower degree, so that no list is longer than the root of their number.
+    // Store each relationship at its lower-degree endpoint, which bounds every list to O(sqrt(m)).
     let degrees: Vec<u32> =
         (0..count).map(|node| adjacency.degree(node).min(u32::MAX as usize) as u32).collect();
     let mut upward = Adjacency::new(false);

@@ -1,4 +1,4 @@
-//! Cheapest paths from one node: Dijkstra's algorithm, and A* with the distance on the globe as its estimate.
+//! Single-source shortest paths: Dijkstra's algorithm, and A* with a great-circle heuristic.
 
 use std::collections::BinaryHeap;
 
@@ -15,14 +15,14 @@ use crate::operands::input;
 pub struct Arrival {
     pub cost: f64,
     pub from: u32,
-    /// The index of the relationship from there.
+    /// The index of the relationship from the predecessor.
     pub by: usize,
     is_final: bool,
 }
 
 const UNREACHED: Arrival = Arrival { cost: f64::INFINITY, from: u32::MAX, by: 0, is_final: false };
 
-/// A search that can be repeated at the cost of what it reaches.
+/// A reusable search. Each run costs time proportional to what it visits.
 pub struct DijkstraSearch<'a> {
     graph: Topology<'a>,
     pub arrivals: Vec<Arrival>,
@@ -74,7 +74,7 @@ impl<'a> DijkstraSearch<'a> {
     }
 }
 
-/// Returns the distance between two places in nautical miles, which is the unit of GDS.
+/// Returns the great-circle distance in nautical miles, as in GDS.
 fn haversine([latitude, longitude]: [f64; 2], [other_latitude, other_longitude]: [f64; 2]) -> f64 {
     const EARTH_RADIUS_NAUTICAL_MILES: f64 = 6371.0 * 0.539957;
     let half_sine = |degrees: f64| (degrees.to_radians() / 2.0).sin().powi(2);
@@ -99,7 +99,7 @@ pub fn dijkstra(input: Dijkstra<'_>, job: &Computation<'_>) -> Result<ForestOutp
     let graph = input.graph.require_plain_weights(job)?;
     let Dijkstra { targets, coordinates, .. } = input;
     let goal = coordinates.as_ref().zip(targets.as_ref().and_then(|targets| targets.first().copied()));
-    // A node without coordinates has the estimate 0, which is never too much.
+    // A node without coordinates gets an estimate of 0, which is always admissible.
     let estimate = |node: usize| {
         goal.map_or(0.0, |(axes, goal)| {
             let place = |node| [axes[0].number(node), axes[1].number(node)];

@@ -13,7 +13,7 @@ use crate::array::Array;
 use crate::computation::Computation;
 use crate::operands::{FromOperand, IntoOperand, Operand, input};
 
-/// An entry of a `BinaryHeap` that yields the least cost first, and of equal costs the least node.
+/// A min-heap entry for `BinaryHeap`, ordered by cost and then by node.
 pub struct Cheapest(pub f64, pub usize);
 
 impl Ord for Cheapest {
@@ -36,7 +36,7 @@ impl PartialEq for Cheapest {
 
 impl Eq for Cheapest {}
 
-/// Paths as a forest of steps, so that all shortest paths from a node take no more memory than there are nodes.
+/// Paths stored as a forest of steps, so single-source shortest paths need only O(n) memory.
 #[derive(Default)]
 struct PathForest {
     nodes: Vec<i64>,
@@ -84,7 +84,7 @@ impl<'a> FromOperand<'a> for ForestView<'a> {
 }
 
 impl ForestView<'_> {
-    /// Returns the nodes of a path from its start, each with the cost up to it.
+    /// Returns the nodes of a path in order, with cumulative costs.
     pub fn steps(&self, path: usize) -> Vec<(i64, f64)> {
         let backwards = std::iter::successors(Some(self.ends[path] as usize), |step| {
             self.previous[*step].try_into().ok()
@@ -95,7 +95,7 @@ impl ForestView<'_> {
     }
 }
 
-/// Returns the list of the nodes, and that of the costs.
+/// Returns the node list and the cost list.
 pub fn as_lists(steps: &[(i64, f64)]) -> (Value, Value) {
     let (nodes, costs): (Vec<_>, Vec<_>) =
         steps.iter().map(|(id, cost)| (Value::Integer(*id), Value::Float(*cost))).unzip();

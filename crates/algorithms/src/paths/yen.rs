@@ -18,7 +18,7 @@ struct YenStep {
     cost: f64,
 }
 
-/// A path that is the cheapest among those with its first `fixed` steps whose next relationship is none of `excluded`.
+/// The cheapest path that shares the first `fixed` steps and whose next relationship is not in `excluded`.
 struct YenCandidate {
     steps: Vec<YenStep>,
     fixed: usize,
@@ -61,7 +61,7 @@ pub fn yen(input: Yen<'_>, job: &Computation<'_>) -> Result<ForestOutput, ExecEr
         steps[start.len()..].reverse();
         Ok(is_found.then_some(YenCandidate { steps, fixed: start.len(), excluded }))
     };
-    // The key has the bits of the cost, which have its order, the length, and a serial number.
+    // Keyed by the cost's bit pattern (which preserves order), the length and a serial number.
     let (mut candidates, mut serial, mut forest) = (BTreeMap::new(), 0, PathForest::default());
     let mut next = complete(&[YenStep { node: input.source, by: 0, cost: 0.0 }], Vec::new())?;
     while let Some(YenCandidate { steps, fixed, excluded }) = next {

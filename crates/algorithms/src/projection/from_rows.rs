@@ -1,5 +1,5 @@
-//! Makes a projection of rows: those of the aggregating function `gds.graph.project`, or of the two queries of
-//! `gds.graph.project.cypher`.
+//! Builds a projection from the rows of the `gds.graph.project` aggregation or the two
+//! `gds.graph.project.cypher` queries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,9 +15,9 @@ use crate::computation::Computation;
 use crate::operands::{OutputList, input};
 use crate::transform::relationships::{ParallelMerge, RelationshipArrays, RelationshipOutput};
 
-/// The name of the label of nodes that have none, and of the type of relationships that have none.
+/// The placeholder for a missing label or relationship type.
 const ALL: &str = "__ALL__";
-/// What an entry takes in the growing arrays here, and in those that are made of them.
+/// Memory per entry, covering both the builder's arrays and the final ones.
 const ENTRY_BYTES: usize = 96;
 const NAMES_MAX: usize = 1_000;
 const NAME_BYTES_MAX: usize = 1_000;
@@ -32,7 +32,7 @@ struct TypeRows {
 
 #[derive(Default)]
 struct RowProjection {
-    /// For each id, whether a row has given its labels and properties. As in GDS, the first such row counts.
+    /// Whether a row has supplied each node's labels and properties. As in GDS, the first such row wins.
     nodes: FxHashMap<i64, bool>,
     labels: BTreeMap<Arc<str>, Vec<i64>>,
     properties: BTreeMap<Arc<str>, Vec<(i64, Value)>>,
@@ -136,7 +136,8 @@ fn each_row(
     let mut cursor = job.context.query(&query)?;
     while let Some(rows) = cursor.next(job.context)? {
         for row in rows {
-            // What this operation keeps has memory of its own, and must not count towards the limit of the query.
+            // Data retained by this operation is accounted separately and must not count toward the query
+            // limit.
             let row = Map::from_pairs(query.fields.iter().cloned().zip(row));
             samyama_base::allocator::untracked(|| add(row.clone(), job))?;
         }

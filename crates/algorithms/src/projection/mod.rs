@@ -10,7 +10,7 @@ use samyama_graph::Value;
 use crate::array::{Array, number_of};
 use crate::computation::Computation;
 
-/// A position has 32 bits, and the greatest value stands for no node.
+/// Positions are 32 bits wide, and the maximum value means no node.
 const NODES_MAX: usize = u32::MAX as usize - 1;
 
 fn check_node_count(count: usize, job: &Computation<'_>) -> Result<(), ExecError> {
@@ -40,7 +40,7 @@ fn node_property_array(key: &str, values: Vec<Value>, job: &Computation<'_>) -> 
     })
 }
 
-/// Returns the message if the value is neither a number nor null.
+/// Returns an error message if the value is neither a number nor null.
 fn relationship_weight(key: &str, value: &Value, default: f64) -> Result<f64, String> {
     let wrong = || format!("the relationship property `{key}` must be a number, got {:.60}", excerpt(value));
     if value.is_null() { Ok(default) } else { number_of(value).ok_or_else(wrong) }

@@ -1,4 +1,4 @@
-//! Reads nodes and relationships by their labels and types, as the user of the statement may see them.
+//! Projects nodes and relationships by label and type, subject to the user's privileges.
 
 use samyama_exec::ExecError;
 use samyama_graph::{Direction, Graph, KeyId, NodeId, RelationshipId, TypeId, Value};
@@ -75,7 +75,7 @@ pub fn node_property(input: ReadNodeProperty<'_>, job: &Computation<'_>) -> Resu
 /// Finds the position of a node by its id.
 struct PositionIndex<'a> {
     ids: &'a [i64],
-    /// By the distance from the first id. Empty if the ids have too many gaps.
+    /// Indexed by offset from the first id. Empty if the ids are too sparse.
     table: Vec<u32>,
 }
 
@@ -109,7 +109,7 @@ impl<'a> PositionIndex<'a> {
 struct ProjectedType<'a> {
     graph: &'a Graph,
     index: PositionIndex<'a>,
-    /// None stands for all types.
+    /// None means all types.
     type_id: Option<TypeId>,
     directions: &'a [Direction],
     /// The name, the id and the default of each property.

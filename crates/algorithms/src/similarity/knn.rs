@@ -1,8 +1,8 @@
 //! Approximate nearest neighbors by properties (Dong et al., "Efficient k-nearest neighbor graph construction for generic
 //! similarity measures", 2011).
 //!
-//! In each round, a node compares itself with the neighbors of its neighbors from the round before. It changes only its own list,
-//! so the result does not depend on the threads.
+//! In each round, a node compares itself with the neighbors of its neighbors from the previous round. It
+//! changes only its own list, so the result does not depend on thread scheduling.
 
 use rand::rngs::Xoshiro256PlusPlus;
 use rand::{RngExt, SeedableRng};
@@ -14,15 +14,15 @@ use crate::array::Array;
 use crate::computation::Computation;
 use crate::operands::input;
 
-/// A node takes the square of the length of its list.
+/// The work per node is quadratic in its list length.
 const CHUNK_NODES: usize = 32;
-/// Shorter lists rarely lead out of a wrong neighborhood, so a small `top_k` takes the first ones of a longer list.
+/// Shorter lists get stuck in local optima, so a small `top_k` takes a prefix of a longer list.
 const LIST_LENGTH_MIN: usize = 10;
 
-/// A node's best neighbors so far, the best one first. The flag says that the neighbor's own neighbors have not been tried.
+/// A node's best neighbors so far, best first. The flag marks those whose own neighbors are unexplored.
 type NeighborList = Vec<(Similar, bool)>;
 
-/// What one thread needs, and what it has counted.
+/// Per-thread scratch space and counters.
 struct KnnWorker {
     /// For each node, the last node that was compared with it in this round.
     compared_with: Vec<u32>,
@@ -58,7 +58,7 @@ pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize
     let (seed, random_joins) = (input.seed as u64, input.random_joins.min(count));
     let mut lists = vec![NeighborList::new(); count];
     let (mut round, mut comparisons, mut has_converged) = (0, 0, false);
-    // The round before the first fills the lists with random nodes.
+    // An initial round fills the lists with random nodes.
     while !has_converged && round <= rounds {
         job.begin_round(round, rounds + 1)?;
         let random_for = |node: usize| {
@@ -103,7 +103,7 @@ pub fn knn(input: Knn<'_>, job: &Computation<'_>) -> Result<(SimilarPairs, usize
     Ok((pairs(lists.into_iter().map(best), 0), round - 1, comparisons, has_converged))
 }
 
-/// Returns for each node its neighbors and at most `samples` of the nodes that have it as a neighbor, and clears the flags.
+/// Returns each node's neighbors plus up to `samples` reverse neighbors, and clears the flags.
 fn sampled_links(
     lists: &mut [NeighborList],
     samples: usize,
@@ -128,7 +128,7 @@ fn sampled_links(
 }
 
 impl KnnWorker {
-    /// Makes `other` a candidate, unless it has been one for this node.
+    /// Adds `other` as a candidate unless it was already considered for this node.
     #[inline]
     fn offer(&mut self, node: usize, other: usize) {
         if std::mem::replace(&mut self.compared_with[other], node as u32) != node as u32 {
@@ -136,7 +136,7 @@ impl KnnWorker {
         }
     }
 
-    /// Puts the candidates that are among the best into the list of `node`.
+    /// Merges the best candidates into the list of `node`.
     fn compare(
         &mut self,
         node: usize,

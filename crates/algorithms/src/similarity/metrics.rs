@@ -7,10 +7,10 @@ use crate::computation::Computation;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PropertyMetric {
-    /// Of vectors with the length 1. Pearson's correlation is that of centered vectors.
+    /// Operates on unit vectors. Pearson correlation is the cosine of centered vectors.
     Cosine,
     Euclidean,
-    /// Of sorted lists.
+    /// Operates on sorted lists.
     Jaccard,
     Overlap,
 }
@@ -72,7 +72,7 @@ impl ComparedProperty {
         }
     }
 
-    /// Loads the first and the last number of some nodes into the cache. In this short loop the processor waits for many at once.
+    /// Prefetches the first and last element for each node. The tight loop lets the cache misses overlap.
     pub fn prefetch(&self, nodes: &[u32]) {
         let ends = nodes
             .iter()
@@ -100,7 +100,7 @@ impl ComparedProperty {
     }
 }
 
-/// It has several sums, so that the compiler can use vector instructions.
+/// Uses several accumulators so that the compiler can vectorize the loop.
 #[inline]
 fn sum_of(one: &[f64], other: &[f64], term: impl Fn(f64, f64) -> f64) -> f64 {
     const LANES: usize = 8;

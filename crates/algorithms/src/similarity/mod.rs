@@ -1,4 +1,4 @@
-//! Finds similar nodes. Each operation returns the positions of the first and of the second nodes of pairs, and their similarities.
+//! Node similarity. Each operation returns the positions of both nodes of each pair, and its score.
 
 pub mod knn;
 mod metrics;
@@ -14,7 +14,7 @@ struct Similar {
 }
 
 impl Similar {
-    /// The most similar node comes first, and of equally similar ones the least.
+    /// Orders by descending similarity, then by position.
     fn best_first(&self, other: &Self) -> Ordering {
         other.similarity.total_cmp(&self.similarity).then(self.node.cmp(&other.node))
     }

@@ -7,7 +7,7 @@ use crate::adjacency::{OwnedTopology, Topology};
 use crate::computation::Computation;
 use crate::operands::input;
 
-/// A node can take as long as the whole graph.
+/// A single node can require a pass over the whole graph.
 const CHUNK_NODES: usize = 16;
 
 input! {
@@ -42,7 +42,7 @@ pub fn node_similarity(
             graph.strength(node)
         }
     };
-    // NaN stands for a node that is not compared.
+    // NaN marks an excluded node.
     let sizes: Vec<f64> = (0..count)
         .map(|node| if degrees.contains(&graph.adjacency.degree(node)) { size(node) } else { f64::NAN })
         .collect();
@@ -74,7 +74,7 @@ pub fn node_similarity(
                         common[other] += shared;
                     }
                 }
-                // Only this cutoff accepts nodes that share nothing, and the first ones are enough.
+                // Only this cutoff admits nodes with no common neighbor, and the first few suffice.
                 let strangers = (0..count).filter(|other| common[*other] == 0.0 && !sizes[*other].is_nan());
                 let wanted = if cutoff == 0.0 { top_k.saturating_add(1) } else { 0 };
                 found.extend(

@@ -1,4 +1,4 @@
-//! Builds adjacencies, and takes them apart.
+//! Builds and decomposes adjacencies.
 
 use samyama_exec::ExecError;
 
@@ -6,10 +6,10 @@ use crate::adjacency::{Adjacency, OwnedTopology, Topology};
 use crate::computation::Computation;
 use crate::operands::{OutputList, input};
 
-/// Combines the value so far with that of a further parallel relationship.
+/// Folds the value of another parallel relationship into the accumulator.
 type Combine = fn(f64, f64) -> f64;
 
-/// How parallel relationships become one.
+/// How parallel relationships are merged.
 #[derive(Default)]
 pub struct ParallelMerge {
     /// For each property, whether its values are counts of relationships, and how it combines values. None keeps parallel
@@ -49,8 +49,8 @@ impl RelationshipArrays {
         Self { adjacency: Adjacency::new(is_undirected), properties: vec![Vec::new(); properties] }
     }
 
-    /// Appends a node. `found` has the target of each relationship in ascending order, and that by which `value` finds its
-    /// properties.
+    /// Appends a node. `found` lists its targets in ascending order, each with the handle that `value` uses
+    /// to look up properties.
     #[inline]
     pub fn push_node<R: Copy, E>(
         &mut self,
@@ -73,7 +73,7 @@ impl RelationshipArrays {
         Ok(())
     }
 
-    /// Sorts relationships by their source. A property that is shorter than `ends` is NaN for the last ones.
+    /// Sorts relationships by source. Property arrays shorter than `ends` are padded with NaN.
     pub fn of_ends(
         node_count: usize,
         ends: &[(u32, u32)],

@@ -1,9 +1,7 @@
-//! The client half of the protocol. A [`Client`] speaks one protocol version, sends requests and returns the
-//! answers one by one.
+//! The Bolt client. A [`Client`] sends requests and reads responses in one protocol version.
 //!
-//! Members use it to forward for their clients; the load generator and the tests use it too. It does not retry,
-//! route or pool connections. Requests are buffered until [`Client::flush`], so that several are sent in one
-//! write.
+//! It is used for request forwarding, load generation and tests. It does not retry, route or pool
+//! connections. Requests are buffered until [`Client::flush`], so that several are sent in one write.
 
 use std::io;
 use std::sync::Arc;
@@ -23,8 +21,7 @@ use crate::message::{FORWARD, Summary, tag, write_options, write_request_run};
 use crate::packstream::{DecodeError, Decoder, EncodeError, Encoder, Interner, UtcOnly, Zones};
 use crate::version::{Dialect, Version};
 
-/// The reason why a conversation cannot continue. A request that was sent and not answered may or may not
-/// have been executed.
+/// A fatal connection error. Requests in flight may or may not have been executed.
 #[derive(Debug, Error)]
 pub enum ClientError {
     #[error(transparent)]
@@ -37,12 +34,11 @@ pub enum ClientError {
     Protocol(String),
     #[error("out of memory for the server's response")]
     NoMemory,
-    /// The server has refused the greeting, for example because the password is wrong.
+    /// The server rejected the login, for example because of a wrong password.
     #[error("{}: {}", .0.code, .0.message)]
     Refused(Failure),
 }
 
-/// An answer from the server.
 #[derive(Debug)]
 pub enum Response<'a> {
     Success(Map),
@@ -52,19 +48,18 @@ pub enum Response<'a> {
     Failure(Failure),
 }
 
-/// What a client says about itself at the start of a connection.
+/// Handshake and login parameters.
 #[derive(Clone, Debug)]
 pub struct Introduction {
-    /// The versions that the client accepts, at most four. The preferred one comes first.
+    /// Up to four acceptable versions, in order of preference.
     pub versions: Vec<Version>,
     pub user_agent: Arc<str>,
     /// Whether to ask for datetimes with UTC seconds. This matters only in 4.4.
     pub utc_patch: bool,
-    /// Who the client is.
     pub auth: Auth,
 }
 
-/// An authenticated connection. `S` is the stream that carries it, for example one inside TLS.
+/// An authenticated connection over the transport `S`, such as a TLS stream.
 pub struct Client<S = TcpStream> {
     stream: S,
     version: Version,
@@ -72,10 +67,9 @@ pub struct Client<S = TcpStream> {
     dechunker: Dechunker,
     interner: Interner,
     out: Vec<u8>,
-    /// The message that was read last.
+    /// The last message read.
     current: Vec<u8>,
-    /// While an answer is due, the connection fails if no byte at all arrives for this long. This requires a
-    /// server that sends signs of life.
+    /// Read timeout while a response is pending. The server must send keep-alives.
     silence_max: Option<Duration>,
 }
 
@@ -88,7 +82,7 @@ fn credentials(introduction: &Introduction) -> Vec<(&'static str, Value)> {
 }
 
 impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
-    /// Performs the handshake and logs on.
+    /// Performs the handshake and logs in.
     pub async fn connect(mut stream: S, introduction: &Introduction) -> Result<Self, ClientError> {
         stream.write_all(&handshake::proposal_of(&introduction.versions)).await?;
         stream.flush().await?;
@@ -136,8 +130,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         Ok(client)
     }
 
-    /// Makes waiting for an answer fail if nothing has arrived for this long. The server must send signs of
-    /// life.
+    /// Sets the read timeout. The server must send keep-alives.
     pub fn set_silence_max(&mut self, silence_max: Duration) {
         self.silence_max = Some(silence_max);
     }
@@ -146,8 +139,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.version
     }
 
-    /// Returns the stream, for a caller that continues the conversation without this client. Every request
-    /// must have been answered.
+    /// Returns the underlying stream. No requests may be in flight.
     pub(crate) fn into_stream(self) -> S {
         self.stream
     }
@@ -193,7 +185,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.send_run_within(&mut OutputMemory::default(), query, parameters, options)
     }
 
-    /// Does the same as [`Self::send_run`], and charges the encoded parameters to `memory`.
+    /// Like [`Self::send_run`], but charges the encoded parameters to `memory`.
     pub fn send_run_within(
         &mut self,
         memory: &mut OutputMemory,
@@ -238,7 +230,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.send_plain(tag::COMMIT);
     }
 
-    /// Writes a COMMIT for another member, with the data that the forwarding member adds.
+    /// Writes a forwarded COMMIT with its forwarding metadata.
     pub fn send_commit_forwarded(&mut self, forward: &Value) {
         self.send_map(tag::COMMIT, &[(FORWARD, forward.clone())]);
     }
@@ -251,8 +243,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         self.send_plain(tag::RESET);
     }
 
-    /// Writes ROUTE, which asks for the addresses of leader and followers. `address` is the address to which
-    /// this client has connected. Without a `database`, the answer is about the user's home database.
+    /// Writes ROUTE to request the routing table. `address` is the address this client connected to.
+    /// `database` defaults to the user's home database.
     pub fn send_route(&mut self, address: &str, database: Option<&str>) {
         let start = begin_message(&mut self.out);
         let mut encoder = Encoder::new(&mut self.out);
@@ -278,12 +270,13 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         unless_silent(self.silence_max, self.stream.flush()).await
     }
 
-    /// Waits for the next answer.
+    /// Waits for the next response.
     pub async fn response(&mut self) -> Result<Response<'_>, ClientError> {
         self.response_within(|_| true).await
     }
 
-    /// Waits for the next answer. Before each read, `may_hold` is asked with the number of bytes that have arrived of it.
+    /// Waits for the next response, calling `may_hold` before each read with the number of bytes buffered so
+    /// far.
     pub async fn response_within(
         &mut self,
         mut may_hold: impl FnMut(usize) -> bool,

@@ -21,8 +21,7 @@ use crate::packstream::{Decoder, Encoder, Interner, UtcOnly};
 enum Awaited {
     Run,
     Pull,
-    /// RESET. A request has failed, and the server ignores the requests that were sent after it and before
-    /// RESET.
+    /// RESET after a failure. The server ignores the requests in between.
     Reset,
 }
 
@@ -31,12 +30,12 @@ pub(super) struct Driver<S> {
     requests: Arc<Requests>,
     depth: usize,
     window: Window,
-    /// The number of this connection among all of the load.
+    /// The index of this connection across all threads.
     number: usize,
     random: Random,
     dechunker: Dechunker,
     out: Vec<u8>,
-    /// The time at which each unanswered request was sent.
+    /// Send times of the requests in flight.
     in_flight: VecDeque<Instant>,
     awaited: Awaited,
 }
@@ -58,8 +57,8 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
         }
     }
 
-    /// Sends requests until the window is over or no more may be sent, and waits for all answers. Returns
-    /// early if the connection breaks.
+    /// Sends requests until the window ends or the request limit is reached, then waits for all responses.
+    /// Returns early on disconnect.
     pub async fn run(mut self, tally: SharedTally) {
         if let Err(error) = self.converse(&tally).await {
             let lost = self.in_flight.len() as u64;
@@ -79,7 +78,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Driver<S> {
             }
             if !self.out.is_empty() {
                 self.stream.write_all(&self.out).await?;
-                // TLS may keep back the last bytes until it is told to send them.
+                // TLS may buffer the last bytes until flushed.
                 self.stream.flush().await?;
                 self.out.clear();
             }

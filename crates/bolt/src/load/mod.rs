@@ -1,20 +1,16 @@
-//! The load generator: sends the same statement over many connections again and again, and reports on the
-//! answers.
+//! A load generator that repeats one statement over many connections and reports throughput and latency.
 //!
-//! Each connection has at most `depth` unanswered requests. With depth 1 it waits for each answer before it
-//! sends the next request. With a higher depth it pipelines: when half of the requests are answered, it sends
-//! new ones in one write. If it sent a new request after every answer, the pipeline would become single
-//! requests, each with its own packet and its own wake-up.
+//! Each connection has at most `depth` requests in flight, and refills the pipeline in one write once half
+//! have completed. Refilling after every response would degenerate into one packet and one wakeup per
+//! request.
 //!
-//! Each request is encoded with its own parameters. Of an answer, only the type of each message is read, so
-//! that the generator needs little time on the cores that it shares with the server. The report says how much
-//! it needed.
+//! Each request has its own parameters. Only the message types of responses are decoded, to save CPU on cores
+//! shared with the server. The report includes the generator's CPU time.
 //!
-//! Latency is measured from the moment at which a request is handed to the socket. Every connection waits for
-//! answers before it sends more requests (a closed loop), which hides stalls: compare the percentiles with
-//! the highest latency and with `per_second`.
+//! Latency is measured from the socket write. The load is closed-loop, which hides stalls: compare the
+//! percentiles with the maximum latency and `per_second`.
 //!
-//! The generator does not route: every connection stays with the address that it was given.
+//! The generator does not route: each connection uses a fixed address.
 
 mod connect;
 mod connection;
@@ -41,7 +37,6 @@ pub use self::connect::{Connect, Plain};
 pub use self::spec::{Generator, Spec};
 pub use self::tally::{Latency, Report};
 
-/// The reason why a load gives no report.
 #[derive(Debug, Error)]
 pub enum LoadError {
     #[error("invalid workload specification: {0}")]
@@ -52,14 +47,14 @@ pub enum LoadError {
     Io(#[from] io::Error),
 }
 
-/// The time span in which answers are counted.
+/// The measurement window.
 #[derive(Clone, Copy, Debug)]
 struct Window {
     from: Instant,
     until: Instant,
 }
 
-/// Runs a load and blocks until it has ended. `connect` opens the connections.
+/// Runs a workload to completion. `connect` opens the connections.
 pub fn run<C: Connect>(spec: &Spec, connect: &C) -> Result<Report, LoadError> {
     spec.check().map_err(LoadError::Spec)?;
     let requests = Arc::new(Requests::new(spec).map_err(LoadError::Spec)?);
@@ -120,7 +115,7 @@ fn run_thread<C: Connect>(
             }
         }
         let mut tally = LoadCounters::take_from(&tally);
-        // If everything was answered before the warm-up was over, there is no CPU time to report.
+        // There is no CPU time to report if all requests completed during warm-up.
         if warm.is_finished()
             && let Ok(cpu_before_ns) = warm.await
         {
@@ -131,7 +126,7 @@ fn run_thread<C: Connect>(
     Ok(tally)
 }
 
-/// Opens the connections of one thread. Returns each with its number among all connections.
+/// Opens one thread's connections and returns them with their global indexes.
 async fn connect_all<C: Connect>(
     spec: &Spec,
     connect: &C,

@@ -1,4 +1,4 @@
-//! Encodes the requests of a load: each is a RUN with its own parameters, followed by a PULL of all records.
+//! Encodes workload requests: each is a RUN with its own parameters, followed by a PULL of all records.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -15,17 +15,17 @@ use crate::version::{Dialect, Version};
 
 const VERSION: Version = Version::new(5, 8);
 
-/// Creates the requests of a load. All connections share it.
+/// The request generator, shared by all connections.
 pub(super) struct Requests {
-    /// The beginning of the RUN message, up to its parameters and without the header of the chunk.
+    /// The RUN message up to its parameters, without the chunk header.
     head: Vec<u8>,
     parameters: Vec<Parameter>,
-    /// The end of the RUN message: the options of the transaction. There is one for each database.
+    /// The transaction options that end the RUN message, one entry per database.
     tails: Vec<Vec<u8>>,
     /// A complete PULL message.
     pull: Vec<u8>,
     seed: u64,
-    /// The number of requests that may still be sent. None if it is not limited.
+    /// The remaining request budget, or None if unlimited.
     left: Option<AtomicU64>,
 }
 
@@ -83,7 +83,7 @@ impl Requests {
         })
     }
 
-    /// Reduces the number of requests that may still be sent by one. Returns false if none is left.
+    /// Takes one request from the budget. Returns false if it is exhausted.
     pub fn take(&self) -> bool {
         let fewer = |left: u64| left.checked_sub(1);
         self.left
@@ -91,7 +91,7 @@ impl Requests {
             .is_none_or(|left| left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, fewer).is_ok())
     }
 
-    /// Appends one request of the connection with this number to `out`.
+    /// Appends a request for the given connection to `out`.
     pub fn write(&self, out: &mut Vec<u8>, connection: usize, random: &Random) {
         let message = begin_message(out);
         out.extend_from_slice(&self.head);
@@ -112,7 +112,7 @@ impl Requests {
         out.extend_from_slice(&self.pull);
     }
 
-    /// Returns the random numbers of one connection. `stream` tells the connections apart.
+    /// Returns a connection's random number generator. `stream` distinguishes connections.
     pub fn random(&self, stream: u64) -> Random {
         Random(Cell::new(self.seed ^ stream.wrapping_mul(0x9E37_79B9_7F4A_7C15)))
     }
@@ -140,13 +140,12 @@ fn encoded(write: impl FnOnce(&mut Encoder<'_>)) -> Vec<u8> {
     bytes
 }
 
-/// A SplitMix64 generator, which is good enough to choose rows. Its numbers depend on the seed of the load
-/// and on the connection's local port.
+/// SplitMix64, which is good enough for picking rows. Seeded from the workload seed and the connection's
+/// local port.
 pub(super) struct Random(Cell<u64>);
 
 impl Random {
-    /// Returns a number below `span`. It is computed by multiplication, with a bias below 2^-32 for the spans
-    /// that a database has.
+    /// Returns a number below `span` by multiply-shift. The bias is below 2^-32 for realistic spans.
     fn below(&self, span: u64) -> u64 {
         let state = self.0.get().wrapping_add(0x9E37_79B9_7F4A_7C15);
         self.0.set(state);

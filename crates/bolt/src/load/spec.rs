@@ -1,4 +1,4 @@
-//! The description of a load, as it comes from the command line: a JSON object.
+//! The workload specification, passed from the command line as JSON.
 
 use std::collections::BTreeMap;
 
@@ -9,22 +9,20 @@ use crate::limits::{
     LOAD_CONNECTIONS_MAX, LOAD_DEPTH_MAX, LOAD_DURATION_MS_MAX, LOAD_TEXT_BYTES_MAX, LOAD_THREADS_MAX,
 };
 
-/// The description of a load.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Spec {
-    /// Addresses of the form `host:port`. The connections are distributed over them in turn.
+    /// `host:port` addresses, assigned to connections round-robin.
     pub addresses: Vec<String>,
-    /// The databases. The connections are distributed over them in turn. If there is none, all use the home database.
+    /// Assigned to connections round-robin. If empty, all use the home database.
     #[serde(default)]
     pub databases: Vec<String>,
-    /// The user as whom the connections log on. If it is left out, they do not.
+    /// The user to log in as. None disables authentication.
     #[serde(default)]
     pub user: Option<String>,
     #[serde(default)]
     pub password: Option<String>,
-    /// The file with the authority that has signed the servers' certificates. If it is left out, the connections
-    /// are not encrypted. Only whoever opens the connections reads it (see `Connect`).
+    /// The CA certificate file, read by the `Connect` implementation. None disables TLS.
     #[serde(default)]
     pub authority_file: Option<String>,
     pub statement: String,
@@ -32,7 +30,7 @@ pub struct Spec {
     pub parameters: BTreeMap<String, Generator>,
     #[serde(default = "one")]
     pub connections: usize,
-    /// How many unanswered requests each connection may have.
+    /// Maximum requests in flight per connection.
     #[serde(default = "one")]
     pub depth: usize,
     #[serde(default = "one")]
@@ -40,14 +38,13 @@ pub struct Spec {
     #[serde(default)]
     pub warmup_ms: u64,
     pub duration_ms: u64,
-    /// The number of requests over all connections. The load ends when they are answered.
+    /// Stop after this many requests across all connections.
     #[serde(default)]
     pub requests_max: Option<u64>,
     /// Whether the statement runs in access mode READ.
     #[serde(default)]
     pub read_only: bool,
-    /// The consistency of reads: `linearizable`, `bookmark` or `stale`. If it is left out, the setting of the
-    /// server applies.
+    /// Read consistency: `linearizable`, `bookmark` or `stale`. Defaults to the server setting.
     #[serde(default)]
     pub read_level: Option<String>,
     #[serde(default)]
@@ -62,11 +59,11 @@ pub enum Generator {
     Sequence { from: i64 },
     /// A uniformly distributed number from `from` up to, but not including, `until`.
     Random { from: i64, until: i64 },
-    /// Always this integer.
+    /// A constant integer.
     Integer(i64),
-    /// Always this text.
+    /// A constant string.
     Text(String),
-    /// Always a text of this length.
+    /// A constant string of this length.
     TextBytes(usize),
 }
 
@@ -75,7 +72,7 @@ fn one() -> usize {
 }
 
 impl Spec {
-    /// Returns how the connections log on.
+    /// Returns the login credentials.
     pub(super) fn auth(&self) -> Auth {
         match &self.user {
             None => Auth::none(),

@@ -1,4 +1,4 @@
-//! Counts the answers of a load and computes the report.
+//! Workload counters and the final report.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -10,11 +10,10 @@ use serde::Serialize;
 
 use super::Window;
 
-/// The counts of one thread, which its connections share.
+/// Counters shared by the connections of one thread.
 pub(super) type SharedTally = Rc<RefCell<LoadCounters>>;
 
-/// The counts of one thread. Only what is answered within the window counts, except for `rows` and lost
-/// connections.
+/// Per-thread counters. Except for `rows` and lost connections, they cover only the measurement window.
 pub(super) struct LoadCounters {
     window: Window,
     operations: u64,
@@ -27,17 +26,15 @@ pub(super) struct LoadCounters {
     pub cpu_ns: u64,
 }
 
-/// The result of a load.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     pub operations: u64,
     pub seconds: f64,
     pub per_s: f64,
     pub latency: Latency,
-    /// The number of rows in all answers, including those of the warm-up.
+    /// Total rows received, including warm-up.
     pub rows: u64,
-    /// The number of errors by code. Requests that were ignored after a failure, and lost connections, have
-    /// entries of their own.
+    /// Error counts by code, with separate entries for ignored requests and lost connections.
     pub errors: BTreeMap<String, u64>,
     pub connections_lost: u64,
     /// The number of operations in each second of the window.
@@ -106,7 +103,7 @@ impl LoadCounters {
         *self.errors.entry(format!("connection lost: {why}")).or_default() += in_flight.max(1);
     }
 
-    /// Takes the counts out of `shared`, which is empty afterwards.
+    /// Takes the counters, leaving `shared` empty.
     pub fn take_from(shared: &SharedTally) -> LoadCounters {
         let empty = LoadCounters::new(shared.borrow().window, 0);
         shared.replace(empty)
@@ -171,7 +168,7 @@ impl LoadCounters {
     }
 }
 
-/// Returns the CPU time of the calling thread, or 0 if the kernel does not tell it.
+/// Returns the CPU time of the calling thread, or 0 if the kernel does not report it.
 pub(super) fn thread_cpu_ns() -> u64 {
     let statistics = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     statistics.split(' ').next().and_then(|ns| ns.parse().ok()).unwrap_or(0)

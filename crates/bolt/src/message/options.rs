@@ -9,7 +9,7 @@ use samyama_graph::{Map, Value};
 use crate::limits::check_notification_filter;
 use crate::packstream::{DecodeError, Decoder};
 
-/// The key under which a forwarding member adds its own data to a request.
+/// The request key that holds forwarding metadata.
 pub(crate) const FORWARD: &str = "samyama_relay";
 pub(super) const PARENT_SESSION: &str = "samyama_parent_session";
 

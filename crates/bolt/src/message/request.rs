@@ -29,7 +29,7 @@ pub enum Request {
     Pull(Pull),
     Discard(Pull),
     Begin(TransactionOptions),
-    /// Contains the data that a forwarding member adds. Null if the client itself is connected.
+    /// Holds the forwarding metadata, or null for a direct client.
     Commit(Value),
     Rollback,
     Route(RouteRequest),
@@ -37,8 +37,8 @@ pub enum Request {
     Rejected(Rejected),
 }
 
-/// A valid message with a value or a length that the server does not accept. The request fails, and the
-/// connection continues.
+/// A well-formed message with an unacceptable value or length. The request fails, but the connection stays
+/// open.
 #[derive(Clone, Debug)]
 pub struct Rejected {
     pub kind: RequestKind,
@@ -65,9 +65,8 @@ impl Request {
         }
     }
 
-    /// Decodes one message. An error means that the client has broken the protocol, and that the connection
-    /// cannot continue. `from_member` is true if another member forwards for its client; it may send data that
-    /// clients may not.
+    /// Decodes one message. An error is a fatal protocol violation. `from_member` is true for forwarded
+    /// connections, which may carry fields that clients cannot send.
     pub fn read(
         decoder: &mut Decoder<'_, '_>,
         version: Version,

@@ -1,8 +1,8 @@
 //! Decodes PackStream from a slice.
 //!
 //! The input is not trusted. Every length is compared with the number of remaining bytes before anything is
-//! allocated, the depth of nesting is limited, strings must be valid UTF-8, and duplicate keys are refused. A
-//! decoder that has returned an error must not be used again.
+//! allocated, the depth of nesting is limited, strings must be valid UTF-8, and duplicate keys are rejected.
+//! A decoder that has returned an error must not be used again.
 
 use std::sync::Arc;
 
@@ -13,17 +13,16 @@ use super::intern::Interner;
 use super::marker;
 use super::zones::Zones;
 
-/// For how many elements memory is reserved before they have been read.
+/// Maximum number of elements to preallocate.
 const LIST_CAPACITY_FIRST: usize = 1024;
 
-/// The memory that a list or dictionary takes without its elements.
+/// Memory overhead of a list or dictionary.
 const CONTAINER_BYTES: usize = 64;
-/// The memory that an element, a key or a value takes beside its bytes in the message.
+/// Memory per element, key or value, in addition to its encoded size.
 const ELEMENT_BYTES: usize = 32;
-/// Memory is reserved again whenever the values have grown by this. A message before authentication may not need more.
+/// Memory is reserved in steps of this size. Unauthenticated messages must fit in one step.
 const RESERVATION_STEP_BYTES: usize = 16 << 10;
 
-/// The reason why bytes cannot be decoded as a message.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum DecodeError {
     #[error("the message ends in the middle of a value (at byte {at})")]
@@ -49,7 +48,7 @@ pub enum DecodeError {
     UnknownStructure { tag: u8, fields: usize },
     #[error("{0}")]
     InvalidValue(String),
-    /// Something exceeds a limit of the server. The text names the limit.
+    /// A server limit was exceeded. The string names it.
     #[error("{0}")]
     BeyondLimit(String),
     #[error("not enough memory to decode the message")]
@@ -57,8 +56,8 @@ pub enum DecodeError {
 }
 
 impl DecodeError {
-    /// Returns true if the message is well-formed and only a value in it is not accepted. The connection can
-    /// then continue.
+    /// Returns true if the message is well-formed but contains a rejected value, so the connection remains
+    /// usable.
     pub fn concerns_one_value(&self) -> bool {
         matches!(self, Self::UnknownStructure { .. } | Self::InvalidValue(_) | Self::BeyondLimit(_))
     }
@@ -72,14 +71,14 @@ pub struct Decoder<'a, 'c> {
     depth_max: usize,
     pub(super) interner: &'c mut Interner,
     pub(super) zones: &'c dyn Zones,
-    /// Whether nodes, relationships and paths are accepted. A server refuses them.
+    /// Whether nodes, relationships and paths are accepted. A server rejects them.
     pub(super) takes_entities: bool,
     decoded_bytes: usize,
     reserve: Option<&'c mut (dyn FnMut(usize) -> bool + Send)>,
 }
 
 impl<'a, 'c> Decoder<'a, 'c> {
-    /// Creates a decoder for what a client has sent to a server.
+    /// Creates a decoder for client requests.
     pub fn new(input: &'a [u8], depth_max: usize, interner: &'c mut Interner, zones: &'c dyn Zones) -> Self {
         Self {
             input,
@@ -94,7 +93,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
         }
     }
 
-    /// Makes the decoder accept nodes, relationships and paths, for what a server has sent to a client.
+    /// Also accepts nodes, relationships and paths, which occur in server responses.
     pub fn with_entities(mut self) -> Self {
         self.takes_entities = true;
         self
@@ -105,7 +104,7 @@ impl<'a, 'c> Decoder<'a, 'c> {
         Self { reserve: Some(reserve), ..self }
     }
 
-    /// Returns an estimate of the memory that the values so far take beside their bytes in the message.
+    /// Estimates the memory of the values decoded so far, excluding their encoded size.
     pub fn decoded_bytes(&self) -> usize {
         self.decoded_bytes
     }

@@ -70,8 +70,7 @@ impl<'a> Encoder<'a> {
         self.header(length, Some(marker::TINY_DICTIONARY), markers);
     }
 
-    /// Writes the header of a structure. The caller must append as many values as `fields` says, which is at
-    /// most 15.
+    /// Writes a structure header. The caller must append `fields` values (at most 15).
     pub fn structure(&mut self, tag: u8, fields: u8) {
         debug_assert!(fields < 16, "a structure has at most 15 fields");
         self.out.push(marker::TINY_STRUCTURE | fields);

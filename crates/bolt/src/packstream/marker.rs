@@ -26,7 +26,7 @@ pub const DICTIONARY_16: u8 = 0xD9;
 pub const DICTIONARY_32: u8 = 0xDA;
 pub const UUID: u8 = 0xE0;
 
-/// The markers by which a vector names the type of its coordinates, in the order of `CoordinateType::ALL`. 0xC6 is a float of 32 bits.
+/// Markers for vector coordinate types, in the order of `CoordinateType::ALL`. 0xC6 is a 32-bit float.
 pub const COORDINATES: [u8; 6] = [INTEGER_8, INTEGER_16, INTEGER_32, INTEGER_64, 0xC6, FLOAT_64];
 
 /// The tags of the structures that represent values.

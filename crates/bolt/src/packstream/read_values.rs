@@ -17,7 +17,7 @@ use super::marker::{COORDINATES, tag};
 const NANOSECONDS_PER_SECOND: i64 = 1_000_000_000;
 const NANOSECONDS_PER_DAY: i64 = 86_400 * NANOSECONDS_PER_SECOND;
 const OFFSET_SECONDS_MAX: i64 = 18 * 3600;
-/// Cypher's dates have the years ±999,999,999. The first of them is this many days before 1970.
+/// Cypher years range over ±999,999,999. The earliest date is this many days before 1970.
 const DAYS_MAX: i64 = 365_243_219_162;
 
 impl Decoder<'_, '_> {
@@ -75,8 +75,7 @@ impl Decoder<'_, '_> {
         Ok(Value::DateTime(Arc::new(DateTime { seconds, nanoseconds, zone })))
     }
 
-    /// Reads a duration. Whole seconds in the nanoseconds are added to the seconds, because [`Duration`]
-    /// holds less than one second in nanoseconds.
+    /// Reads a duration, carrying excess nanoseconds into seconds as [`Duration`] requires.
     fn duration(&mut self) -> Result<Value, DecodeError> {
         let months = self.integer()?;
         let days = self.integer()?;
@@ -120,7 +119,7 @@ impl Decoder<'_, '_> {
                 let ends = (self.integer()?, self.integer()?);
                 let relationship = self.unbound_relationship(id, fields == 8)?;
                 if fields == 8 {
-                    // The element ids of both nodes contain nothing but the ids that were read above.
+                    // The endpoints' element ids only repeat the ids read above.
                     self.string()?;
                     self.string()?;
                 }
@@ -246,7 +245,7 @@ fn bound(relationship: CopiedRelationship, (start, end): (i64, i64)) -> Copied {
 }
 
 #[cfg(test)]
-#[allow(clippy::expect_used)] // A test that cannot set itself up has failed.
+#[allow(clippy::expect_used)] // Setup failures should panic.
 mod tests {
     use samyama_graph::{NodeId, Path, PathStep, RelationshipId};
 
@@ -284,7 +283,7 @@ mod tests {
         write_value(&mut bytes, value, dialect, &Graph, 8).expect("not a nested value");
         let mut interner = Interner::new();
         let read = Decoder::new(&bytes, 8, &mut interner, &UtcOnly).with_entities().value()?;
-        // What was copied is written as it came.
+        // Copied entities round-trip unchanged.
         let mut again = Vec::new();
         write_value(&mut again, &read, dialect, &Graph, 8).expect("not a nested value");
         assert_eq!(bytes, again);

@@ -16,7 +16,7 @@ use super::marker::{COORDINATES, UUID, tag};
 use crate::limits::RESULT_NESTING_DEPTH_MAX;
 use crate::version::Dialect;
 
-/// The reason why a value cannot be encoded. The bytes that were written for it must be discarded.
+/// An encoding failure. Any partial output must be discarded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum EncodeError {
     #[error(
@@ -62,7 +62,7 @@ pub(crate) fn write_value(
     write_value_within(out, &mut OutputMemory::default(), value, dialect, entities, depth_max)
 }
 
-/// Does the same as [`write_value`], and charges the growth of `out` to `memory`.
+/// Like [`write_value`], but charges the growth of `out` to `memory`.
 pub(crate) fn write_value_within(
     out: &mut Vec<u8>,
     memory: &mut OutputMemory,
@@ -175,7 +175,7 @@ impl ValueWriter<'_> {
             self.encoder.raw(&[UUID]);
             self.encoder.raw(bytes);
         } else if self.dialect.vectors {
-            // Bolt 6.0 has a placeholder of its own: the name of the type, the version that has it, and further facts.
+            // Bolt 6.0 has a dedicated placeholder: type name, minimum version and extra metadata.
             self.encoder.structure(tag::UNSUPPORTED_TYPE, 4);
             self.encoder.string("UUID");
             self.encoder.integer(6);
@@ -186,7 +186,7 @@ impl ValueWriter<'_> {
         }
     }
 
-    /// Writes the map that Neo4j sends before Bolt 6 in the place of a newer type.
+    /// Writes the placeholder map that Neo4j uses for newer types before Bolt 6.
     fn unknown_type(&mut self, name: &str) {
         self.encoder.dictionary(2);
         ["originalType", name, "reason", "UNKNOWN_TYPE"].iter().for_each(|text| self.encoder.string(text));
@@ -272,8 +272,7 @@ impl ValueWriter<'_> {
         Ok(())
     }
 
-    /// Writes a relationship that the statement itself has deleted. Its id is known, but not its nodes, its
-    /// type and its properties.
+    /// Writes a relationship deleted by the current statement. Only its id is known.
     fn deleted_relationship(&mut self, id: RelationshipId) -> Result<(), EncodeError> {
         self.encoder.structure(tag::RELATIONSHIP, if self.dialect.element_ids { 8 } else { 5 });
         self.encoder.integer(id.0.cast_signed());
@@ -307,10 +306,8 @@ impl ValueWriter<'_> {
         Ok(())
     }
 
-    /// Writes a path: its distinct nodes and its distinct relationships, in the order of the first visit, and
-    /// then two numbers for each step. The first is the position of the relationship (from 1, and negative if
-    /// the relationship was walked against its direction), the second that of the node that the step reaches
-    /// (from 0).
+    /// Writes a path: its distinct nodes and relationships in first-visit order, then two indexes per step.
+    /// The relationship index is 1-based and negative for backward traversal; the node index is 0-based.
     fn path(&mut self, path: &Path) -> Result<(), EncodeError> {
         let mut nodes = IdNumbers::default();
         let mut relationships = IdNumbers::default();
@@ -401,7 +398,7 @@ impl ValueWriter<'_> {
         self.integers(indices)
     }
 
-    /// Writes the element id of a copy. Those of the nodes of a deleted relationship are empty.
+    /// Writes a copied entity's element id. The endpoints of a deleted relationship have empty ids.
     fn copied_element_id(&mut self, kind: u8, graph: &str, id: i64) {
         if self.dialect.element_ids {
             let is_known = kind == 5 || id != -1;

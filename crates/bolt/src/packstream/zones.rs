@@ -6,12 +6,12 @@ pub trait Zones: Send + Sync {
     /// Returns how many seconds east of UTC a zone is at an instant (seconds since the epoch, UTC). Returns
     /// None for an unknown zone.
     fn offset_at_instant(&self, zone: &str, utc_seconds: i64) -> Option<i32>;
-    /// Returns the offset at a local time of the zone, which is what Bolt 4.4 sends. If the zone's clock
-    /// shows this time twice, the earlier instant counts.
+    /// Returns the offset at a local time, as sent by Bolt 4.4. An ambiguous time resolves to the earlier
+    /// instant.
     fn offset_at_local(&self, zone: &str, local_seconds: i64) -> Option<i32>;
 }
 
-/// Knows only UTC and its other names.
+/// Supports only UTC and its aliases.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct UtcOnly;
 

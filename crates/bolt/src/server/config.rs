@@ -1,4 +1,4 @@
-//! The settings of a Bolt server, and the reasons why connections end.
+//! Bolt server configuration and connection errors.
 
 use std::io;
 use std::sync::Arc;
@@ -10,17 +10,16 @@ use thiserror::Error;
 use crate::limits::ProtocolLimits;
 use crate::packstream::{UtcOnly, Zones};
 
-/// The settings of a Bolt server. All its connections share them.
+/// Settings shared by all connections.
 pub struct ServerConfig {
-    /// The value of `server` in the answer to HELLO. Drivers check that it begins with `Neo4j/`, and read its
+    /// The value of `server` in the HELLO response. Drivers check that it begins with `Neo4j/`, and read its
     /// digits as a version.
     pub agent: String,
-    /// The URL at which HTTP is served. HTTP clients that connect to the Bolt port are told this URL.
+    /// The HTTP endpoint, reported to HTTP clients that connect to the Bolt port.
     pub http_url: String,
-    /// The address that is sent in the answer to LOGON from 5.8 on.
+    /// Sent in the LOGON response since Bolt 5.8.
     pub advertised_address: Option<String>,
-    /// If this is set, clients are told to expect a sign of life at least once in this time (whole seconds),
-    /// and the server sends one.
+    /// If set, the server advertises this timeout (in whole seconds) and sends keep-alives within it.
     pub receive_timeout_hint: Option<Duration>,
     pub zones: Arc<dyn Zones>,
     pub limits: ProtocolLimits,
@@ -50,15 +49,15 @@ impl ServerConfig {
     }
 }
 
-/// Decides which web pages may connect. A browser lets every page open a WebSocket to every server that it can reach,
-/// such as one on the user's own machine, and only says from which site the page is.
+/// Decides which origins may connect. Browsers let any page open a WebSocket to any reachable server,
+/// including localhost, and only report the page's origin.
 pub trait PagePolicy: Send + Sync {
-    /// Returns why a page may not connect, or None if it may. `origin` is the site of the page, such as
-    /// `https://example.com`. `host` is the name by which the page has reached this server.
+    /// Returns the reason for rejecting `origin` (such as `https://example.com`), or None to allow it. `host`
+    /// is the host name the page used to reach this server.
     fn refusal(&self, origin: &str, host: &str) -> Option<String>;
 }
 
-/// For servers that are not meant for web pages.
+/// Rejects all origins.
 struct NoPages;
 
 impl PagePolicy for NoPages {
@@ -67,7 +66,7 @@ impl PagePolicy for NoPages {
     }
 }
 
-/// The reason why a connection ended, unless its client closed it in order.
+/// Why a connection ended abnormally.
 #[derive(Debug, Error)]
 pub enum ConnectionError {
     #[error("I/O error: {0}")]

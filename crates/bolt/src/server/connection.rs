@@ -26,8 +26,8 @@ use crate::packstream::{EncodeError, Encoder};
 use crate::state::{ConnectionState, RequestKind, Verdict, after_success, verdict};
 use crate::version::Dialect;
 
-/// Serves one connection until it ends. `forwarded_by` is the id of the member that forwards for one of its
-/// clients over this connection, if there is one. The caller must set `TCP_NODELAY` on the stream.
+/// Serves one connection until it ends. `forwarded_by` is the id of the forwarding member, if any. The caller
+/// must set `TCP_NODELAY` on the stream.
 ///
 /// Dropping the future drops the session in whatever state it is. The session's `Drop` must therefore release
 /// everything that the session holds.
@@ -41,7 +41,7 @@ pub async fn serve_connection<B: Backend>(
     serve_stream(stream, peer, backend, config, forwarded_by).await
 }
 
-/// Like [`serve_connection`], but for any stream, for example one inside TLS or within the process.
+/// Like [`serve_connection`], but for any stream, such as a TLS or in-process stream.
 pub async fn serve_stream<S, B>(
     stream: S,
     peer: Option<SocketAddr>,
@@ -64,7 +64,7 @@ where
     let caller = ConnectionOrigin { peer, forwarded_by };
     match greeted {
         Greeted::Plain(stream) => serve_greeted(stream, caller, backend, config, agreement).await,
-        // The future is boxed so that those of other connections stay small.
+        // Boxed to keep the future small for other connections.
         Greeted::WebSocket(socket) => {
             Box::pin(serve_greeted(socket, caller, backend, config, agreement)).await
         }
@@ -95,7 +95,7 @@ where
     let result = connection.serve().await;
     connection.end().await;
     if matches!(result, Err(ConnectionError::Protocol(_) | ConnectionError::OutOfMemory)) {
-        // Closing a socket that has unread bytes could discard the answer that says what is wrong.
+        // Closing a socket with unread bytes could discard the error response.
         connection.input.discard(LINGER_BYTES_MAX, LINGER_TIME_MAX).await;
     }
     match result {
@@ -113,7 +113,7 @@ pub(super) struct ConnectionOrigin {
     pub forwarded_by: Option<u64>,
 }
 
-/// A session of the backend, and the function that interrupts its running call.
+/// A backend session and its interrupt callback.
 pub(super) struct Attached<S> {
     pub session: S,
     pub interrupter: Arc<dyn Fn() + Send + Sync>,
@@ -122,28 +122,27 @@ pub(super) struct Attached<S> {
 pub(super) struct Connection<S, B: Backend> {
     pub input: InputBuffer<ReadHalf<S>>,
     pub output: Mutex<Output<WriteHalf<S>>>,
-    /// Answers that have not been passed to `output` yet. The answers to requests that arrived together are
-    /// sent together.
+    /// Responses not yet passed to `output`. Responses to pipelined requests are batched.
     pub messages: Vec<u8>,
-    /// Pays for `messages` during a PULL.
+    /// Accounts for `messages` during a PULL.
     pub output_memory: OutputMemory,
     pub caller: ConnectionOrigin,
     pub backend: Arc<B>,
     pub config: Arc<ServerConfig>,
     pub agreement: Agreement,
     pub dialect: Dialect,
-    /// The session. It exists from HELLO on.
+    /// Set by HELLO.
     pub attached: Option<Attached<B::Session>>,
     pub state: ConnectionState,
     pub open_results: usize,
-    /// The number of statements in the queue that the session has been told about.
+    /// The number of queued statements already announced to the session.
     pub announced: usize,
     /// The notification filter from HELLO.
     pub filter: NotificationFilter,
     /// The notification filter of the running transaction.
     pub transaction_filter: NotificationFilter,
     pub told: NotificationTraits,
-    /// Whether the client has authenticated at any time.
+    /// Whether the client has ever authenticated.
     has_logged_on: bool,
     /// The time by which the client must have authenticated.
     authenticate_until: Instant,
@@ -152,7 +151,7 @@ pub(super) struct Connection<S, B: Backend> {
 /// The result of a request.
 pub(super) enum RequestOutcome {
     Success,
-    /// A failure was answered, and the session has failed.
+    /// FAILURE was sent and the session is in the failed state.
     Failed,
     /// The client has sent GOODBYE.
     Goodbye,
@@ -197,7 +196,8 @@ where
         loop {
             let (mut turn_began, mut follows_run) = (self.input.received, false);
             while let Some(request) = self.input.next() {
-                // Short requests never wait, so a long pipeline of them would keep this thread from all other connections.
+                // Short requests never yield, so a long pipeline would starve the other connections on this
+                // thread.
                 let completes_run = follows_run && matches!(request, Request::Pull(_) | Request::Discard(_));
                 follows_run = matches!(request, Request::Run { .. });
                 if !completes_run && turn_began.elapsed() >= TURN_TIME_MAX {
@@ -213,7 +213,7 @@ where
                 }
             }
             self.flush().await?;
-            // The flush reads on while it waits, so requests may have arrived meanwhile.
+            // Flushing keeps reading, so more requests may have arrived.
             if self.input.has_requests() {
                 continue;
             }
@@ -252,7 +252,7 @@ where
             .map_err(|_| ConnectionError::Timeout { what: "authenticate", limit })
     }
 
-    /// Answers one request. Returns false if the connection must end.
+    /// Handles one request. Returns false if the connection must close.
     async fn answer(&mut self, request: Request) -> Result<bool, ConnectionError> {
         let kind = request.kind();
         let decision = verdict(self.state, kind);
@@ -294,22 +294,22 @@ where
         }
     }
 
-    /// Answers FAILURE to a client that has broken the protocol, and ends the connection.
+    /// Sends FAILURE for a protocol violation and closes the connection.
     async fn refuse(&mut self, reason: String) -> Result<(), ConnectionError> {
         self.answer_failure(&Failure::invalid_request(reason.clone()));
         self.flush().await?;
         Err(ConnectionError::Protocol(reason))
     }
 
-    /// Sends all answers. Continues to read meanwhile, because a client may be unable to read before it has
-    /// sent everything that it is sending.
+    /// Sends all responses. Keeps reading meanwhile, because a client may not read until it has finished
+    /// writing.
     pub async fn flush(&mut self) -> Result<(), ConnectionError> {
         let output = self.output.get_mut();
         output.push(&mut self.messages);
         if output.is_empty() {
             return Ok(());
         }
-        // The session pays for records. Names of columns and plans can be large as well.
+        // Records are charged to the session, but column names and plans can be large too.
         let is_large = output.len() > 3 * FLUSH_BYTES;
         if is_large && !self.input.hold_unsent(output.len()) {
             return Err(ConnectionError::OutOfMemory);
@@ -346,8 +346,8 @@ where
 
     async fn end(&mut self) {
         self.reset_session().await;
-        // The client may have gone already, so an error is only logged. Inside TLS or a WebSocket there is something to
-        // send, and a client that reads nothing must not keep the connection by that.
+        // The client may have disconnected, so errors are only logged. TLS and WebSocket shutdown must write,
+        // and a client that never reads must not be able to hold the connection open.
         let closing = std::future::poll_fn(|cx| self.output.lock().poll_shutdown(cx));
         match timeout(LINGER_TIME_MAX, closing).await {
             Ok(Ok(())) => {}

@@ -1,8 +1,7 @@
-//! Waits for calls of the backend, and continues to read from the client.
+//! Awaits backend calls while continuing to read from the client.
 //!
-//! While a call runs, the same task reads. If a RESET arrives or the connection ends, it interrupts the call.
-//! If the call takes long, it sends the answers to earlier requests, and also signs of life if the client was
-//! promised any.
+//! A RESET or disconnect interrupts the call. During a slow call, the task flushes earlier responses and
+//! sends keep-alives if they were advertised.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -16,7 +15,7 @@ use tokio::time::{Instant, Sleep, sleep_until};
 use super::input::InputBuffer;
 use super::output::Output;
 
-/// Answers that wait to be sent together with others are sent after this time at the latest.
+/// Maximum time a response is held back for batching.
 const FLUSH_DELAY: Duration = Duration::from_millis(5);
 /// How often the output is checked during a long wait.
 const TICK: Duration = Duration::from_millis(500);
@@ -25,13 +24,13 @@ const TICK: Duration = Duration::from_millis(500);
 pub(super) struct Watch<'a> {
     /// Interrupts the running call. None if only the client can end the wait.
     pub interrupter: Option<&'a (dyn Fn() + Send + Sync)>,
-    /// Whether to send an empty chunk as a sign of life whenever nothing else is to be sent.
+    /// Whether to send empty chunks as keep-alives when there is no other output.
     pub sends_noops: bool,
     pub write_stall_timeout: Duration,
 }
 
-/// Runs `call` to its end, and reads from the client meanwhile. The call is pinned where it was created,
-/// because moving a call of the backend costs more than most calls do.
+/// Runs `call` to completion while reading from the client. The caller pins the future in place, because
+/// moving it costs more than most calls do.
 pub(super) async fn drive<R, W, T>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
@@ -45,9 +44,8 @@ where
     let mut interrupted = false;
     let mut started = false;
     poll_fn(|cx| {
-        // The runtime limits how much a task may do in one turn, and a call that writes records can use up
-        // this budget in every turn. From the second turn on, the client's input is therefore read before the
-        // call is polled. Otherwise the server would never notice that the client has gone.
+        // A call that writes records can exhaust the task's cooperative budget on every poll. After the first
+        // poll, read input before polling the call, or a disconnect would never be noticed.
         let mut has_looked = started;
         if started {
             look(input, output, &watch, &mut started, &mut interrupted, cx);
@@ -67,7 +65,7 @@ where
     .await
 }
 
-/// Reads what has arrived and sends waiting output. Returns true if it has just interrupted the call.
+/// Reads available input and flushes pending output. Returns true if it interrupted the call.
 fn look<R, W>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,
@@ -92,8 +90,8 @@ where
     true
 }
 
-/// Sends waiting output when the wait takes long. Returns true if the connection has failed, or if the client
-/// has read nothing for so long that it is given up.
+/// Flushes pending output during a long wait. Returns true if the connection failed or the write stall
+/// timeout expired.
 fn poll_ticker<R, W>(
     input: &mut InputBuffer<R>,
     output: &Mutex<Output<W>>,

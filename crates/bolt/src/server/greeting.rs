@@ -1,5 +1,4 @@
-//! The server's side of the handshake. A client of another protocol gets an answer that tells it about the
-//! wrong port.
+//! The server side of the handshake. Clients of other protocols get a wrong-port error.
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tracing::debug;
@@ -20,14 +19,14 @@ pub(super) struct Agreement {
     pub by_manifest: bool,
 }
 
-/// A connection on which the next bytes are messages.
+/// A connection that has completed the handshake.
 pub(super) enum Greeted<S> {
     Plain(S),
     /// The client is a web page.
     WebSocket(Box<WebSocket>),
 }
 
-/// Recognises the client's protocol, and performs the handshake. Members speak Bolt without a WebSocket.
+/// Detects the client's protocol and performs the handshake. Members never use WebSocket.
 pub(super) async fn greet<S>(
     mut stream: S,
     config: &ServerConfig,
@@ -43,7 +42,7 @@ where
             let agreement = shake_hands(&mut stream).await?;
             Ok((Greeted::Plain(stream), agreement))
         }
-        // The future is boxed so that those of other connections stay small.
+        // Boxed to keep the future small for other connections.
         ClientKind::Http if first == *b"GET " && !from_member => {
             let (socket, agreement) = Box::pin(greet_page(Box::new(stream), config)).await?;
             Ok((Greeted::WebSocket(socket), agreement))
@@ -74,7 +73,7 @@ async fn greet_page(
     match greeting.await {
         Ok(agreement) => Ok((socket, agreement)),
         Err(error) => {
-            // The page is told the reason with the end of the WebSocket. If that fails, it has gone.
+            // The close frame carries the reason. If sending it fails, the client has disconnected.
             if socket.shutdown().await.is_ok() {
                 discard(&mut socket, LINGER_BYTES_MAX, LINGER_TIME_MAX).await;
             }
@@ -83,7 +82,7 @@ async fn greet_page(
     }
 }
 
-/// Agrees on a version with a client that has sent the magic.
+/// Negotiates a version after the magic bytes have been read.
 async fn shake_hands<S>(stream: &mut S) -> Result<Agreement, ConnectionError>
 where
     S: AsyncRead + AsyncWrite + Unpin,

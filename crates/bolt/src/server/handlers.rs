@@ -18,8 +18,8 @@ use crate::packstream::EncodeError;
 use crate::state::ConnectionState;
 use crate::version::Dialect;
 
-/// Runs a call of the backend while the connection continues to read. `$session` is the name of the session
-/// in `$call`.
+/// Runs a backend call while the connection continues to read. `$session` is the name of the session in
+/// `$call`.
 macro_rules! call {
     ($connection:ident, |$session:ident| $call:expr) => {{
         let Some(attached) = $connection.attached.as_mut() else {
@@ -28,7 +28,7 @@ macro_rules! call {
         let $session = &mut attached.session;
         let watch = Watch {
             interrupter: Some(&*attached.interrupter),
-            // A member that forwards needs signs of life to tell a leader that is working from one that hangs.
+            // A forwarding member needs keep-alives to distinguish a busy leader from a hung one.
             sends_noops: $connection.config.receive_timeout_hint.is_some()
                 || $connection.caller.forwarded_by.is_some(),
             write_stall_timeout: $connection.config.limits.write_stall_timeout,
@@ -54,9 +54,9 @@ where
     S: AsyncRead + AsyncWrite + Send,
     B: Backend,
 {
-    /// Executes a request and writes the answer.
+    /// Executes a request and writes the response.
     pub(super) async fn perform(&mut self, request: Request) -> RequestOutcome {
-        // This request may take long, and the answers to earlier requests must not wait for it.
+        // This request may be slow and must not delay earlier responses.
         self.output.lock().push(&mut self.messages);
         let result = match request {
             Request::Hello(fields) => self.hello(fields).await,
@@ -77,19 +77,19 @@ where
         match result {
             Ok(()) => RequestOutcome::Success,
             Err(failure) => {
-                // Removes the part of the answer that was written before the failure.
+                // Discard the partial response.
                 self.messages.clear();
                 self.fail(failure).await
             }
         }
     }
 
-    /// Answers FAILURE, or IGNORED if the request only failed because a RESET interrupted it.
+    /// Sends FAILURE, or IGNORED if the request only failed because a RESET interrupted it.
     async fn fail(&mut self, failure: Failure) -> RequestOutcome {
         if failure.is_terminated() && self.input.reset_is_queued() {
             self.answer_ignored();
         } else {
-            // Input that is refused interrupts the running request, and clients read only the first failure.
+            // Rejected input interrupts the running request, and clients read only the first failure.
             self.answer_failure(&self.input.refusal().filter(|_| failure.is_terminated()).unwrap_or(failure));
         }
         self.fail_session().await;
@@ -131,9 +131,8 @@ where
         summary.text("server", &config.agent);
         summary.text("connection_id", &config.next_connection_id());
         let hint = config.receive_timeout_hint.map(|hint| hint.as_secs().max(1).cast_signed());
-        // Every member serves or forwards every request. With this hint, drivers remember the home database.
-        // Without it, they ask for it before each session, and they ask only the address they were given,
-        // which may be that of the member that is down.
+        // Any member can serve or forward any request. This hint lets drivers cache the home database.
+        // Without it, they resolve it before each session using only the seed address, which may be down.
         let remembers_home = self.agreement.version.names_home_database();
         let mut hints = summary.key("hints");
         hints.dictionary(usize::from(hint.is_some()) + usize::from(remembers_home));
@@ -240,8 +239,7 @@ where
         Ok(())
     }
 
-    /// Tells the session about the statements that have arrived behind the current one. Each statement is
-    /// announced only once.
+    /// Announces each queued statement to the session, once.
     fn announce(&mut self) {
         if self.announced > 0 || self.state != ConnectionState::Streaming {
             return;

@@ -21,26 +21,25 @@ use crate::message::Request;
 use crate::packstream::{DecodeError, Decoder, Interner};
 use crate::version::Version;
 
-/// The size of one read when the bytes are only discarded.
+/// The read size when draining input.
 const DISCARDED_BYTES: usize = 8 * 1024;
 
-/// The reason why no more requests come.
+/// Why the input ended.
 pub(super) enum End {
     /// The client closed the connection.
     Closed,
     Io(io::Error),
-    /// The client has broken the protocol. The connection ends with a FAILURE that contains this text.
+    /// A protocol violation. This message is sent in a final FAILURE.
     Broken(String),
-    /// The server has no memory left for what the client sends.
+    /// The server has no memory left to buffer the input.
     OutOfMemory,
 }
 
-/// A request that waits for its turn.
 struct Queued {
     request: Request,
     /// The size of its message.
     bytes: usize,
-    /// The memory that it takes beside that. A null in a list has one byte in a message, and many more as a value.
+    /// Additional memory for the decoded form, which can be much larger: a null is only one byte on the wire.
     decoded_bytes: usize,
 }
 
@@ -50,7 +49,7 @@ pub(super) struct InputBuffer<R> {
     interner: Interner,
     config: Arc<ServerConfig>,
     pub version: Version,
-    /// Whether another member forwards for its client over this connection.
+    /// Whether this connection carries requests forwarded by another member.
     from_member: bool,
     /// Whether the client has authenticated. Before that, messages must be short and only one is decoded at a
     /// time.
@@ -60,19 +59,18 @@ pub(super) struct InputBuffer<R> {
     pub received: Instant,
     queued_bytes: usize,
     queued_decoded_bytes: usize,
-    /// The size of a large answer that the client has not read yet.
+    /// The size of a large response that the client has not read yet.
     unsent_bytes: usize,
-    /// Counts the bytes of waiting requests and of messages that have not arrived completely.
+    /// Accounts for queued requests and partial messages.
     memory: Received,
     resets_queued: usize,
     end: Option<End>,
-    /// Wakes the task while a call of the backend takes long. It is kept for later calls, because creating a
-    /// timer is expensive.
+    /// Wakes the task during slow backend calls. Reused because timers are expensive to create.
     pub ticker: Option<Pin<Box<Sleep>>>,
 }
 
 /// Reads and discards bytes until the client closes the connection or one of the limits is reached. Closing a
-/// socket that has unread bytes could discard the last answer.
+/// socket that has unread bytes could discard the last response.
 pub(super) async fn discard<R: AsyncRead + Unpin>(reader: &mut R, bytes_max: usize, time_max: Duration) {
     let mut scratch = vec![0; DISCARDED_BYTES];
     let mut discarded = 0;
@@ -84,7 +82,7 @@ pub(super) async fn discard<R: AsyncRead + Unpin>(reader: &mut R, bytes_max: usi
             }
         }
     };
-    // Both outcomes are fine: the client has closed the connection, or the time is over.
+    // Either EOF or a timeout is fine.
     drop(tokio::time::timeout(time_max, reading).await);
 }
 
@@ -128,7 +126,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
     }
 
     /// Returns the auto-commit statements at the front of the queue that are each followed by PULL or
-    /// DISCARD. Returns none if a RESET waits, because the statements will then not be run.
+    /// DISCARD. Returns none if a RESET is queued, because they will not run.
     pub fn announced(&self) -> Vec<PipelinedStatement> {
         if self.resets_queued > 0 {
             return Vec::new();
@@ -156,13 +154,13 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         !self.queue.is_empty()
     }
 
-    /// Returns true if a RESET waits behind the running request.
+    /// Returns true if a RESET is queued after the running request.
     pub fn reset_is_queued(&self) -> bool {
         self.resets_queued > 0
     }
 
-    /// Returns true if the client has gone or has broken the protocol. The result of a running call is then
-    /// of no use to it.
+    /// Returns true after a disconnect or protocol violation, when the running call's result is no longer
+    /// needed.
     pub fn has_ended(&self) -> bool {
         self.end.is_some()
     }
@@ -176,7 +174,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         }
     }
 
-    /// Returns the reason why no more requests come. Call this when [`InputBuffer::next`] returns None.
+    /// Returns why the input ended. Call this when [`InputBuffer::next`] returns None.
     pub fn take_end(&mut self) -> Option<End> {
         self.end.take()
     }
@@ -194,7 +192,7 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         self.count_memory();
     }
 
-    /// Counts an answer that waits to be sent in the memory of the connection. Returns false if there is none left for it.
+    /// Charges an unsent response to the connection. Returns false if the budget is exhausted.
     pub fn hold_unsent(&mut self, bytes: usize) -> bool {
         self.unsent_bytes = bytes;
         self.memory.hold(self.held_bytes())
@@ -204,14 +202,14 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         self.queued_bytes + self.queued_decoded_bytes + self.unsent_bytes + self.dechunker.pending_bytes()
     }
 
-    /// Counts the memory of what has arrived, and ends the connection if there is none left for it.
+    /// Accounts for buffered input, and closes the connection if the budget is exhausted.
     fn count_memory(&mut self) {
         if !self.memory.hold(self.held_bytes()) && self.end.is_none() {
             self.end = Some(End::OutOfMemory);
         }
     }
 
-    /// Reads what can be read now, without waiting, for at most one turn.
+    /// Reads available input without blocking, for at most one time slice.
     pub fn fill_now(&mut self, cx: &mut Context<'_>) {
         let mut turn_began = None;
         while self.end.is_none() && self.may_read_on() && self.poll_fill(cx).is_ready() {
@@ -231,8 +229,8 @@ impl<R: AsyncRead + Unpin> InputBuffer<R> {
         }
     }
 
-    /// Before authentication, the server reads ahead only a little: the client sends nothing that must be
-    /// seen at once, and strangers should get little memory.
+    /// Limit read-ahead before authentication: nothing is urgent yet, and unauthenticated clients should use
+    /// little memory.
     fn may_read_on(&self) -> bool {
         let most = self.config.limits.message_bytes_max_before_authentication;
         self.authenticated || self.dechunker.pending_bytes() < most

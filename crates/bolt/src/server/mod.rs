@@ -1,10 +1,9 @@
 //! The server half of the protocol: one future per connection, which calls a [`Backend`](samyama_api::Backend).
 //!
-//! [`serve_connection`] performs the handshake, then reads, executes and answers requests until the
-//! connection ends. All of this is one task: while a call of the backend waits, the task continues to read,
-//! so that it sees a RESET at once (`drive`). It executes all complete requests that have arrived, then sends
-//! their answers in one write. Listening, TLS and the limit on the number of connections are not here; they
-//! are up to the caller.
+//! [`serve_connection`] performs the handshake, then handles requests until the connection closes. A single
+//! task does all of this and keeps reading during backend calls, so it sees a RESET immediately (`drive`). It
+//! executes all buffered requests, then sends their responses in one write. The caller handles listening, TLS
+//! and connection limits.
 
 mod config;
 mod connection;

@@ -1,4 +1,4 @@
-//! Selects the notifications that a client wants, and writes them in the form of its protocol version.
+//! Filters notifications and encodes them for the client's protocol version.
 
 use std::sync::Arc;
 
@@ -21,7 +21,7 @@ pub(super) struct NotificationFilter {
 }
 
 impl NotificationFilter {
-    /// Copies this filter into those options that the transaction has not set.
+    /// Uses this filter as the default for unset transaction options.
     pub fn complete(&self, options: &mut TransactionOptions) {
         if options.notifications_minimum_severity.is_none() {
             options.notifications_minimum_severity.clone_from(&self.minimum_severity);
@@ -52,9 +52,8 @@ impl NotificationFilter {
     }
 }
 
-/// The last list of statuses without warnings that a connection has written, and its encoded bytes. As long
-/// as nothing is written to the graph, a backend returns the same list (the same `Arc`) for all reads, so the
-/// bytes can be used again.
+/// Caches the encoding of the last warning-free status list. The backend returns the same `Arc` for all reads
+/// until the graph changes.
 #[derive(Default)]
 pub(super) struct NotificationTraits(Option<(Arc<Vec<Value>>, Vec<u8>)>);
 
@@ -76,7 +75,7 @@ impl NotificationTraits {
     }
 }
 
-/// Writes the backend's summary in the form of the protocol version.
+/// Writes the backend's summary for the negotiated protocol version.
 pub(super) fn write_done(
     summary: &mut Summary<'_>,
     done: &Map,

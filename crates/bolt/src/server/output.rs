@@ -18,15 +18,14 @@ use crate::message::tag;
 use crate::packstream::{EncodeError, Encoder, write_record};
 use crate::version::Dialect;
 
-/// Complete messages that wait to be written to the socket. The lock around them is never held across an
-/// await: a call of the backend flushes records, while the connection's own future may have to send a sign of
-/// life.
+/// Complete messages awaiting a socket write. The lock is never held across an await, because the connection
+/// may need to send a keep-alive while a backend call is flushing records.
 pub(super) struct Output<W> {
     writer: W,
     pending: Vec<u8>,
-    /// How many bytes of `pending` the socket has taken.
+    /// Bytes of `pending` already written.
     written: usize,
-    /// The time since which the socket has accepted no bytes. None while nothing is stuck.
+    /// When the current write stall began, if any.
     progress_at: Option<Instant>,
     failed: bool,
 }
@@ -36,7 +35,7 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         Self { writer, pending: Vec::new(), written: 0, progress_at: None, failed: false }
     }
 
-    /// Takes over complete messages. `messages` is empty afterwards.
+    /// Queues complete messages, leaving `messages` empty.
     pub fn push(&mut self, messages: &mut Vec<u8>) {
         if messages.is_empty() {
             return;
@@ -69,12 +68,12 @@ impl<W: AsyncWrite + Unpin> Output<W> {
         self.pending.is_empty()
     }
 
-    /// Returns the time since which the socket has accepted no bytes, or None if nothing is stuck.
+    /// Returns when the current write stall began, if any.
     pub fn stuck_since(&self) -> Option<Instant> {
         self.progress_at
     }
 
-    /// Gives up the connection: every flush fails from now on.
+    /// Marks the connection as failed, so every later flush fails.
     pub fn fail(&mut self) {
         self.failed = true;
     }
@@ -98,7 +97,7 @@ impl<W: AsyncWrite + Unpin> Output<W> {
                 }
             }
         }
-        // Inside TLS or a WebSocket, the last bytes may still wait here.
+        // The TLS or WebSocket layer may still be buffering bytes.
         let flushed = Pin::new(&mut self.writer).poll_flush(cx);
         if flushed.is_pending() {
             self.progress_at.get_or_insert_with(Instant::now);
@@ -123,8 +122,7 @@ pub(super) async fn flush<W: AsyncWrite + Unpin>(output: &Mutex<Output<W>>) -> i
     poll_fn(|cx| output.lock().poll_flush(cx)).await
 }
 
-/// Receives the records of a backend, encodes them at once, and passes them to the socket when there are
-/// many.
+/// Encodes backend records as they arrive and writes them to the socket in batches.
 pub(super) struct RecordWriter<'a, W> {
     messages: &'a mut Vec<u8>,
     memory: &'a mut OutputMemory,
@@ -185,7 +183,7 @@ impl<W: AsyncWrite + Unpin + Send> RecordSink for RecordWriter<'_, W> {
 
     async fn flush_if_full(&mut self) -> io::Result<()> {
         if self.failure.is_some() {
-            // The request has failed: nobody needs more records.
+            // The request failed, so no more records are needed.
             return Err(io::ErrorKind::InvalidData.into());
         }
         if !self.is_full() {

@@ -1,16 +1,15 @@
-//! Counts the memory of bytes that have arrived and belong to no running request yet: parts of messages, and
-//! requests that wait for their turn.
+//! Memory accounting for buffered input: partial messages and queued requests.
 
 use std::sync::Arc;
 
 use samyama_api::ReceiveMemory;
 
-/// A connection may hold this many bytes without counting them, so that short messages cost nothing.
+/// Untracked allowance per connection, so short messages incur no accounting cost.
 const BYTES_FREE: usize = 64 << 10;
-/// More is counted in steps of this size.
+/// The reservation granularity beyond the allowance.
 const STEP_BYTES: usize = 256 << 10;
 
-/// What one connection has taken. Dropping it gives everything back.
+/// One connection's reservation, released on drop.
 pub(super) struct Received {
     memory: Option<Arc<dyn ReceiveMemory>>,
     taken: usize,
@@ -21,7 +20,7 @@ impl Received {
         Self { memory, taken: 0 }
     }
 
-    /// Notes that the connection holds `bytes` now. Returns false if they are not left.
+    /// Resizes the reservation to `bytes`. Returns false if the budget is exhausted.
     pub fn hold(&mut self, bytes: usize) -> bool {
         let needed = bytes.saturating_sub(BYTES_FREE).next_multiple_of(STEP_BYTES);
         if needed != self.taken && self.memory.as_ref().is_some_and(|memory| !memory.hold(needed)) {

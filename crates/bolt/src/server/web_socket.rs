@@ -1,8 +1,7 @@
-//! Bolt over WebSocket, for clients in web pages: the HTTP request that opens it, and the stream of bytes
-//! inside.
+//! Bolt over WebSocket for browser clients: the HTTP upgrade and the byte stream adapter.
 //!
-//! Bolt is the sequence of bytes in all binary messages together. Where one of these messages ends means
-//! nothing. Everything else that a WebSocket can carry ends the connection, with a reason that the page sees.
+//! The Bolt stream is the concatenation of all binary messages; their boundaries are irrelevant. Any other
+//! payload closes the connection with a reason visible to the page.
 
 use std::io;
 use std::pin::Pin;
@@ -28,17 +27,16 @@ use crate::limits::{
 /// The end of an HTTP request without a body.
 const REQUEST_END: &[u8] = b"\r\n\r\n";
 
-/// Any stream of bytes in both directions. Connections of web pages use it in a box, so that the code that
-/// serves them exists once, and not once with TLS and once without.
+/// A bidirectional byte stream. WebSocket connections box it to avoid separate monomorphizations for TLS and
+/// plaintext.
 pub trait AnyStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> AnyStream for S {}
 
-/// Reads the rest of a request that begins with `GET `. Returns the answer that opens a WebSocket, or None if the
-/// client does not ask for one.
+/// Reads the rest of a `GET ` request. Returns the upgrade response, or None if no upgrade was requested.
 ///
 /// # Errors
-/// If the page may not connect. It has been told so.
+/// The origin is not allowed. The rejection has already been sent.
 pub(super) async fn answer_request<S>(
     stream: &mut S,
     config: &ServerConfig,
@@ -62,7 +60,7 @@ where
     Ok(write_response(&mut answer, &response).is_ok().then_some(answer))
 }
 
-/// Returns None if this is no valid request, or a longer one than any browser sends.
+/// Returns None if the request is invalid or too long.
 async fn read_request<S: AsyncRead + Unpin>(stream: &mut S) -> io::Result<Option<Request>> {
     let mut head = BytesMut::from(&b"GET "[..]);
     while head.len() < WEB_REQUEST_BYTES_MAX {
@@ -71,7 +69,7 @@ async fn read_request<S: AsyncRead + Unpin>(stream: &mut S) -> io::Result<Option
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         if head[searched..].windows(REQUEST_END.len()).any(|bytes| bytes == REQUEST_END) {
-            // A client sends nothing more before it has the answer.
+            // The client sends nothing more until it gets the response.
             let parsed = Request::try_parse(&head).ok().flatten();
             return Ok(parsed.filter(|(length, _)| *length == head.len()).map(|(_, request)| request));
         }
@@ -79,7 +77,7 @@ async fn read_request<S: AsyncRead + Unpin>(stream: &mut S) -> io::Result<Option
     Ok(None)
 }
 
-/// Returns an HTTP answer that ends the connection.
+/// Returns an HTTP response that closes the connection.
 pub(super) fn refusal(status: &str, body: &str) -> Vec<u8> {
     let length = body.len();
     format!(
@@ -89,7 +87,7 @@ pub(super) fn refusal(status: &str, body: &str) -> Vec<u8> {
     .into_bytes()
 }
 
-/// The client has sent something through the WebSocket that cannot be Bolt.
+/// WebSocket input that cannot be Bolt.
 #[derive(Clone, Copy, Debug, Error)]
 #[error("{reason}")]
 pub(super) struct Misuse {
@@ -111,22 +109,22 @@ impl Misuse {
 /// An open WebSocket as a stream of the bytes in its binary messages.
 pub(super) struct WebSocket {
     socket: WebSocketStream<Box<dyn AnyStream>>,
-    /// What has not been read of the last message.
+    /// The unread part of the last message.
     unread: Bytes,
-    /// Set when the client has broken the protocol. What it sends after that is not looked at.
+    /// Set on a protocol violation. Later input is ignored.
     misuse: Option<Misuse>,
-    /// Whether the end of the WebSocket has been sent.
+    /// Whether the close frame has been sent.
     is_closed: bool,
 }
 
 impl WebSocket {
-    /// Continues on a stream on which the client has been told that the WebSocket is open.
+    /// Wraps a stream after the upgrade response has been sent.
     pub(super) async fn open(stream: Box<dyn AnyStream>) -> Self {
         let config = WebSocketConfig::default()
             .read_buffer_size(WEB_READ_BUFFER_BYTES)
-            // Each message goes to the socket at once.
+            // Write each message immediately.
             .write_buffer_size(0)
-            // Answers to pings wait here while the client does not read.
+            // Pongs are buffered here while the client is not reading.
             .max_write_buffer_size(2 * WEB_MESSAGE_BYTES_MAX)
             .max_frame_size(Some(WEB_MESSAGE_BYTES_MAX))
             .max_message_size(Some(WEB_MESSAGE_BYTES_MAX));
@@ -168,7 +166,7 @@ impl AsyncRead for WebSocket {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         if self.misuse.is_some() {
-            // This is only read to be discarded, so that the client receives why the connection ends.
+            // Drain the input so that the client receives the close reason.
             return Pin::new(self.socket.get_mut()).poll_read(cx, buffer);
         }
         let mut messages = 0;
@@ -212,7 +210,7 @@ impl AsyncWrite for WebSocket {
                 None => CloseFrame { code: CloseCode::Normal, reason: "".into() },
             };
             match self.socket.start_send_unpin(Message::Close(Some(frame))) {
-                // The client was first, so that there is only an answer to flush.
+                // The client closed first, so only the reply needs flushing.
                 Ok(()) | Err(SocketError::Protocol(ProtocolError::SendAfterClosing)) => {}
                 Err(error) => return Poll::Ready(Err(of_writing(error))),
             }

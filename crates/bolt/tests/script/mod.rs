@@ -1,6 +1,6 @@
-//! A backend for tests, which does what the text of the query says.
+//! A test backend that interprets queries as simple commands.
 
-#![allow(clippy::expect_used)] // A test that cannot set itself up has failed.
+#![allow(clippy::expect_used)] // Setup failures should panic.
 
 use std::sync::Arc;
 
@@ -14,9 +14,8 @@ use tokio::sync::watch;
 
 pub struct Script;
 
-/// A session that knows these queries: `rows N` returns N numbers, `long` returns one string of 200,000
-/// bytes, `announced` returns how many statements were announced, `fail` fails, and `hang` waits until it is
-/// interrupted.
+/// Supported queries: `rows N` returns N numbers, `long` returns one string of 200,000 bytes, `announced`
+/// returns how many statements were announced, `fail` fails, and `hang` waits until it is interrupted.
 pub struct ScriptSession {
     query: Arc<str>,
     given: i64,

@@ -12,9 +12,9 @@ use samyama_graph::{FloatList, NodeId, RelationshipId, Value, ValueRef};
 
 use crate::expression::value_bytes;
 
-/// Stands for no row in a list of rows.
+/// The sentinel for a missing row.
 pub(super) const NONE: u32 = u32::MAX;
-/// Stands for null in a column of ids. No entity has this id.
+/// The sentinel for null in an id column.
 pub(super) const NULL_ID: u64 = IDS_MAX;
 
 /// A value of one of the first seven types is never `Other`.
@@ -28,7 +28,7 @@ pub(super) enum Cell<'c> {
     Node(u64),
     Relationship(u64),
     String(&'c Arc<str>),
-    /// A list as the store packs it. An equal list can also be `Other`.
+    /// A list in the store's packed form. An equal list may also appear as `Other`.
     FloatList(&'c FloatList),
     Other(&'c Value),
 }

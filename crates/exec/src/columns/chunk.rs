@@ -12,10 +12,9 @@ use crate::plan::SlotSet;
 pub(super) struct Chunk<'a> {
     pub(super) rows: usize,
     pub(super) columns: Vec<(u32, ChunkColumn<'a>)>,
-    /// How many equal rows each row stands for. None means one. An expansion whose relationships are only
-    /// counted returns weights instead of rows.
+    /// The multiplicity of each row; None means 1. A count-only expansion returns weights instead of rows.
     pub(super) weights: Option<Vec<u64>>,
-    /// Inside a subquery, each row names the row of the outer chunk from which it comes.
+    /// In a subquery, the outer row that each row came from.
     pub(super) origins: Option<Vec<u32>>,
 }
 
@@ -99,7 +98,7 @@ impl<'a> Chunk<'a> {
         self.with_columns(rows, slots, |column| column.pick(rows))
     }
 
-    /// Does the same as `pick` for ascending positions. If they are all equal, each value is stored once.
+    /// Like `pick`, for ascending positions. If all are equal, each value is stored once.
     pub(super) fn repeat(&self, rows: &[u32], slots: SlotSet) -> Self {
         match rows {
             [first, .., last] if first == last => {
@@ -132,7 +131,7 @@ impl<'a> Chunk<'a> {
         }
     }
 
-    /// Returns a chunk without rows, to which rows can be appended.
+    /// Returns an empty chunk to append to.
     pub(super) fn empty(slots: SlotSet) -> Self {
         Chunk {
             columns: slots.iter().map(|slot| (slot, ChunkColumn::default())).collect(),

@@ -11,7 +11,7 @@ use crate::ExecError;
 use crate::expression::{node_of, truth, value_bytes};
 use crate::value_size::has_more_parts;
 
-/// A column has the narrowest form that fits its values. Every form can be read with [`ChunkColumn::cell`].
+/// A column uses the narrowest representation that fits its values. [`ChunkColumn::cell`] reads any of them.
 #[derive(Clone, Debug)]
 pub(super) enum ChunkColumn<'a> {
     /// All rows have this value.
@@ -22,7 +22,7 @@ pub(super) enum ChunkColumn<'a> {
     Integers(Vec<i64>),
     Floats(Vec<f64>),
     Booleans(Vec<Option<bool>>),
-    /// Values of any types that are borrowed from the graph.
+    /// Values of any type, borrowed from the graph.
     Cells(Vec<Cell<'a>>),
     Values(Vec<Value>),
 }
@@ -36,7 +36,7 @@ pub(super) fn pick<T: Clone>(items: &[T], rows: &[u32]) -> Vec<T> {
 }
 
 impl Default for ChunkColumn<'_> {
-    /// Returns a column without rows. It takes the form that fits the first value that is pushed.
+    /// Returns an empty column. The first pushed value determines its representation.
     fn default() -> Self {
         ChunkColumn::Values(Vec::new())
     }
@@ -85,7 +85,7 @@ impl<'a> ChunkColumn<'a> {
         }
     }
 
-    /// Does the same as `pick`, but the position [`NONE`] gives null.
+    /// Like `pick`, but [`NONE`] yields null.
     pub(super) fn pick_or_null(&self, rows: &[u32]) -> Self {
         let of =
             |ids: &[u64]| rows.iter().map(|row| ids.get(*row as usize).copied().unwrap_or(NULL_ID)).collect();
@@ -167,10 +167,11 @@ impl<'a> ChunkColumn<'a> {
         }
     }
 
-    /// Comes before a loop that compares, hashes or searches the values. Such a loop does not check the limits of the statement.
+    /// Must be called before a loop that compares, hashes or searches the values, because such loops do not
+    /// check statement limits.
     ///
     /// # Errors
-    /// A value is so large that the statement has to go on in the row runtime.
+    /// A value is too large, so the statement must fall back to the row runtime.
     pub(super) fn check_short(&self) -> Result<()> {
         let is_long = |cell: Cell<'_>| match cell {
             Cell::String(text) => text.len() > SHORT_STRING_BYTES_MAX,
@@ -226,15 +227,15 @@ impl FromIterator<Value> for ChunkColumn<'_> {
 const SHORT_STRING_BYTES_MAX: usize = 16 << 10;
 const SHORT_PARTS_MAX: usize = 128;
 
-/// Returns the error after which a statement goes on in the row runtime.
+/// Returns the error that triggers a fallback to the row runtime.
 pub(super) fn too_large() -> ExecError {
     ExecError::memory_limit("The values are too large for the column runtime.")
 }
 
-/// The values that were computed for one column may have this much memory together.
+/// Maximum total memory of the computed values in one column.
 pub(super) const NEW_BYTES_MAX: usize = 4 << 20;
 
-/// Estimates the memory of a value that was just computed. A list that the row before has, too, counts nothing.
+/// Estimates the memory of a newly computed value. A list shared with the previous row is free.
 #[inline]
 pub(super) fn new_bytes(value: &Value, before: &ChunkColumn<'_>) -> usize {
     match value {

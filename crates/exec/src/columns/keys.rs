@@ -1,5 +1,5 @@
-//! A hash table that gives each different key a number, in the order in which the keys first appear. A key has
-//! one value from each of some columns. Keys are compared by equivalence.
+//! A hash table that numbers distinct keys in order of first appearance. Keys may span several columns and
+//! are compared by equivalence.
 
 use std::collections::hash_map::Entry;
 
@@ -17,11 +17,11 @@ const PROBES_MAX: usize = 64;
 
 #[derive(Default)]
 pub(super) struct KeyTable<'a> {
-    /// The number for each code. A key whose code is taken by another key tries the `next_code`.
+    /// Maps codes to key numbers. Collisions probe `next_code`.
     numbers: FxHashMap<u64, u32>,
     /// The keys, by number.
     pub(super) columns: Vec<ChunkColumn<'a>>,
-    /// The form that all keys have had so far, if their codes identify them.
+    /// The common form of all keys so far, if their codes are unique.
     exact: Option<Form>,
 }
 
@@ -37,7 +37,7 @@ enum Plain {
 
 /// Returns the form of the keys if different keys have different codes, so that no values have to be compared.
 fn exact_form(columns: &[&ChunkColumn<'_>]) -> Option<Form> {
-    // Each of two ids has half of the code.
+    // Two ids take half of the code each.
     let fit = |ids: &[u64]| columns.len() == 1 || ids.iter().fold(0, |bits, id| bits | id) >> 32 == 0;
     let plain = |column: &&ChunkColumn<'_>| match column {
         ChunkColumn::Nodes(ids) if fit(ids) => Some(Plain::Node),
@@ -75,7 +75,8 @@ fn codes(columns: &[&ChunkColumn<'_>], rows: usize) -> Vec<u64> {
     codes
 }
 
-/// A client can choose keys that collide. The row runtime then takes over, which can be interrupted at each row.
+/// A client can craft colliding keys. In that case fall back to the row runtime, which is interruptible at
+/// every row.
 fn next_code(code: u64, probes: &mut usize) -> Result<u64> {
     *probes += 1;
     if *probes > PROBES_MAX { Err(too_large()) } else { Ok(code.wrapping_add(MIXER)) }

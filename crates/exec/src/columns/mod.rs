@@ -1,12 +1,13 @@
-//! The column runtime: it runs a reading plan on chunks of about a thousand rows, with one column for each slot.
+//! The column runtime: runs read-only plans on chunks of about a thousand rows, with one column for each
+//! slot.
 //!
-//! It returns the same rows in the same order as the row runtime in `crate::operators`, on any number of threads.
-//! It reads ahead, so it can meet an error or a memory limit that the row runtime would not meet. The execution
-//! then runs the plan again row by row (`crate::execution::runner`).
+//! It returns the same rows in the same order as the row runtime in `crate::operators`, on any number of
+//! threads. It reads ahead, so it can hit an error or a memory limit that the row runtime would not. The
+//! execution then runs the plan again row by row (`crate::execution::runner`).
 //!
 //! - `cell`, `column` and `chunk` hold the data. Strings and lists are borrowed from the graph, not cloned.
 //! - `steps` decides which columns each operator has to return, and `pipeline` runs a chain of operators.
-//! - `stages` has the operators that pass chunks on, and `sinks` those that need all their input first.
+//! - `stages` has the streaming operators and `sinks` the blocking ones.
 //! - `vectorized` evaluates expressions for whole chunks, and `keys` is the hash table of groups and joins.
 //!
 //! `docs/architecture/executor.md` describes the design.
@@ -35,7 +36,7 @@ type Result<T> = std::result::Result<T, ExecError>;
 /// The first chunk of the result is small, so that a client does not wait long for its first rows.
 const FIRST_ROWS: usize = 32;
 
-/// The facts that all operators of one execution share.
+/// State shared by all operators of an execution.
 #[derive(Clone, Copy)]
 struct Setting<'a> {
     graph: &'a Graph,

@@ -1,4 +1,4 @@
-//! A chain of stages. Each stage is fed the chunks that the stage before it returns.
+//! A chain of stages, each consuming the chunks of the previous one.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -17,7 +17,7 @@ pub(super) trait Stage<'a> {
     /// Returns about `wanted` rows, or None if the stage needs more input.
     fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>>;
 
-    /// Returns how many more input rows can matter.
+    /// Returns an upper bound on the input rows still needed.
     fn input_rows_max(&self) -> usize {
         usize::MAX
     }
@@ -27,7 +27,7 @@ pub(super) struct Pipeline<'a> {
     pub(super) steps: Vec<PlanStep<'a>>,
     pub(super) setting: Setting<'a>,
     stages: Vec<Box<dyn Stage<'a> + 'a>>,
-    /// The chunks that wait for the first stage.
+    /// Chunks queued for the first stage.
     pub(super) input: VecDeque<Chunk<'a>>,
 }
 
@@ -56,7 +56,7 @@ impl<'a> Pipeline<'a> {
         self.input.push_back(input);
     }
 
-    /// Returns about `wanted` rows, or None if all input is used up.
+    /// Returns about `wanted` rows, or None if the input is exhausted.
     pub(super) fn next(&mut self, wanted: usize, context: &mut Context<'a>) -> Result<Option<Chunk<'a>>> {
         let mut input = std::mem::take(&mut self.input);
         let chunk = self.next_of(0..self.stages.len(), &mut input, wanted, context);
@@ -69,7 +69,7 @@ impl<'a> Pipeline<'a> {
         self.next(self.setting.chunks.rows.get(), context)
     }
 
-    /// Does the same as `next` with only some of the stages. The first of them reads `input`.
+    /// Like `next`, for a range of stages. The first one reads `input`.
     pub(super) fn next_of(
         &mut self,
         stages: Range<usize>,
@@ -92,7 +92,7 @@ impl<'a> Pipeline<'a> {
                 return Ok(None);
             };
             self.run(last, context, |stage, context| stage.feed(chunk, context).map(|()| None))?;
-            // If this input gives no row, the next one should be larger.
+            // Request more input next time, in case this yields no rows.
             asked = (asked * 2).min(self.setting.chunks.rows.get());
         }
     }

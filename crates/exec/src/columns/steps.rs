@@ -1,4 +1,4 @@
-//! Cuts a chain of operators out of a plan, and works out from the top down what each of them has to return.
+//! Extracts operator chains from a plan and computes each operator's required output, top down.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ pub(super) struct Need {
     pub(super) slots: SlotSet,
     /// Equal rows may come as one row with a weight.
     pub(super) takes_weights: bool,
-    /// All rows will be read, and nobody waits for the first one.
+    /// All rows will be consumed, so time to first row does not matter.
     pub(super) takes_all: bool,
 }
 
@@ -32,11 +32,11 @@ pub(super) struct PlanStep<'a> {
 /// How the stage of an operator depends on its input.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum StepRole {
-    /// The stage runs everything below it by itself, so a pipeline begins with it.
+    /// The stage runs its entire subtree, so it starts a pipeline.
     Source,
-    /// The stage treats each input row on its own, so several threads can share the rows.
+    /// The stage processes rows independently and can be parallelized.
     EachRow,
-    /// The stage remembers something from one input row to the next.
+    /// The stage keeps state across input rows.
     Remembers,
 }
 
@@ -57,7 +57,7 @@ fn role(operator: &Operator) -> StepRole {
     }
 }
 
-/// Returns whether a subquery treats each row on its own, so that it can run for a whole chunk at once.
+/// Returns whether a subquery processes rows independently and so can run on a whole chunk.
 pub(super) fn runs_for_chunks(operator: &Operator) -> bool {
     matches!(operator, Operator::Argument(_))
         || (role(operator) == StepRole::EachRow && operator.input().is_some_and(runs_for_chunks))
@@ -112,7 +112,7 @@ pub(super) fn used_by<'e>(expressions: impl IntoIterator<Item = &'e Expression>)
     expressions.into_iter().fold(SlotSet::NONE, |set, expression| set | expression.slots_used())
 }
 
-/// Yields the items of a projection, except those that nobody needs and that cannot fail.
+/// Yields a projection's items, skipping those that are unused and infallible.
 pub(super) fn computed(
     projection: &crate::plan::Projection,
     needed: SlotSet,
@@ -149,8 +149,8 @@ pub(super) fn chain<'a>(
     steps
 }
 
-/// Returns the last of `steps` that does anything, with its position, if it and `step` are two consecutive expansions of which
-/// nothing but the number of rows is needed.
+/// Returns the last nontrivial step and its position, if it and `step` are consecutive expansions whose rows
+/// are only counted.
 fn counted_pair<'a>(steps: &[PlanStep<'a>], step: &PlanStep<'a>) -> Option<(usize, &'a Expand)> {
     let Operator::Expand(second) = step.operator else { return None };
     let at = steps
@@ -169,7 +169,7 @@ fn add_conjuncts<'a>(predicate: &'a Expression, conjuncts: &mut Vec<&'a Expressi
     }
 }
 
-/// Returns whether the counts of the store prove a test for a label.
+/// Returns whether the count store proves a label test redundant.
 ///
 /// For example, if all `KNOWS` relationships end at a `Person`, then `-[:KNOWS]->(b:Person)` needs no test. The
 /// planner cannot decide this, because its plan is also used after the graph has changed.
@@ -186,7 +186,7 @@ fn is_certain(condition: &Expression, input: &Operator, graph: &Graph) -> bool {
         Operator::RelationshipScan(o) if o.start == slot => (&o.types, o.direction.reversed()),
         _ => return false,
     };
-    // A restricted graph has no counts ready.
+    // A restricted graph has no precomputed counts.
     !graph.is_restricted()
         && !types.is_empty()
         && types.iter().all(|one| all_lead_to(one, direction, name, graph))

@@ -21,22 +21,21 @@ use crate::{
 /// memory of a point query small.
 const BATCH_ROWS_FIRST: usize = 16;
 const BATCH_ROWS_MAX: usize = 1_024;
-/// A batch ends with the row that brings it to this size. So the batches that wait for
-/// a slow client stay small.
+/// A batch ends once it reaches this size, which bounds buffering for slow clients.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
 
-/// Result rows share their values with the execution only while that has less than this fraction of its limit. The caller may then be
-/// the one who frees them, so the measurement stays too high by at most as much.
+/// Result rows share values with the execution only while it uses less than this fraction of its limit. If
+/// the caller frees them, memory is overcounted by at most that much.
 const SHARED_ROWS_DIVISOR: usize = 64;
 
-/// The result of an execution besides its rows. It is available after the last row, or
-/// when the caller stops early.
+/// Everything an execution produces besides rows. Available after the last row or an early stop.
 pub struct Finished {
     /// The changes to the graph, in order.
     pub effects: Vec<Effect>,
-    /// The builds for the indexes and constraints that these create. Their work is lost if they are dropped before the commit.
+    /// Builds for newly created indexes and constraints. Dropping them before the commit discards their
+    /// progress.
     pub builds: Vec<Arc<SchemaBuild>>,
-    /// What applying them to the draft has allocated, minus what it has freed.
+    /// Net memory allocated by applying the effects to the draft.
     pub draft_bytes: isize,
     /// What the statement read. Empty if it ran on a view.
     pub reads: ReadSet,
@@ -50,7 +49,7 @@ pub struct Finished {
     pub metadata: Map,
 }
 
-/// What a statement needs to run beside other transactions that write.
+/// Settings for running concurrently with other write transactions.
 pub struct Concurrency<'a> {
     pub isolation: IsolationLevel,
     /// The size of each part of the read set before it loses precision.
@@ -74,7 +73,7 @@ pub struct Execution<'a> {
     is_finished: bool,
     /// An error that occurred after the rows of the last batch. The next call of `next` returns it.
     failure: Option<ExecError>,
-    /// What the execution owned when it last returned to its caller.
+    /// Memory usage when the execution last returned to its caller.
     used_bytes: usize,
 }
 
@@ -82,7 +81,7 @@ impl<'a> Execution<'a> {
     /// Binds the plan to a graph: compiles its expressions and builds its operators.
     ///
     /// # Errors
-    /// A parameter is missing, or the plan does not fit this executor.
+    /// A parameter is missing, or the plan is incompatible with this executor.
     pub fn open(
         plan: &'a Plan,
         (access, concurrency): (Access<'a>, Option<Concurrency<'a>>),
@@ -174,8 +173,7 @@ impl<'a> Execution<'a> {
         Ok((batch.rows > 0).then_some(batch))
     }
 
-    /// Writes the next row into the shared row. Returns false at the end, after the checks that belong to
-    /// the end of the statement.
+    /// Writes the next row into the shared row. Returns false at the end, after the end-of-statement checks.
     fn next_row(&mut self) -> Result<bool, ExecError> {
         if self.runner.next(&mut self.row, &mut self.context)? {
             return Ok(true);
@@ -185,7 +183,7 @@ impl<'a> Execution<'a> {
         Ok(false)
     }
 
-    /// Runs a statement without result columns to its end. It returns no rows.
+    /// Runs a statement without result columns to completion.
     fn run_out(&mut self) -> Result<Option<Batch>, ExecError> {
         while self.runner.next(&mut self.row, &mut self.context)? {
             self.rows += 1;
@@ -195,10 +193,10 @@ impl<'a> Execution<'a> {
         Ok(None)
     }
 
-    /// Takes shared memory for rows that the caller keeps. The caller checks their own limit.
+    /// Reserves shared memory for rows retained by the caller, which enforces their separate limit.
     ///
     /// # Errors
-    /// Too little shared memory is left.
+    /// Shared memory is exhausted.
     pub fn keep(&mut self, batch: &Batch) -> Result<(), ExecError> {
         self.context.memory.resume(self.used_bytes);
         self.context.memory.keep(batch.bytes)

@@ -1,12 +1,12 @@
-//! Runs a plan in the row runtime or in the column runtime, and changes from one to the other.
+//! Runs a plan in the row or column runtime, and switches between them.
 //!
-//! Both return the same rows in the same order. So a reading plan can begin again in the other runtime, and skip
-//! the rows that were returned already. This happens in two cases:
+//! Both return the same rows in the same order, so a read-only plan can restart in the other runtime and skip
+//! the rows already returned. This happens in two cases:
 //!
-//! - The column runtime fails. It reads ahead and keeps everything in memory, so only the row runtime knows
-//!   whether the query really fails, and behind which row. The row runtime can also write to disk.
-//! - A statement in a transaction that may write begins with rows, because only the row runtime records what is
-//!   read. Once a large read set is promoted to the names in the plan, there is nothing left to record.
+//! - The column runtime fails. It reads ahead and keeps everything in memory, so only the row runtime, which
+//!   can also spill, can determine whether and at which row the query really fails.
+//! - A statement in a write transaction starts in the row runtime, the only one that records reads. Once a
+//!   large read set is promoted to the names in the plan, there is nothing left to record.
 
 use samyama_graph::Value;
 
@@ -35,7 +35,7 @@ fn rows<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runtime<'a>, Ex
     OperatorBuilder::within(context, number, |builder| builder.build(&plan.root().input)).map(Runtime::Rows)
 }
 
-/// Opens the column runtime if the plan asks for it, and else the row runtime.
+/// Opens the runtime that the plan requests.
 fn preferred<'a>(plan: &'a Plan, context: &mut Context<'a>) -> Result<Runtime<'a>, ExecError> {
     let (Some(chunks), &Access::Read(graph)) = (plan.chunks(), &context.access) else {
         return rows(plan, context);
@@ -66,7 +66,7 @@ impl<'a> Runner<'a> {
     /// Writes the next row. Returns false at the end.
     #[inline]
     pub(crate) fn next(&mut self, row: &mut [Value], context: &mut Context<'a>) -> Result<bool, ExecError> {
-        // The error is the signal to change the runtime.
+        // This error signals a runtime switch.
         let pulled = if context.statement.can_have_columns() {
             Err(ExecError::budget_spent())
         } else {
@@ -85,7 +85,7 @@ impl<'a> Runner<'a> {
         }
     }
 
-    /// Gets the next row from the other runtime, if that can help with the error.
+    /// Switches runtimes and returns the next row, if that can resolve the error.
     #[cold]
     fn change_runtime(
         &mut self,

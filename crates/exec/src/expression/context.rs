@@ -28,7 +28,7 @@ use crate::{Access, Caller, CancelFlag, ClockAndSeed, ExecError, Limits, Paramet
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(1);
 
-/// A plan inside an expression, which runs for one row. The operators implement this trait.
+/// A subquery expression that runs for one row. Implemented by the operators.
 pub trait RowSubplan {
     /// Returns a boolean for EXISTS, an integer for COUNT and a list for COLLECT. Writes only the slots of
     /// the subplan's own variables.
@@ -58,13 +58,13 @@ pub struct Context<'a> {
     checked_tick: Cell<u32>,
     /// See [`Context::check_addition`].
     added_parts: usize,
-    /// The lists about which `IN` has asked last.
+    /// Cache of the lists most recently searched by `IN`.
     pub(crate) lists: Lists,
-    /// On a helper thread, this flag says that its work is not needed any more.
+    /// On a helper thread, signals that its work is no longer needed.
     stop: Option<CancelFlag>,
 }
 
-/// Everything from which other threads of a read make contexts of their own.
+/// The state from which helper threads create their own contexts.
 pub(crate) struct Fork<'a> {
     graph: &'a Graph,
     parameters: &'a Parameters,
@@ -72,7 +72,7 @@ pub(crate) struct Fork<'a> {
     limits: Limits,
     cancel: CancelFlag,
     caller: Caller<'a>,
-    /// Raising this flag ends the work in all these contexts.
+    /// Cancels all forked contexts.
     pub(crate) stop: CancelFlag,
 }
 
@@ -140,7 +140,7 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Returns whether the statement belongs to a transaction that may write, and so may run again.
+    /// Returns whether the statement is in a write transaction and so may be retried.
     pub(crate) fn may_run_again(&self) -> bool {
         self.statement.reads.is_some()
     }
@@ -152,13 +152,13 @@ impl<'a> Context<'a> {
                 "File access is not available in this context",
             ));
         };
-        // Downloads outlive the execution, and have a limit of their own.
+        // Downloads outlive the execution and have their own limit.
         untracked(|| {
             files.open(url, &self.wait_limits(), self.may_run_again().then_some(&self.caller.waits.downloads))
         })
     }
 
-    /// Prepares further contexts. Together they may use half of the memory that this one has left.
+    /// Prepares helper contexts, which together may use half of the remaining memory.
     pub(crate) fn fork(&self, graph: &'a Graph, contexts: usize) -> Fork<'a> {
         let left_bytes = self.limits.memory_bytes_max.saturating_sub(self.memory.used_bytes());
         Fork {
@@ -172,7 +172,7 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Forgets what the operators have kept and measured, before new operators run the plan again.
+    /// Resets operator state and measurements before the plan is rerun.
     pub(crate) fn begin_again(&mut self) {
         self.subplans.clear();
         self.lists = Lists::default();
@@ -191,13 +191,13 @@ impl<'a> Context<'a> {
         Arc::clone(&self.caller.resources.database_uuid)
     }
 
-    /// Returns the id of a property key in the graph as it is now, or None if the graph has no such key.
+    /// Looks up a property key in the current graph.
     pub fn key(&mut self, key: KeyRef) -> Option<KeyId> {
         self.tokens.key(key, self.access.graph())
     }
 
-    /// Returns an error if the statement was cancelled or has used up its time or its memory. Called at every batch, every
-    /// tick and about every thousand steps. A statement that has used more than its share of the processor pauses here.
+    /// Fails if the statement was cancelled or exceeded its time or memory limit. Called on every batch,
+    /// every tick and about every thousand steps. Also throttles a statement that exceeds its CPU share.
     pub fn check(&self) -> Result<(), ExecError> {
         self.memory.check()?;
         self.check_time()
@@ -247,12 +247,12 @@ impl<'a> Context<'a> {
         if self.limits.budget.is_some() && is_slow() { Err(ExecError::budget_spent()) } else { Ok(()) }
     }
 
-    /// Comes before the operators of a plan are built, which cannot be interrupted.
+    /// Call before building a plan's operators, which is not interruptible.
     pub(crate) fn check_before_build(&self, plan: &Plan) -> Result<(), ExecError> {
         self.move_to_pool_if(|| plan.document_bytes > QUICK_PLAN_BYTES_MAX)
     }
 
-    /// Comes before reading the count of a label or type. If entities are hidden from the user, that scans them.
+    /// Call before reading a label or type count, which requires a scan if entities are hidden from the user.
     pub(crate) fn check_before_count(&self) -> Result<(), ExecError> {
         if !self.graph().is_restricted() {
             return Ok(());
@@ -261,8 +261,8 @@ impl<'a> Context<'a> {
         self.check_if_due()
     }
 
-    /// Comes before an operation whose time grows with the size of its operand. Counting operations does not bound the time between two
-    /// checks then. Any list or map is such an operand, because a short one can contain long ones.
+    /// Call before an operation whose cost grows with its operand, where counting steps does not bound the
+    /// time between checks. This includes every list and map, because a short one can contain long ones.
     #[inline]
     pub(crate) fn check_if_long(&self, operand: &Value) -> Result<(), ExecError> {
         match operand {
@@ -295,7 +295,7 @@ impl<'a> Context<'a> {
         Ok(())
     }
 
-    /// Calls [`Context::check`] if this function has not done so for a while. It is cheaper, because it never gives up the core.
+    /// A rate-limited [`Context::check`]. It is cheaper because it never yields the core.
     pub(crate) fn check_if_due(&self) -> Result<(), ExecError> {
         let now = Instant::now();
         if self.check_due.get().is_some_and(|due| now < due) {
@@ -305,7 +305,7 @@ impl<'a> Context<'a> {
         self.check()
     }
 
-    /// Returns the next number of the statement's own random sequence, at least 0 and less than 1.
+    /// Returns the statement's next random number in [0, 1).
     pub fn random_float(&mut self) -> f64 {
         self.random().random::<f64>()
     }
@@ -318,7 +318,7 @@ impl<'a> Context<'a> {
         self.random.get_or_insert_with(|| Box::new(StdRng::seed_from_u64(self.clock_and_seed.random_seed)))
     }
 
-    /// Computes `value IN list`. None stands for null.
+    /// Computes `value IN list`. None means null.
     pub(crate) fn is_in(&mut self, value: &Value, list: &Value) -> Result<Option<bool>, ExecError> {
         if let Some(found) = self.lists.look_up(value, list) {
             return Ok(found);
@@ -330,8 +330,8 @@ impl<'a> Context<'a> {
         found
     }
 
-    /// Returns whether a Java pattern matches a whole string. Nothing can interrupt a compilation or a match, so long ones leave a
-    /// thread that others wait for.
+    /// Returns whether a Java pattern matches the whole string. Compiling and matching are not interruptible,
+    /// so expensive cases move to the pool.
     pub fn matches_regex(&mut self, text: &str, pattern: &Arc<str>) -> Result<bool, ExecError> {
         let subject = Subject::new(text, pattern, &self.memory)?;
         Ok(self.regex_for(&subject, pattern, Matching::Whole)?.is_match(&subject.bytes))

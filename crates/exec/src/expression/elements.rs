@@ -3,8 +3,8 @@
 //! The numbers of `range()` are computed one at a time, and the list is never created. So
 //! `UNWIND range(1, 1000000000000) AS i RETURN i LIMIT 3` costs three rows.
 //!
-//! As in Neo4j, a value that is not a list counts as a list with this value as its only element. So
-//! `[x IN n.tag | x]` works for nodes with one tag and for nodes with a list of tags.
+//! As in Neo4j, a value that is not a list is treated as a singleton list, so `[x IN n.tag | x]` works for
+//! nodes with one tag and for nodes with a list of tags.
 
 use std::sync::Arc;
 
@@ -21,10 +21,10 @@ pub(crate) enum Elements {
         items: Arc<Vec<Value>>,
         at: usize,
     },
-    /// The elements of a list that nothing else refers to. They need not be cloned.
+    /// The elements of a uniquely owned list, which need no cloning.
     Owned(std::vec::IntoIter<Value>),
     Range(Range),
-    /// The result of `split`, whose list is never created.
+    /// The lazily computed result of `split`.
     Parts(SplitPieces),
     Single(Option<Value>),
 }
@@ -42,7 +42,7 @@ impl Elements {
         })
     }
 
-    /// Returns the elements that are left, except those that are computed one at a time.
+    /// Returns the remaining elements, unless they are computed lazily.
     #[inline]
     pub(crate) fn rest(&self) -> &[Value] {
         match self {

@@ -158,7 +158,7 @@ pub(super) fn has_labels(
     Ok(Value::Boolean(test_labels(value, labels, context)))
 }
 
-/// Returns the type of a relationship, also if this statement deleted the relationship.
+/// Returns the type of a relationship, even if this statement deleted it.
 fn relationship_type(id: RelationshipId, context: &Context<'_>) -> Option<samyama_graph::TypeId> {
     let ends = context.graph().relationship(id);
     ends.or_else(|| context.statement.deleted_relationships.get(&id).copied()).map(|ends| ends.type_id)
@@ -215,8 +215,8 @@ pub(super) fn index(container: &Value, index: &Value, context: &Context<'_>) -> 
     }
 }
 
-/// Returns the elements of a list. Any other value counts as a list with this value as its only element: in
-/// `'a' IN n.tags`, a node may have a single tag instead of a list.
+/// Returns the elements of a list. Any other value is treated as a singleton list: in `'a' IN n.tags`, a node
+/// may have a single tag instead of a list.
 pub(crate) fn as_list(value: &Value) -> &[Value] {
     if let Value::List(items) = value { items } else { std::slice::from_ref(value) }
 }
@@ -228,8 +228,7 @@ fn position(index: i64, length: usize) -> Option<usize> {
     usize::try_from(index).ok()
 }
 
-/// Returns `list[start..end]`. Bounds outside the list are moved to its ends. The result is
-/// null if a bound is null.
+/// Returns `list[start..end]`. Out-of-range bounds are clamped. The result is null if a bound is null.
 pub(super) fn slice(
     list: &Value,
     start: Option<Value>,

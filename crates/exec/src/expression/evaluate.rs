@@ -40,7 +40,7 @@ impl Expression {
 }
 
 impl ExpressionNode {
-    /// Evaluates the expression for a caller that may go through the whole value.
+    /// Evaluates the expression for a caller that may traverse the whole value.
     #[inline]
     fn operand(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
         let value = self.evaluate(row, context)?;
@@ -55,7 +55,7 @@ impl ExpressionNode {
     }
 
     /// Each arm is a single call, so that this function needs little stack. It is called once per level of
-    /// nesting, and an unoptimised build reserves separate stack space for the temporary values of every arm.
+    /// nesting, and an unoptimized build reserves separate stack space for the temporary values of every arm.
     pub(crate) fn evaluate(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
         match self {
             _ if context.has_ticked() => self.check_and_evaluate(row, context),
@@ -126,7 +126,7 @@ fn compare(
     Ok(logic::from_truth(logic::compare(operator, &a, &b)))
 }
 
-/// A null in the slot means that the value has not been computed, or that it is null. Then it is computed.
+/// A null slot is indistinguishable from an empty cache, so null results are recomputed.
 fn once(slot: usize, value: &ExpressionNode, row: &mut [Value], context: &mut Context<'_>) -> Evaluated {
     if row[slot].is_null() {
         row[slot] = value.evaluate(row, context)?;

@@ -1,7 +1,7 @@
 //! Expressions that create a list or iterate over one: list literals, comprehensions,
 //! quantifiers and `reduce`.
 //!
-//! The variable of the iteration is a slot of the row.
+//! The loop variable is a row slot.
 
 use std::mem::take;
 

@@ -9,10 +9,10 @@ use super::as_list;
 use crate::ExecError;
 use crate::plan::ComparisonOperator;
 
-/// Returns the truth value of a value; None stands for null.
+/// Returns the truth value of a value; None means null.
 ///
 /// As in Neo4j, an empty list is false, and any other list and every map is true. (The front end already
-/// refuses lists and maps if it knows the type.) Any other value is a type error.
+/// rejects lists and maps if it knows the type.) Any other value is a type error.
 pub fn truth(value: &Value) -> Result<Option<bool>, ExecError> {
     match value {
         Value::Boolean(b) => Ok(Some(*b)),
@@ -26,7 +26,7 @@ pub fn truth(value: &Value) -> Result<Option<bool>, ExecError> {
     }
 }
 
-/// Returns whether WHERE keeps a row for which its condition has this value.
+/// Returns whether this condition value passes a WHERE clause.
 pub fn is_true(value: &Value) -> Result<bool, ExecError> {
     Ok(truth(value)? == Some(true))
 }
@@ -40,14 +40,14 @@ pub(super) fn xor(a: Option<bool>, b: Option<bool>) -> Option<bool> {
     Some(a? ^ b?)
 }
 
-/// Compares two values with an operator. None stands for null.
+/// Compares two values with an operator. None means null.
 pub(crate) fn compare(operator: ComparisonOperator, a: &Value, b: &Value) -> Option<bool> {
     let by = |holds: fn(Ordering) -> bool| match compare::compare(a, b) {
         Comparison::Ordered(ordering) => Some(holds(ordering)),
         Comparison::Unordered => Some(false),
         Comparison::Null => None,
     };
-    // Durations and points have no order, but a value is at most itself.
+    // Durations and points are unordered, but `x <= x` still holds.
     let equal = || compare::equals(a, b).filter(|equal| *equal);
     match operator {
         ComparisonOperator::Equal => compare::equals(a, b),

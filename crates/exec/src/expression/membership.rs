@@ -1,7 +1,7 @@
-//! Answers `x IN list` for long lists that are asked again and again, such as a parameter in a WHERE.
+//! Evaluates `x IN list` for long lists that are searched repeatedly, such as a parameter in a WHERE clause.
 //!
-//! From the second question about the same list on, its elements are found by hash instead of one after the
-//! other. "The same list" means the same memory, so that no elements are compared to find that out.
+//! The second lookup in a list builds a hash set. Lists are identified by address, so recognizing one
+//! compares no elements.
 
 use std::sync::{Arc, Weak};
 
@@ -13,23 +13,23 @@ use super::Memory;
 use super::logic::contained;
 use crate::ExecError;
 
-/// In shorter lists it is faster to look at each element.
+/// Linear search is faster for shorter lists.
 const LENGTH_MIN: usize = 16;
-/// How many lists are remembered. A query seldom asks about more at the same time.
+/// The cache capacity. Queries rarely search more lists at a time.
 const LISTS_MAX: usize = 4;
 /// A client can choose values whose hashes collide, so building a set has to be interruptible.
 const INSERTS_PER_CHECK: usize = 128;
 
-/// The lists about which `IN` has asked last.
+/// The lists most recently searched by `IN`.
 #[derive(Default)]
 pub(crate) struct Lists {
     known: Vec<Known>,
-    /// The place that the next new list takes.
+    /// The next entry to replace.
     next: usize,
 }
 
 struct Known {
-    /// Keeps the address from being used again, but not the elements alive.
+    /// Prevents address reuse without keeping the elements alive.
     list: Weak<Vec<Value>>,
     elements: Option<Elements>,
 }
@@ -53,13 +53,13 @@ fn has_null_inside(value: &Value) -> bool {
 }
 
 impl Elements {
-    /// Returns None if there is too little memory. The list can still be searched without.
+    /// Returns None if memory is short. The caller falls back to linear search.
     fn new(
         list: &[Value],
         memory: &Memory<'_>,
         check: impl Fn() -> Result<(), ExecError>,
     ) -> Result<Option<Elements>, ExecError> {
-        // A hash table has up to 2.3 places for each element.
+        // A hash table has up to 2.3 buckets per element.
         if memory.ensure(3 * size_of_val(list)).is_err() {
             return Ok(None);
         }
@@ -93,14 +93,14 @@ impl Elements {
 }
 
 impl Lists {
-    /// Computes `value IN list` if the elements of the list are known by hash.
+    /// Computes `value IN list` if the list has a hash set.
     pub(super) fn look_up(&self, value: &Value, list: &Value) -> Option<Option<bool>> {
         let Value::List(items) = list else { return None };
         let known = self.known.iter().find(|known| known.list.as_ptr() == Arc::as_ptr(items))?;
         known.elements.as_ref()?.contain(value)
     }
 
-    /// Computes `value IN list`. None stands for null.
+    /// Computes `value IN list`. None means null.
     pub(super) fn contain(
         &mut self,
         value: &Value,

@@ -1,11 +1,12 @@
 //! Measures the memory of one execution and enforces its limit.
 //!
-//! The execution owns whatever its thread allocates while it runs ([`samyama_base::allocator`]). An operator that keeps rows only
-//! calls [`Memory::track`] afterwards. An allocation cannot be refused, so code that may allocate much more than it has been given,
-//! such as `range()`, asks [`Memory::ensure`] first. [`super::transfer`] deals with values that change their owner.
+//! The execution owns whatever its thread allocates while it runs ([`samyama_base::allocator`]). An operator
+//! that keeps rows only calls [`Memory::track`] afterwards. An allocation cannot fail, so code that may
+//! allocate much more than its input, such as `range()`, calls [`Memory::ensure`] first. [`super::transfer`]
+//! handles ownership transfers.
 //!
-//! What goes beyond a small amount is also taken from the memory that all statements share ([`super::shared_memory`]), until the
-//! execution ends.
+//! Usage beyond a small allowance is also reserved from the process-wide budget ([`super::shared_memory`])
+//! until the execution ends.
 
 use std::cell::Cell;
 
@@ -26,19 +27,18 @@ pub struct Memory<'a> {
     max_bytes: usize,
     /// The memory by operator number. Empty unless operators are profiled.
     operators: Vec<Held>,
-    /// The number of the operator that runs, if operators are profiled.
+    /// The running operator, when profiling.
     running: Option<usize>,
     share: Option<Share<'a>>,
-    /// How much may be used before more has to be taken from the shared memory.
+    /// Usage covered by the current shared memory reservation.
     covered_bytes: Cell<usize>,
-    /// Rows that the caller of the execution keeps, and changes of the graph. They need shared memory as well, but have limits of
-    /// their own.
+    /// Rows retained by the caller, and graph changes. They use shared memory but have separate limits.
     kept_bytes: usize,
-    /// The part of `kept_bytes` that changes have freed again.
+    /// The part of `kept_bytes` freed by later changes.
     spare_bytes: usize,
 }
 
-/// The memory that one operator keeps now, and its maximum so far.
+/// An operator's current and peak memory.
 #[derive(Clone, Copy, Debug, Default)]
 struct Held {
     bytes: usize,
@@ -61,13 +61,13 @@ impl<'a> Memory<'a> {
         }
     }
 
-    /// Counts the memory of this execution in the memory that all statements share.
+    /// Attaches this execution to the shared memory budget.
     pub(crate) fn join(&mut self, share: Share<'a>) {
         self.share = Some(share);
         self.covered_bytes.set(BYTES_FREE);
     }
 
-    /// Takes shared memory, so that this execution may use `bytes` beside the rows that are kept.
+    /// Reserves shared memory for `bytes` in addition to the retained rows.
     fn cover(&self, bytes: usize) -> Result<(), ExecError> {
         if let Some(share) = &self.share {
             let covered = share.cover(bytes + self.kept_bytes)?;
@@ -76,14 +76,14 @@ impl<'a> Memory<'a> {
         Ok(())
     }
 
-    /// Takes shared memory for rows that the caller keeps.
+    /// Reserves shared memory for rows retained by the caller.
     pub(crate) fn keep(&mut self, bytes: usize) -> Result<(), ExecError> {
         self.kept_bytes += bytes;
         self.covered_bytes.set(self.covered_bytes.get().saturating_sub(bytes));
         if self.covered_bytes.get() <= self.used_bytes() { self.cover(self.used_bytes()) } else { Ok(()) }
     }
 
-    /// Takes shared memory for what a change of the graph has allocated. A negative number is what it has freed.
+    /// Reserves shared memory for a graph change. A negative size means that it freed memory.
     #[inline]
     pub(crate) fn keep_changes(&mut self, bytes: isize) -> Result<(), ExecError> {
         let missing = bytes.saturating_sub_unsigned(self.spare_bytes);
@@ -91,14 +91,14 @@ impl<'a> Memory<'a> {
         if missing > 0 { self.keep(missing.unsigned_abs()) } else { Ok(()) }
     }
 
-    /// Takes shared memory for a short-lived copy, which does not count towards the limit of the execution.
+    /// Reserves shared memory for a temporary copy, which is exempt from the execution's limit.
     pub(crate) fn ensure_shared(&self, bytes: usize) -> Result<(), ExecError> {
         let total = self.used_bytes().saturating_add(bytes);
         if total > self.covered_bytes.get() { self.cover(total) } else { Ok(()) }
     }
 
-    /// Takes shared memory for a short-lived set or vector with an entry for each element of a list. The list itself may be stored,
-    /// and then has cost the execution nothing.
+    /// Reserves shared memory for a temporary set or vector with one entry per list element. A stored list
+    /// has not been charged to the execution.
     pub(crate) fn ensure_scratch(&self, list: &Value) -> Result<(), ExecError> {
         const ENTRY_BYTES: usize = 40;
         self.ensure_shared(ENTRY_BYTES * super::as_list(list).len())
@@ -119,12 +119,12 @@ impl<'a> Memory<'a> {
         self.share.as_ref().is_none_or(|share| share.may_overwrite(graph))
     }
 
-    /// Gives back the shared memory that [`Memory::ensure_growth`] has taken, and returns its size.
+    /// Releases the reservation made by [`Memory::ensure_growth`] and returns its size.
     pub(crate) fn release_growth(&self) -> usize {
         self.share.as_ref().map_or(0, Share::release_growth)
     }
 
-    /// Takes back `bytes` of the growth that [`Memory::ensure_growth`] has counted.
+    /// Subtracts `bytes` from the growth counted by [`Memory::ensure_growth`].
     pub(crate) fn undo_growth(&self, bytes: usize) {
         self.share.iter().for_each(|share| share.shrink(bytes));
     }
@@ -135,7 +135,7 @@ impl<'a> Memory<'a> {
         std::mem::replace(&mut self.running, operator)
     }
 
-    /// Returns the maximum memory that an operator kept at one time.
+    /// Returns an operator's peak memory.
     pub fn operator_peak_bytes(&self, operator: usize) -> usize {
         self.operators.get(operator).map_or(0, |held| held.peak_bytes)
     }
@@ -148,7 +148,7 @@ impl<'a> Memory<'a> {
         self.operators.get_mut(operator)
     }
 
-    /// Returns what the execution owns. Freeing what others have allocated earns it no credit.
+    /// Returns the execution's memory usage. Freeing memory allocated elsewhere earns no credit.
     #[inline]
     pub fn used_bytes(&self) -> usize {
         let balance = balance_bytes();
@@ -158,7 +158,7 @@ impl<'a> Memory<'a> {
         })
     }
 
-    /// Goes on measuring after the thread has done other work. `used_bytes` is what the execution owned before that.
+    /// Resumes measuring from `used_bytes` after the thread has done other work.
     pub(crate) fn resume(&mut self, used_bytes: usize) {
         self.base_bytes.set(balance_bytes().wrapping_sub_unsigned(used_bytes));
     }
@@ -171,7 +171,7 @@ impl<'a> Memory<'a> {
         self.peak_bytes.get()
     }
 
-    /// Returns an error if `bytes` more would exceed the limit, or are not left for all statements together.
+    /// Fails if `bytes` more would exceed the execution's limit or the shared budget.
     #[inline]
     pub fn ensure(&self, bytes: usize) -> Result<(), ExecError> {
         let used = self.used_bytes();
@@ -196,13 +196,13 @@ impl<'a> Memory<'a> {
         self.operators.clear();
     }
 
-    /// Returns an error if the execution has too much memory.
+    /// Fails if the execution is over its memory limit.
     #[inline]
     pub fn check(&self) -> Result<(), ExecError> {
         self.ensure(0)
     }
 
-    /// Does the same as `check`. PROFILE also shows the growth since the last call as memory of the operator that runs.
+    /// Like `check`, but also attributes growth since the last call to the running operator for PROFILE.
     #[inline]
     pub fn track(&mut self) -> Result<(), ExecError> {
         if self.running.is_some() {

@@ -1,9 +1,9 @@
 //! Expressions: [`Compiler`] translates them from the plan once per execution, and [`Expression::evaluate`]
 //! computes the value for a row.
 //!
-//! The compiler replaces parameters and removed literals by constants, looks up functions, and turns names of
-//! labels, types and property keys into references to [`TokenCache`], which follow changes of the graph. During
-//! evaluation, a comprehension writes the slots of its variables into the row.
+//! The compiler replaces parameters and extracted literals with constants, looks up functions, and turns
+//! names of labels, types and property keys into references to [`TokenCache`], which track schema changes.
+//! During evaluation, a comprehension writes the slots of its variables into the row.
 //!
 //! All arithmetic and comparison of Cypher values is in this module and in `samyama_graph::compare`.
 //! `crate::columns` has loops for the most common types, and calls this module for all others.
@@ -123,6 +123,6 @@ pub(crate) enum ExpressionNode {
     Path(Vec<usize>),
     /// The index of the subplan in [`Context::subplans`].
     Subplan(usize),
-    /// Keeps the value of the expression in a slot.
+    /// Caches the expression's value in a slot.
     Once(usize, Box<ExpressionNode>),
 }

@@ -1,13 +1,13 @@
-//! Translates Java's regular expressions, which `=~` takes, to the syntax of the crate `regex`.
+//! Translates Java regular expressions, as used by `=~`, to the syntax of the `regex` crate.
 //!
 //! The two syntaxes look alike but differ in meaning. In Java, `\w`, `\d`, `\s` and `(?i)` only apply to
-//! ASCII characters, and a dot matches no character that ends a line, whereas in `regex` it only excludes
-//! `\n`. So every part is rewritten to have the meaning that it has in Java. Flags are applied during the
-//! translation and are not passed on.
+//! ASCII characters, and a dot matches no line terminator, whereas in `regex` it only excludes `\n`. So every
+//! part is rewritten to preserve Java semantics. Flags are applied during the translation and are not passed
+//! on.
 //!
 //! Features that `regex` does not support because they need more than linear time (look-around,
-//! back-references, possessive quantifiers) are refused with an error that names them. Syntax that Java does
-//! not know is an error too.
+//! back-references, possessive quantifiers) are rejected with an error that names them. Invalid Java syntax
+//! is an error too.
 
 use std::iter::Peekable;
 use std::str::Chars;
@@ -23,8 +23,7 @@ use crate::limits::{
     REGEX_UNICODE_SETS_MAX,
 };
 
-/// The flags of Java that change the meaning of a pattern. `unicode_case` only matters
-/// together with `ignore_case`.
+/// Java pattern flags. `unicode_case` only matters together with `ignore_case`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Flags {
     pub ignore_case: bool,
@@ -54,10 +53,10 @@ impl Flags {
     }
 }
 
-/// The characters that end a line in Java, as members of a character class.
+/// Java's line terminators, as character class members.
 const LINE_ENDS: &str = r"\n\r\x{85}\x{2028}\x{2029}";
 
-/// Returns a character in a form that `regex` takes literally, also inside a character class.
+/// Escapes a character for `regex`, inside or outside a character class.
 pub(super) fn literal(c: char) -> String {
     if c.is_alphanumeric() { c.to_string() } else { format!("\\x{{{:X}}}", u32::from(c)) }
 }
@@ -65,9 +64,9 @@ pub(super) fn literal(c: char) -> String {
 /// What a pattern is used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Matching {
-    /// It must match a whole string.
+    /// Match the whole string.
     Whole,
-    /// It is searched for in a string, and its groups capture.
+    /// Search within a string, capturing groups.
     Search,
 }
 
@@ -79,17 +78,17 @@ pub(crate) struct CompiledPattern {
     pub unsupported_line_breaks: &'static [char],
 }
 
-/// Compiles a pattern, or returns a message that says what is wrong.
+/// Compiles a pattern or returns an error message.
 pub(crate) fn compile(java: &str, matching: Matching, ending: Ending) -> Result<CompiledPattern, String> {
     build(&translate(java, matching, ending)?, REGEX_BYTES_MAX).map_err(|error| error.to_string())
 }
 
-/// Estimates the most memory that [`compile`] needs: a syntax tree, and an automaton for each direction.
+/// Estimates the peak memory that [`compile`] needs: a syntax tree, and an automaton for each direction.
 pub(crate) fn compilation_bytes(java: &str) -> usize {
     512 * java.len().min(REGEX_TEXT_BYTES_MAX) + 2 * REGEX_BYTES_MAX
 }
 
-/// Like [`compile`], but returns None if the pattern is wrong or would take more than a few milliseconds.
+/// Like [`compile`], but returns None if the pattern is invalid or would take more than a few milliseconds.
 pub(crate) fn compile_quickly(java: &str, matching: Matching, ending: Ending) -> Option<CompiledPattern> {
     if java.len() > QUICK_OPERAND_LENGTH_MAX {
         return None;
@@ -111,7 +110,7 @@ fn build(translated: &Translator<'_>, bytes_max: usize) -> Result<CompiledPatter
     })
 }
 
-/// Translates the pattern into the syntax of `regex`, or returns a message that says what is wrong.
+/// Translates a pattern to `regex` syntax or returns an error message.
 fn translate(java: &str, matching: Matching, ending: Ending) -> Result<Translator<'_>, String> {
     if java.len() > REGEX_TEXT_BYTES_MAX {
         return Err(format!("it is longer than {REGEX_TEXT_BYTES_MAX} bytes"));
@@ -179,7 +178,7 @@ pub(super) struct Translator<'p> {
 }
 
 impl Translator<'_> {
-    /// Reads the next character if it is `wanted`. Returns whether it was.
+    /// Consumes the next character if it is `wanted`, and returns whether it did.
     pub(super) fn take(&mut self, wanted: char) -> bool {
         self.rest.next_if_eq(&wanted).is_some()
     }
@@ -327,7 +326,7 @@ impl Translator<'_> {
         Ok(if self.ending == Ending::Marked { "(?m:$)" } else { r"\z" }.to_owned())
     }
 
-    /// Returns the character in a form that matches both cases, if the flags say so.
+    /// Translates a character, applying case folding if enabled.
     fn folded(&self, text: &str, c: char) -> String {
         match self.flags {
             Flags { ignore_case: true, unicode_case: true, .. } => format!("(?i:{text})"),
@@ -452,7 +451,7 @@ mod tests {
         Ok(compile(java, Matching::Whole, Ending::Ordinary)?.regex.is_match(text.as_bytes()))
     }
 
-    /// The expected results are the answers of Neo4j 5.26.
+    /// Expected results are from Neo4j 5.26.
     #[test]
     fn patterns_mean_what_they_mean_in_java() {
         let table = [

@@ -1,7 +1,8 @@
 //! The worst-case cost of a search with a regular expression.
 //!
-//! A search is linear in its input, but the factor is the size of the pattern times the number of its groups. The size limit of
-//! the crate `regex` covers neither that time nor the table in which a search tracks the groups.
+//! A search is linear in its input, but the factor is the size of the pattern times the number of its groups.
+//! The size limit of the `regex` crate covers neither that time nor the table in which a search tracks the
+//! groups.
 
 use regex_syntax::ParserBuilder;
 use regex_syntax::hir::{Class, Hir, HirKind};
@@ -50,7 +51,8 @@ fn active_trie_states(kind: &HirKind) -> Option<usize> {
     Some((lengths.clone().max()? * (1 + prefixes)).min(lengths.sum()))
 }
 
-/// Returns the size of a pattern with its counted repetitions written out. `special_size` overrides that of a part.
+/// Returns a pattern's size with counted repetitions expanded. `special_size` overrides the size of a
+/// subexpression.
 fn expanded_size(tree: &Hir, special_size: fn(&HirKind) -> Option<usize>) -> usize {
     if let Some(size) = special_size(tree.kind()) {
         return size;

@@ -1,10 +1,11 @@
 //! The string that a regular expression is matched against.
 //!
-//! In Java, `$` and `\Z` also match before a final line break. The crate `regex` has no look-ahead to express that, but
-//! its multi-line `$` can look for any byte. So a marker byte is inserted before the final line break, and the pattern
-//! is translated to stop at the marker for `$`, and to skip it otherwise.
+//! In Java, `$` and `\Z` also match before a final line break. The `regex` crate has no look-ahead to express
+//! that, but its multi-line `$` can look for any byte. So a marker byte is inserted before the final line
+//! break, and the pattern is translated to stop at the marker for `$`, and to skip it otherwise.
 //!
-//! Java's multi-line `^` does not match at the end of the input. A trailer byte after the final line break lets it tell.
+//! Java's multi-line `^` does not match at the end of the input. A trailer byte after the final line break
+//! identifies that position.
 
 use std::borrow::Cow;
 use std::ops::Range;

@@ -1,4 +1,4 @@
-//! Keeps the compiled patterns of `=~` for one execution. A compilation takes a thousand times as long as a match.
+//! Per-execution cache of compiled `=~` patterns. Compiling costs about a thousand times as much as matching.
 
 use std::collections::hash_map::Entry;
 use std::sync::Arc;
@@ -10,15 +10,16 @@ use super::pattern::{self, CompiledPattern, Matching};
 use super::pattern_subject::Ending;
 use crate::ExecError;
 
-/// A list of keywords that is tried on each row can have this many patterns before they are compiled again and again.
+/// Large enough that testing a keyword list against each row does not thrash the cache.
 const PATTERNS_MAX: usize = 1_000;
-/// The cache begins anew when its patterns have taken this much memory, or a 16th of what the execution may have.
+/// The cache is cleared at this size, or at 1/16 of the execution's memory limit.
 const BYTES_MAX: usize = 32 << 20;
 
 #[derive(Default)]
 pub(super) struct RegexCache {
     compiled: FxHashMap<(Arc<str>, Matching, Ending), CompiledPattern>,
-    /// The memory of the execution when the cache was empty. Whatever has come since counts, because a pattern grows while it is used.
+    /// The execution's memory usage when the cache was last empty. All later growth counts, because patterns
+    /// grow with use.
     empty_at_bytes: usize,
 }
 
@@ -26,7 +27,7 @@ impl RegexCache {
     /// Returns a Java pattern in compiled form.
     ///
     /// # Errors
-    /// The pattern is wrong. With `must_be_quick`, an error of kind `BudgetSpent` says that its compilation would take long.
+    /// The pattern is invalid. With `must_be_quick`, `BudgetSpent` means that compilation would be slow.
     pub(super) fn get(
         &mut self,
         java: &Arc<str>,

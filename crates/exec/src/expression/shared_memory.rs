@@ -1,8 +1,8 @@
-//! The memory that all statements of a process share, as one statement sees it.
+//! A statement's reservation in the process-wide memory budget.
 //!
-//! A statement has a limit of its own. Many statements that keep to theirs can still need more than the
-//! process may have, so whoever needs more than a little also takes it from the shared memory. If too little
-//! is left, the statement waits a moment for others to end, and fails if they do not.
+//! Statements that each stay within their own limit can still exhaust the process, so usage beyond a small
+//! allowance is also reserved from a shared budget. If that is exhausted, the statement waits briefly for
+//! others to finish, then fails.
 
 use std::cell::Cell;
 use std::time::{Duration, Instant};
@@ -14,31 +14,31 @@ use crate::interface::memory_waiters::MemoryWaiter;
 use crate::interface::resources::{Growth, SharedMemory};
 use crate::{ExecError, WaitLimits};
 
-/// Nothing is taken for the first bytes of a statement, so that short statements do not all write one counter.
+/// Untracked allowance per statement, so short statements do not contend on one counter.
 pub(crate) const BYTES_FREE: usize = 256 << 10;
-/// More is taken in steps of this size.
+/// The reservation granularity beyond the allowance.
 const STEP_BYTES: usize = 1 << 20;
-/// The server is asked again each time that the statement's changes have doubled, or grown by half of this.
+/// Growth is rechecked whenever the statement's changes double or grow by half of this.
 const GROWTH_STEP_BYTES: usize = 4 << 20;
-/// How long the first statement that waits does so. Later ones wait shorter, because one of them has to give
-/// up first, so that the others can go on.
+/// The first waiter's timeout. Later waiters time out sooner, because one must abort for the others to
+/// proceed.
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// The largest waiter outlasts the others, but new ones may keep arriving.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// The part of one statement in the shared memory. Dropping it gives back what was taken.
+/// One statement's reservation, released on drop.
 pub struct Share<'a> {
     memory: &'a dyn SharedMemory,
     wait_limits: WaitLimits,
-    /// Whether the statement can run again on a thread that may wait.
+    /// Whether the statement can restart on a thread that may block.
     may_move: bool,
     taken: Cell<usize>,
     /// An estimate of what the statement has added to the graph.
     growth: Cell<usize>,
-    /// How much more it may add before the server is asked again.
+    /// Further growth allowed before the next check.
     growth_allowed: Cell<usize>,
-    /// What was taken for that. Otherwise, statements that run together would all be promised the same memory.
+    /// Memory reserved for that growth, so concurrent statements cannot overcommit.
     growth_taken: Cell<usize>,
     /// Tells other waiters that this memory is about to be freed.
     timed_out: Cell<Option<MemoryWaiter>>,
@@ -50,8 +50,7 @@ impl<'a> Share<'a> {
         Self { memory, wait_limits, may_move, taken, growth, growth_allowed, growth_taken, timed_out }
     }
 
-    /// Makes sure that `bytes` in all are taken, apart from those that are free. Returns how much the
-    /// statement may now use before it has to ask again.
+    /// Grows the reservation to cover `bytes`, less the free allowance. Returns the usage now covered.
     pub(crate) fn cover(&self, bytes: usize) -> Result<usize, ExecError> {
         let taken = self.taken.get();
         let missing = bytes.saturating_sub(BYTES_FREE + taken).next_multiple_of(STEP_BYTES);
@@ -87,8 +86,8 @@ impl<'a> Share<'a> {
         }
     }
 
-    /// Asks whether an effect may add `bytes` to the graph and `index_bytes` to its indexes. The latter do not add up, because they
-    /// are not written to the log, and the server measures them once they are in use.
+    /// Checks whether an effect may add `bytes` to the graph and `index_bytes` to its indexes. Index bytes
+    /// are not accumulated: they are not logged, and the server measures them once allocated.
     pub(crate) fn grow(&self, graph: &Graph, bytes: usize, index_bytes: usize) -> Result<(), ExecError> {
         let growth = self.growth.get() + bytes;
         let counted = bytes + index_bytes;

@@ -23,21 +23,22 @@ pub struct Statement<'a> {
     /// The changes that the statement made, in order.
     pub effects: Vec<Effect>,
     pub(crate) builds: Vec<std::sync::Arc<samyama_graph::SchemaBuild>>,
-    /// Its current graph, with the populating indexes that it has read installed. Otherwise each lookup would catch up again.
+    /// The current graph plus the populating indexes the statement has read, cached so that each lookup need
+    /// not catch up again.
     pub(crate) indexed_graph: RefCell<Option<Box<samyama_graph::Graph>>>,
     /// The position in `effects` of the last large value that was written to each property.
     pub(crate) large_values: FxHashMap<(Entity, KeyId), usize>,
-    /// What applying them has allocated, minus what it has freed.
+    /// Net memory allocated by applying the effects.
     pub(crate) draft_bytes: isize,
     pub counters: Counters,
-    /// What its procedures have added to the metadata of the transaction.
+    /// Transaction metadata added by procedures.
     pub(crate) metadata: Map,
     /// End nodes and types of the relationships that this statement deleted. `type(r)` still works for them.
     pub deleted_relationships: FxHashMap<RelationshipId, RelationshipEnds>,
-    /// The plan that runs. An UNWIND looks up in it what its elements are used for.
+    /// The running plan. UNWIND inspects it to decide what to prefetch.
     pub(crate) plan: Option<&'a Plan>,
-    /// Relationships that left the graph because a node at one of their ends was deleted. The statement must
-    /// delete them too before it ends.
+    /// Relationships removed because an endpoint was deleted. The statement must delete them explicitly
+    /// before it ends.
     pub(crate) dangling: BTreeMap<RelationshipId, Dangling>,
     /// The nodes that the statement changed. Only recorded if the graph has constraints on single entities,
     /// for example that a property exists. These are checked when the statement ends.
@@ -48,15 +49,15 @@ pub struct Statement<'a> {
     pub virtual_relationships: u64,
     /// Whether the plan may change the graph.
     pub(crate) writes: bool,
-    /// The number of queries of procedures that are running, one inside the other.
+    /// The nesting depth of procedure queries.
     pub(crate) depth: u32,
-    /// How often the statement accessed the store, for PROFILE.
+    /// Store accesses, for PROFILE.
     pub hits: u64,
     /// Steps since the clock and the cancel flag were last checked.
     pub(crate) steps: usize,
     /// The measurements of each operator, by its number. They include those of its children.
     pub profile: Vec<ProfileEntry>,
-    /// The largest number of helper threads that worked at one time.
+    /// Peak number of concurrent helper threads.
     pub(crate) helpers: usize,
     /// How much sorts and groupings have written to disk.
     pub(crate) spilled_bytes: u64,
@@ -97,7 +98,7 @@ pub(crate) fn is_simple(value: &Value) -> bool {
 }
 
 impl Context<'_> {
-    /// Called for every row and every step of a loop. Checks the clock and the cancel flag from time to time.
+    /// Called for every row and every step of a loop. Checks the clock and the cancel flag periodically.
     #[inline]
     pub(crate) fn step(&mut self) -> Result<(), ExecError> {
         self.steps(1)
@@ -118,17 +119,17 @@ impl Context<'_> {
         if let Some(bytes @ 1..) = self.with_recorder(ReadRecorder::take_growth_bytes) {
             self.memory.keep(bytes)?;
         }
-        // `crate::execution::runner` takes this error as the signal to change the runtime.
+        // This error tells `crate::execution::runner` to switch runtimes.
         if self.statement.can_have_columns() { Err(ExecError::budget_spent()) } else { self.check() }
     }
 
-    /// Counts an access to the store, and records in the read set what the result depends on.
+    /// Counts a store access and records the read.
     pub(crate) fn note(&mut self, read: impl FnOnce() -> Read) {
         self.statement.hits += 1;
         self.depend_on(read);
     }
 
-    /// Records in the read set what the result depends on, without counting an access to the store.
+    /// Records a read without counting a store access.
     #[inline]
     pub(crate) fn depend_on(&self, read: impl FnOnce() -> Read) {
         if self.statement.reads.is_some() {

@@ -22,7 +22,7 @@ pub struct TypeRef(u32);
 /// The names of a plan with their ids. The id is None if the graph does not have the name.
 #[derive(Clone, Debug, Default)]
 pub struct TokenCache {
-    /// The schema epoch for which the ids are valid. None before the first look-up
+    /// The schema epoch for which the ids are valid. None before the first lookup
     /// and after a name was added.
     epoch: Option<u64>,
     keys: PlanNames<KeyId>,

@@ -1,7 +1,8 @@
 //! Moves values into and out of the measured memory of an execution.
 //!
-//! The parts of a value are shared, and its last owner frees them. If that is the client's connection or another thread, the
-//! execution never sees it, and a long result would seem to use ever more memory. So a value crosses that boundary as a copy.
+//! Values are reference-counted. If a connection or another thread drops the last reference, the execution
+//! never sees the deallocation, and a long result would appear to leak. Values are therefore copied across
+//! that boundary.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ pub fn export(value: &Value) -> Value {
     untracked(|| deep_copy(value))
 }
 
-/// Does the same as [`export`] for parameters.
+/// Like [`export`], for parameters.
 pub fn export_map(map: &Map) -> Arc<Map> {
     untracked(|| copy_map(map))
 }

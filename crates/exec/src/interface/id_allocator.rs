@@ -22,7 +22,7 @@ impl IdAllocator {
 /// The ids of one run of a statement.
 pub struct IdLease {
     allocator: IdAllocator,
-    /// For each kind, the start and the end of its last ids that are consecutive.
+    /// The latest contiguous id range of each kind.
     newest: [(u64, u64); 2],
 }
 
@@ -42,7 +42,7 @@ impl IdLease {
         id
     }
 
-    /// Returns the ids of a discarded run, unless higher ones are in use. So the ids of a single client have no gaps.
+    /// Releases the ids of a discarded run unless higher ones are in use, so a single client sees no gaps.
     pub fn release(self) {
         for (next, (start, end)) in self.allocator.0.iter().zip(self.newest) {
             let _ = next.compare_exchange(end, start, Ordering::Relaxed, Ordering::Relaxed);

@@ -15,7 +15,7 @@ struct WaiterTable {
     next_id: u64,
 }
 
-/// The highest is that of the waiting statement which would lose the most work.
+/// The waiter with the most work to lose ranks highest.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct WaiterRank {
     is_waiting: bool,

@@ -1,5 +1,5 @@
-//! What the caller gives to an execution: access to the graph, limits, a cancel flag, clock and random seed, the user,
-//! and the resources of the node. Nothing here depends on how plans run.
+//! The inputs of an execution: graph access, limits, cancellation, clock and random seed, user, and node
+//! resources. Nothing here depends on how plans run.
 
 pub(crate) mod id_allocator;
 pub(crate) mod memory_waiters;
@@ -34,8 +34,8 @@ impl Access<'_> {
     }
 }
 
-/// A flag that another task raises to cancel an execution. The execution checks it at every
-/// batch and during long loops.
+/// A flag that another task sets to cancel an execution. The execution checks it at every batch and during
+/// long loops.
 #[derive(Clone, Debug, Default)]
 pub struct CancelFlag(Arc<AtomicBool>);
 
@@ -67,8 +67,8 @@ pub struct ClockAndSeed {
 pub struct Limits {
     pub memory_bytes_max: usize,
     pub deadline: Option<Instant>,
-    /// When set, `Execution::next` returns an error of kind `BudgetSpent` at the first
-    /// check after this moment, and wherever the statement would have to wait.
+    /// When set, `Execution::next` returns an error of kind `BudgetSpent` at the first check after this
+    /// deadline, and wherever the statement would have to wait.
     pub budget: Option<Instant>,
 }
 
@@ -107,7 +107,7 @@ impl WaitLimits {
         }
     }
 
-    /// Checks whether the statement may go on. Code that waits in several steps calls this between them.
+    /// Checks whether the statement may continue. Call it between the steps of a long wait.
     ///
     /// # Errors
     /// The statement was cancelled or has reached its deadline.
@@ -136,7 +136,7 @@ pub struct Counters {
     pub indexes_removed: u64,
     pub constraints_added: u64,
     pub constraints_removed: u64,
-    /// Changes of users, roles and privileges.
+    /// Changes to users, roles and privileges.
     pub system_updates: u64,
 }
 
@@ -166,7 +166,7 @@ impl std::ops::AddAssign for Counters {
     }
 }
 
-/// Who runs a statement, and with what.
+/// The user and resources of a statement.
 #[derive(Clone, Copy)]
 pub struct Caller<'a> {
     pub resources: &'a Resources,

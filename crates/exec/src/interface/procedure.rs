@@ -1,4 +1,4 @@
-//! The one interface of all procedures, and their registry.
+//! The procedure interface and registry.
 //!
 //! A procedure declares itself, and returns a cursor over batches of rows for each call. The compiler, SHOW PROCEDURES, the
 //! privilege check and the reference page all read the [`Declaration`]s in the [`ProcedureRegistry`]. `samyama-procedures`
@@ -21,12 +21,12 @@ use crate::{ExecError, Read};
 /// Rows, each with one value for each declared column.
 pub type ProcedureRows = Vec<Vec<Value>>;
 
-/// What a procedure may change. Its context refuses everything else.
+/// What a procedure may change. Its context rejects everything else.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum ProcedureMode {
     Read,
-    /// It changes no graph, and is about the server.
+    /// Operates on the server and modifies no graph.
     Dbms,
     /// It may change nodes and relationships.
     Write,
@@ -44,14 +44,14 @@ impl ProcedureMode {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Field {
     pub name: Arc<str>,
-    /// A type of Cypher, such as `LIST<STRING>`.
+    /// A Cypher type, such as `LIST<STRING>`.
     #[serde(rename = "type")]
     pub type_name: String,
-    /// The value of an argument that is left out, as a Cypher literal.
+    /// The default value, as a Cypher literal.
     pub default: Option<String>,
 }
 
-/// Everything that is known about a procedure without calling it. `samyama._cypher.procedures.Procedure` has the same fields.
+/// A procedure's signature and attributes. `samyama._cypher.procedures.Procedure` has the same fields.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Declaration {
@@ -64,14 +64,14 @@ pub struct Declaration {
     pub privileges: Vec<Action>,
     /// Whether the rows depend only on the arguments and the graph. Only then can the caller use the column runtime.
     pub is_deterministic: bool,
-    /// Whether it writes in transactions of its own ([`ProcedureContext::commit`]), and not in that of its caller.
+    /// Whether it writes in its own transactions ([`ProcedureContext::commit`]) instead of the caller's.
     pub commits: bool,
-    /// Whether only the plans of commands and built-in procedures can call it. CALL and SHOW PROCEDURES do not know it.
+    /// Whether it is reserved for commands and built-in procedures, and hidden from CALL and SHOW PROCEDURES.
     pub is_internal: bool,
-    /// Whether it is a built-in query. The procedures and functions in its text are then a part of it, and need no `execute`.
+    /// Whether it is a built-in query, whose nested procedure and function calls need no `execute` privilege.
     pub is_built_in_query: bool,
-    /// Whether expressions call it, and CALL does not. [`Procedure::open`] then gets a list of arguments for each of several rows,
-    /// and returns one row with one value for each.
+    /// Whether it is called from expressions instead of CALL. [`Procedure::open`] then receives a batch of
+    /// argument lists and returns one single-value row for each.
     pub is_function: bool,
 }
 
@@ -81,7 +81,7 @@ pub trait Procedure: Send + Sync {
     /// Begins a call. There is one value for each declared argument, and it is null or has the declared type.
     ///
     /// # Errors
-    /// Any error fails the statement. After the kind `BudgetSpent` the statement runs again on a thread that may wait.
+    /// Any error fails the statement. On `BudgetSpent`, the statement restarts on a thread that may block.
     fn open(
         &self,
         arguments: &[Value],
@@ -89,7 +89,7 @@ pub trait Procedure: Send + Sync {
     ) -> Result<Box<dyn RowCursor>, ExecError>;
 }
 
-/// The rows of one call. A statement that only reads may drop the cursor before its end.
+/// The rows of one call. A read-only statement may drop the cursor early.
 pub trait RowCursor {
     /// Returns the next batch, or None at the end.
     ///
@@ -97,7 +97,7 @@ pub trait RowCursor {
     /// The same as for [`Procedure::open`].
     fn next(&mut self, context: &mut dyn ProcedureContext) -> Result<Option<ProcedureRows>, ExecError>;
 
-    /// Ends a cursor before its last batch, while its statement goes on. A cursor that contains another one must close that.
+    /// Closes the cursor early while the statement continues. Nested cursors must be closed too.
     fn close(&mut self, _: &mut dyn ProcedureContext) {}
 }
 
@@ -107,12 +107,12 @@ impl RowCursor for ProcedureRows {
     }
 }
 
-/// What a procedure can do in the transaction of its caller. It sees the graph as the caller's user may see it.
+/// A procedure's access to the calling transaction, subject to the user's privileges.
 ///
-/// The context records what is read, so that the transaction conflicts with changes of it. A procedure must return every
-/// error that it gets from here, because the graph may be half changed then.
+/// Reads are recorded for conflict detection. A procedure must propagate every error from these methods,
+/// because the graph may be partially modified.
 pub trait ProcedureContext {
-    /// Returns the declaration of the procedure that runs.
+    /// Returns the running procedure's declaration.
     fn declaration(&self) -> &Declaration;
 
     fn caller(&self) -> Caller<'_>;
@@ -128,22 +128,22 @@ pub trait ProcedureContext {
     /// Returns the graph for reading only what `read` names, which causes fewer conflicts than [`Self::graph`].
     fn graph_for(&self, read: Read) -> &Graph;
 
-    /// Returns the graph with an index installed, and waits for that if it is populating. It records no read.
+    /// Returns the graph with an index installed, waiting if it is still populating. Records no read.
     fn graph_with_index(&self, index: IndexId) -> Result<Cow<'_, Graph>, ExecError>;
 
     /// Returns the lowest id of the nodes that this run of the statement has created. All older nodes have lower ids.
     fn first_created_node(&self) -> Option<NodeId>;
 
-    /// Counts a step of a loop, and calls [`Self::check`] from time to time.
+    /// Counts a step of a loop, and calls [`Self::check`] periodically.
     fn step(&mut self) -> Result<(), ExecError>;
 
-    /// Fails if the statement was terminated or has used up its time.
+    /// Fails if the statement was terminated or timed out.
     fn check(&self) -> Result<(), ExecError>;
 
     /// Calls [`Self::check`] about every 20 ms. It is cheap enough for an inner loop.
     fn check_if_ticked(&self) -> Result<(), ExecError>;
 
-    /// Comes before reading the count of a label or type. If entities are hidden from the user, that scans them.
+    /// Call before reading a label or type count, which requires a scan if entities are hidden from the user.
     fn check_before_count(&self) -> Result<(), ExecError>;
 
     /// Fails if the statement may not use this much more memory.
@@ -158,7 +158,7 @@ pub trait ProcedureContext {
         self.caller().waits.sleep(time, &self.wait_limits())
     }
 
-    /// Opens a file or a web address that LOAD CSV may read.
+    /// Opens a file or URL under the same rules as LOAD CSV.
     fn open_file(&self, url: &str) -> Result<Box<dyn std::io::Read + Send>, ExecError>;
 
     fn create_node(&mut self, labels: &[Arc<str>], properties: &Map) -> Result<NodeId, ExecError>;
@@ -171,7 +171,7 @@ pub trait ProcedureContext {
         properties: &Map,
     ) -> Result<RelationshipId, ExecError>;
 
-    /// Does what `SET entity += properties` does.
+    /// Equivalent to `SET entity += properties`.
     fn set_properties(&mut self, entity: &Value, properties: &Map) -> Result<(), ExecError>;
 
     fn add_labels(&mut self, node: NodeId, labels: &[Arc<str>]) -> Result<(), ExecError>;
@@ -179,11 +179,11 @@ pub trait ProcedureContext {
     /// Adds to the metadata that the history records for the transaction.
     fn add_metadata(&mut self, more: &Map);
 
-    /// Calls a function of Cypher by its name in lower case.
+    /// Calls a Cypher function by its lowercase name.
     fn call_function(&mut self, name: &str, arguments: &[Value]) -> Result<Value, ExecError>;
 
-    /// Returns all rows of another procedure that only reads. Its privileges are not checked, so the calling procedure has to
-    /// declare those for what it passes on.
+    /// Returns all rows of another read-only procedure. Its privileges are not checked, so the caller must
+    /// declare those needed for the data it exposes.
     fn call_procedure(
         &mut self,
         procedure: &dyn Procedure,
@@ -193,14 +193,14 @@ pub trait ProcedureContext {
     /// Compiles a query, and checks that both the user and the mode of the procedure allow it.
     fn compile(&self, text: &Arc<str>, parameters: &Arc<Map>) -> Result<CompiledText, ExecError>;
 
-    /// Begins a query as a part of the calling statement. If the statement only reads, each row is made when it is asked for.
-    /// Otherwise the query runs to its end now.
+    /// Starts a query within the calling statement. It runs lazily if the statement is read-only, and eagerly
+    /// otherwise.
     fn query(&mut self, query: &CompiledText) -> Result<Box<dyn RowCursor>, ExecError>;
 
     /// Runs a query, and returns all its rows. They count towards the memory limit of the statement.
     fn fetch_all(&mut self, query: &CompiledText) -> Result<ProcedureRows, ExecError>;
 
-    /// Gives the cursors of [`Self::query`] their statement. It is of no use to procedures.
+    /// For internal use by the cursors returned from [`Self::query`].
     #[doc(hidden)]
     fn advance_query(
         &mut self,
@@ -208,7 +208,8 @@ pub trait ProcedureContext {
         is_closing: bool,
     ) -> Result<Option<ProcedureRows>, ExecError>;
 
-    /// Runs a query as a transaction of its own, whose changes the caller does not see. See [`Declaration::commits`].
+    /// Runs a query in a separate transaction, whose changes the caller does not see. See
+    /// [`Declaration::commits`].
     fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError>;
 }
 
@@ -232,7 +233,7 @@ type ByName = BTreeMap<String, Arc<dyn Procedure>>;
 #[derive(Default)]
 pub struct ProcedureRegistry {
     built_in: ByName,
-    /// The procedures that the operator or the embedding program has defined.
+    /// User-defined procedures.
     defined: RwLock<ByName>,
 }
 
@@ -246,7 +247,7 @@ impl ProcedureRegistry {
     /// Replaces all procedures that are not built in.
     ///
     /// # Errors
-    /// Two procedures have the same name. The registry is unchanged then.
+    /// Two procedures have the same name. The registry is left unchanged.
     pub fn define(&self, procedures: Vec<Arc<dyn Procedure>>) -> Result<(), String> {
         *self.defined.write() = by_name(procedures, &self.built_in)?;
         Ok(())

@@ -1,4 +1,4 @@
-//! What the node provides to the statements of a session. Each resource has an interface of its own, and any may be missing.
+//! Optional resources that the node provides to a session's statements, each behind its own trait.
 
 use std::any::Any;
 use std::io::Read;
@@ -19,11 +19,11 @@ pub struct Resources {
     /// The middle part of every element id.
     pub database_uuid: Arc<str>,
     pub procedures: Arc<ProcedureRegistry>,
-    /// None if statements have no common memory limit.
+    /// None if statements have no shared memory limit.
     pub memory: Option<Arc<dyn SharedMemory>>,
-    /// None if a statement has only its own thread.
+    /// None for single-threaded execution.
     pub cores: Option<&'static dyn SpareCores>,
-    /// None if the statement shares the processor with nobody.
+    /// None if CPU time is not limited.
     pub scheduler: Option<Arc<dyn Scheduler>>,
     /// None if statements may not write rows to disk.
     pub spill: Option<Arc<dyn SpillSpace>>,
@@ -31,20 +31,21 @@ pub struct Resources {
     pub compiler: Option<Arc<dyn QueryCompiler>>,
     pub database_names: Option<Arc<dyn DatabaseNames>>,
 
-    /// None unless the database is a composite one.
+    /// Set only for composite databases.
     pub constituents: Option<Arc<dyn Constituents>>,
     /// None unless the statement calls a procedure that commits transactions of its own.
     pub transactions: Option<Arc<dyn InnerTransactions>>,
-    /// The state that procedures about the session and the node read. The crate that defines them knows its type.
+    /// State for session and node procedures. The crate that defines them downcasts it.
     pub session: Option<Arc<dyn Any + Send + Sync>>,
 }
 
-/// Opens files and web addresses, for LOAD CSV and procedures.
+/// Opens files and URLs, for LOAD CSV and procedures.
 pub trait FileSource: Send + Sync {
-    /// With `downloads`, a web address is read only once, and later calls return the same bytes without waiting.
+    /// With `downloads`, a URL is fetched only once, and later calls return the same bytes without waiting.
     ///
     /// # Errors
-    /// The file may not be read, or cannot be. The kind `BudgetSpent` means that the statement must not wait here.
+    /// Access is denied or the file is unreadable. `BudgetSpent` means that the statement must not block
+    /// here.
     fn open(
         &self,
         url: &str,
@@ -56,8 +57,8 @@ pub trait FileSource: Send + Sync {
 /// Compiles the queries that procedures run.
 pub trait QueryCompiler: Send + Sync {
     /// # Errors
-    /// The query is wrong; the message names `procedure` as its source. The kind `BudgetSpent` means that its plan is not
-    /// cached, and that the statement must not wait here.
+    /// The query is invalid; the message names `procedure` as its source. `BudgetSpent` means that its plan
+    /// is not cached, and that the statement must not block here.
     fn compile(
         &self,
         procedure: &str,
@@ -77,21 +78,21 @@ pub trait Constituents: Send + Sync {
     /// Returns the name and the properties of each graph that the user may access.
     fn list(&self, security: &SecurityContext) -> Vec<(Arc<str>, Arc<Map>)>;
 
-    /// Begins to run a statement on one graph, and does not wait for its rows.
+    /// Starts a statement on one graph without waiting for its rows.
     ///
     /// # Errors
-    /// There is no such graph. The kind `BudgetSpent` means that the statement must not wait here.
+    /// There is no such graph. `BudgetSpent` means that the statement must not block here.
     fn run(&self, query: GraphQuery, wait_limits: &WaitLimits) -> Result<Box<dyn GraphRows>, ExecError>;
 }
 
-/// Runs queries as transactions of their own.
+/// Runs queries in separate transactions.
 pub trait InnerTransactions: Send + Sync {
     /// # Errors
-    /// The calling statement has to end, for example because the outcome is unknown.
+    /// The calling statement must abort, for example because the outcome is unknown.
     fn commit(&self, query: CompiledText) -> Result<InnerOutcome, ExecError>;
 }
 
-/// How a transaction of [`InnerTransactions`] has ended.
+/// The outcome of an inner transaction.
 #[derive(Clone, Debug)]
 pub enum InnerOutcome {
     Committed {
@@ -99,11 +100,11 @@ pub enum InnerOutcome {
         first_column_sum: Option<i64>,
         counters: Counters,
     },
-    /// It has failed with this message, and has certainly changed nothing.
+    /// Failed with this message and is known to have changed nothing.
     RolledBack(String),
 }
 
-/// A query text that was compiled while a statement runs.
+/// A query compiled at run time.
 #[derive(Clone)]
 pub struct CompiledText {
     pub plan: Arc<Plan>,
@@ -112,13 +113,13 @@ pub struct CompiledText {
     pub parameters: Parameters,
 }
 
-/// A statement for another graph, which a statement on a composite database runs.
+/// A statement sent from a composite database to a constituent graph.
 #[derive(Clone, Debug)]
 pub struct GraphQuery {
     /// The name of the graph or, with `by_element_id`, the element id of something in it.
     pub graph: Arc<str>,
     pub by_element_id: bool,
-    /// The memory of the parameters that were copied for this query alone. Nobody is charged for it yet.
+    /// The size of the parameters copied for this query, not yet charged to any budget.
     pub copied_bytes: usize,
     pub text: Arc<str>,
     pub parameters: Arc<Map>,
@@ -137,27 +138,27 @@ impl GraphQuery {
     }
 }
 
-/// The rows of a [`GraphQuery`]. Its statement may still run, and ends if this is dropped.
+/// The rows of a [`GraphQuery`]. Dropping this cancels the statement if it is still running.
 pub trait GraphRows: Send {
     /// Waits for the next rows and returns them. Returns None at the end.
     ///
     /// # Errors
-    /// The statement has failed there, or the waiting one may not wait any longer.
+    /// The remote statement failed, or the caller cannot wait any longer.
     fn next(&mut self, wait_limits: &WaitLimits) -> Result<Option<Vec<Vec<Value>>>, ExecError>;
 }
 
-/// The cores that a large read may use beside its own.
+/// Extra cores available to large reads.
 pub trait SpareCores: Sync {
     fn free(&self) -> usize;
 
-    /// Runs `own` on this thread. Beside it, runs `help` on another thread for each number below `helpers` for which
-    /// a core is still free. Waits for all of them, and returns how long each of these helpers has worked.
+    /// Runs `own` on this thread and `help` on up to `helpers` idle cores, passing each its index. Waits for
+    /// all of them and returns each helper's run time.
     fn share(&self, helpers: usize, help: &(dyn Fn(usize) + Sync), own: &mut dyn FnMut()) -> Vec<Duration>;
 }
 
-/// Keeps the statements of a session within their share of the processor and of threads.
+/// Enforces a session's CPU and thread quotas.
 pub trait Scheduler: Send + Sync {
-    /// Begins to measure the processor time of this thread, on which a statement starts.
+    /// Starts measuring this thread's CPU time for a statement.
     fn begin_run(&self);
     /// Charges the time that this thread has used since the last call. Returns how long the statement should pause.
     fn checkpoint(&self) -> Duration;
@@ -177,26 +178,26 @@ pub trait SpillSpace: Send + Sync {
 /// A file of blocks, which are numbered from 0. It is deleted when it is dropped.
 pub trait SpillFile {
     /// # Errors
-    /// The space is used up, or the disk fails.
+    /// The spill space is full, or an I/O error occurred.
     fn write(&mut self, block: &[u8]) -> Result<(), ExecError>;
 
     /// # Errors
-    /// The disk fails.
+    /// An I/O error occurred.
     fn read(&self, block: usize) -> Result<Vec<u8>, ExecError>;
 }
 
-/// How much a statement wants to add to a graph.
+/// A statement's request to grow a graph.
 #[derive(Clone, Copy)]
 pub struct Growth<'g> {
     /// The graph, with the changes of the transaction so far.
     pub graph: &'g Graph,
-    /// What the statement has added, with what it may add before it asks again.
+    /// The statement's growth so far, plus its allowance until the next check.
     pub statement_bytes: usize,
     /// What its next change adds.
     pub next_bytes: usize,
 }
 
-/// Shared memory that is taken before it is used. Dropping it gives the memory back.
+/// A shared memory reservation, released on drop.
 pub struct Reservation {
     memory: Arc<dyn SharedMemory>,
     bytes: usize,
@@ -204,7 +205,7 @@ pub struct Reservation {
 
 impl Reservation {
     /// # Errors
-    /// That much is not left.
+    /// Not enough memory is available.
     pub fn new(memory: Arc<dyn SharedMemory>, bytes: usize) -> Result<Self, ExecError> {
         if memory.take(bytes) { Ok(Self { memory, bytes }) } else { Err(memory.refusal()) }
     }
@@ -218,7 +219,7 @@ impl Drop for Reservation {
 
 /// The memory that all statements of a process share. The server implements it.
 pub trait SharedMemory: Send + Sync {
-    /// Takes `bytes` until they are given back. Returns false, and takes nothing, if they are not left.
+    /// Reserves `bytes`. Returns false and reserves nothing if they are not available.
     fn take(&self, bytes: usize) -> bool;
     fn give_back(&self, bytes: usize);
     /// # Errors
@@ -227,7 +228,7 @@ pub trait SharedMemory: Send + Sync {
     /// Returns whether a value may be replaced by one that is not larger, although the graph may not grow. That can still take
     /// memory, because other entities or older views may share the old value, and pages of indexes split.
     fn may_overwrite(&self, graph: &Graph) -> bool;
-    /// Counts a statement that fails because `take` gave it nothing, and returns its error.
+    /// Counts a failed reservation and returns the error for it.
     fn refusal(&self) -> ExecError;
     fn waiters(&self) -> &MemoryWaiters;
 }

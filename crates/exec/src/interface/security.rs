@@ -9,11 +9,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::{ExecError, Plan};
 
-/// A user whom a token names. The database may know a user of the same name, or not.
+/// A user identified by a token, who need not exist in the database.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExternalUser {
     pub name: Arc<str>,
-    /// The roles that the user has because of the token. Sorted and unique.
+    /// Roles granted by the token, sorted and unique.
     pub roles: Vec<Arc<str>>,
 }
 
@@ -25,27 +25,28 @@ impl ExternalUser {
     }
 }
 
-/// The decision that has admitted a statement. It is checked again when the statement starts and when it commits.
+/// A statement's authorization decision, rechecked at start and at commit.
 pub trait Authorization: Debug + Send + Sync {
     /// `head` is the graph on which the writer is about to commit. In `system` it may have changes that are not applied yet.
     ///
     /// # Errors
-    /// The user is gone or has lost a privilege, or this node can no longer tell.
+    /// The user was dropped or lost a privilege, or this node can no longer verify that.
     fn check(&self, head: Option<&Graph>) -> Result<(), ExecError>;
 }
 
-/// The user of a statement, and what the user may do. The default may do everything.
+/// A statement's user and privileges. The default is unrestricted.
 #[derive(Clone, Debug, Default)]
 pub struct SecurityContext {
-    /// The name of the user. None if nobody has to log on.
+    /// None if authentication is disabled.
     pub user: Option<Arc<str>>,
-    /// Tells the user from earlier and later ones with the same name. None if nobody has to log on.
+    /// Distinguishes users that were dropped and recreated with the same name. None if authentication is
+    /// disabled.
     pub user_id: Option<Arc<str>>,
-    /// None if the rights cannot be taken away.
+    /// None if the rights cannot be revoked.
     pub authorization: Option<Arc<dyn Authorization>>,
     /// What the user may do. None means everything.
     pub rights: Option<Arc<Rights>>,
-    /// The user as the token says it. None if the user has not logged on with one.
+    /// The identity from the token, for token logins.
     pub external: Option<Arc<ExternalUser>>,
     /// Whether the user may do nothing but choose a new password.
     pub must_change_password: bool,
@@ -61,7 +62,7 @@ impl SecurityContext {
     /// Returns a graph as the user may see it. Everything that a statement reads or returns comes from here.
     pub fn sees<'a>(&self, view: &'a View) -> Cow<'a, View> {
         match &self.rights {
-            // Cores that count references to the same view wait for each other, so it is not cloned.
+            // Avoid cloning the view, because its reference count would be contended.
             Some(rights) if !rights.show_all_of(view) => Cow::Owned(view.seen_by(rights)),
             _ => Cow::Borrowed(view),
         }
@@ -82,12 +83,12 @@ impl SecurityContext {
         self.rights.as_ref().is_none_or(|rights| rights.show_all_of(graph))
     }
 
-    /// Returns what to keep with a result that outlives its statement, and to compare when it is used again.
+    /// Returns the scope to store with a result that outlives its statement, for comparison on reuse.
     pub fn read_scope(&self) -> ReadScope {
         self.rights.as_ref().map_or(ReadScope::Everything, |rights| rights.read_scope())
     }
 
-    /// Does the same as [`Self::read_scope`] for a result of inner queries, whose requirements are not in the plan.
+    /// Like [`Self::read_scope`] for a result of inner queries, whose requirements are not in the plan.
     pub fn exact_scope(&self) -> ReadScope {
         self.rights.as_deref().map_or(ReadScope::Everything, ReadScope::exact)
     }
@@ -136,14 +137,14 @@ impl SecurityContext {
     /// Checks that the user may do something.
     ///
     /// # Errors
-    /// Says which privilege is missing.
+    /// A privilege is missing. The message names it.
     pub fn demand(&self, requirement: &Requirement) -> Result<(), ExecError> {
         match &self.rights {
             Some(rights) if !rights.allow(requirement) => {
                 let (action, name) = (requirement.action.to_string(), &requirement.name);
                 let what =
                     if name.is_empty() { format!("`{action}`") } else { format!("`{action}` on `{name}`") };
-                // Programs look for these words of Neo4j.
+                // Clients match on Neo4j's wording.
                 let message = if action.ends_with("_index") || action.ends_with("_constraint") {
                     format!("Schema operation {what} is not allowed for user `{}`.", rights.user)
                 } else {
@@ -155,7 +156,7 @@ impl SecurityContext {
         }
     }
 
-    /// Like [`Self::demand`], where either of two privileges is enough, and a denial of either refuses.
+    /// Like [`Self::demand`], but either privilege suffices unless one of them is denied.
     pub fn demand_either(&self, both: [&Requirement; 2]) -> Result<(), ExecError> {
         let denied = both.into_iter().find(|one| self.rights.as_ref().is_some_and(|rights| rights.deny(one)));
         denied.map_or_else(|| self.demand(both[0]).or_else(|_| self.demand(both[1])), |one| self.demand(one))

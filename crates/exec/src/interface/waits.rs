@@ -1,8 +1,8 @@
-//! Keeps what a statement has waited for, so that its next run does not wait for it again.
+//! Caches the results of a statement's blocking operations across restarts.
 //!
-//! A statement must not wait on the writer or on a thread that serves connections. There the attempt to wait ends the run
-//! with the error `BudgetSpent`, and the statement runs again on the pool. After a conflict it runs again, with
-//! the same downloads and plans.
+//! A statement must not block the writer or a connection thread. Trying to do so aborts the run with
+//! `BudgetSpent`, and the statement restarts on the pool. A retry after a conflict reuses the same downloads
+//! and plans.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -19,10 +19,10 @@ use crate::ExecError;
 
 /// The number of plans that one statement keeps.
 const PLANS_MAX: usize = 1_024;
-/// The size of their texts together. A plan takes many times the size of its text.
+/// Maximum total size of their query strings. A plan is many times larger than its query.
 const PLAN_TEXTS_BYTES_MAX: usize = 64 << 10;
 
-/// The bodies of web addresses by URL, in files without names.
+/// Downloaded bodies by URL, stored in anonymous files.
 pub type Downloads = Mutex<BTreeMap<String, Arc<File>>>;
 
 /// A query with the names and the types of its parameters, on which its plan depends too.
@@ -31,7 +31,7 @@ type PlanKey = (Arc<str>, Vec<(Arc<str>, &'static str)>);
 /// What all runs of one statement have waited for.
 #[derive(Default)]
 pub struct CompletedWaits {
-    /// The sleep that the current run has asked for so far.
+    /// Total sleep requested by the current run.
     asked_ms: AtomicU64,
     /// The time that the statement has slept in all its runs.
     slept_ms: AtomicU64,
@@ -45,7 +45,7 @@ impl CompletedWaits {
         !self.plans.lock().is_empty()
     }
 
-    /// Begins a run, whose requested sleep is added up from zero.
+    /// Starts a run, resetting the requested sleep.
     pub fn begin_run(&self) {
         self.asked_ms.store(0, Ordering::Relaxed);
     }
@@ -78,7 +78,7 @@ impl CompletedWaits {
         Ok(())
     }
 
-    /// Returns the plan that the statement has used for this query before, or else the result of `compile`.
+    /// Returns the statement's cached plan for this query, or calls `compile`.
     pub(crate) fn plan(
         &self,
         text: &Arc<str>,

@@ -1,8 +1,8 @@
 //! Groups rows and computes aggregates. Keys are compared by equivalence. Groups are returned in the order in
 //! which they first appear, with the key values of their first row.
 //!
-//! When the groups outgrow their share of the memory, no more are created. Rows with other keys are then sorted
-//! by their keys, on disk if necessary, and their groups are computed one after the other.
+//! Once the groups exceed their memory budget, no new ones are created. Rows with new keys are sorted, on
+//! disk if necessary, and aggregated one group at a time.
 
 use rustc_hash::FxHashMap;
 use samyama_graph::{Equivalent, Value};
@@ -88,7 +88,7 @@ impl Aggregation {
         Ok(results)
     }
 
-    /// Adds a row to a group. `arguments` has the arguments of all aggregates, one after the other.
+    /// Adds a row to a group. `arguments` concatenates the arguments of all aggregates.
     fn add(
         &self,
         group: &mut [Accumulator],
@@ -103,7 +103,7 @@ impl Aggregation {
         Ok(())
     }
 
-    /// Computes the groups of records that consist of a key, the number of a row, and the arguments.
+    /// Aggregates sorted records of the form (key, row number, arguments).
     fn group_sorted(&self, mut records: Sorter, context: &mut Context<'_>) -> Result<Sorter, ExecError> {
         records.finish(context)?;
         let (width, mut results) = (self.keys.len(), Sorter::new(vec![false], usize::MAX));

@@ -1,8 +1,8 @@
 //! Reads the records of a CSV file (RFC 4180), one at a time.
 //!
-//! A field may be quoted; it can then contain delimiters and line ends. A quote within it is written
-//! twice or, as in Neo4j, after a backslash. LF, CRLF and CR end a record. A byte order mark and
-//! empty lines are skipped.
+//! A field may be quoted; it can then contain delimiters and line breaks. Quotes are escaped by doubling or,
+//! as in Neo4j, with a backslash. LF, CRLF and CR end a record. A byte order mark and empty lines are
+//! skipped.
 
 use std::io::{BufReader, Cursor, Read};
 
@@ -14,7 +14,7 @@ const BYTE_ORDER_MARK: &[u8] = "\u{FEFF}".as_bytes();
 /// A CSV file that is being read.
 pub struct Reader {
     bytes: std::io::Bytes<BufReader<Box<dyn Read + Send>>>,
-    /// A byte that was read too early and is returned by the next `take`.
+    /// A pushed-back byte, returned by the next `take`.
     again: Option<u8>,
     delimiter: u8,
     /// The line on which the last returned record begins.
@@ -57,7 +57,7 @@ impl Reader {
     /// Returns the next record, or None at the end of the file. An empty field without quotes is None.
     ///
     /// # Errors
-    /// The file cannot be read, is no CSV in UTF-8, or has too long a record.
+    /// The file is unreadable, is not valid UTF-8 CSV, or contains an oversized record.
     pub fn record(&mut self) -> Result<Option<Vec<Option<String>>>, ExecError> {
         loop {
             self.line = self.next_line;
@@ -79,7 +79,7 @@ impl Reader {
         }
     }
 
-    /// Reads a field, and returns it with what ended it. `bytes` counts the bytes of the record.
+    /// Reads a field, and returns it with its terminator. `bytes` counts the bytes of the record.
     fn field(&mut self, bytes: &mut usize) -> Result<(Option<String>, FieldEnd), ExecError> {
         let (mut text, mut quoted) = (Vec::new(), false);
         let end = loop {

@@ -21,7 +21,7 @@ pub(super) struct Expand {
     /// The relationships to return for the current input row. `at` is the next one.
     pub(super) steps: Vec<TraversalStep>,
     pub(super) at: usize,
-    /// The node, if `steps` has only the first of its relationships.
+    /// The current node, if `steps` holds only a prefix of its relationships.
     pub(super) unfinished: Option<NodeId>,
 }
 

@@ -1,4 +1,4 @@
-//! Calls a function that a user has defined, for many rows at a time.
+//! Calls a user-defined function on batches of rows.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::expression::{Context, Expression};
 use crate::row_size::row_bytes;
 use crate::{ExecError, Read};
 
-/// A batch ends at this number of rows, or when these take this much memory with their arguments.
+/// Batch limits: the row count, and the memory of rows and arguments.
 const BATCH_ROWS: usize = 512;
 const BATCH_BYTES: usize = 256 << 10;
 
@@ -26,7 +26,7 @@ pub(super) struct FunctionCall {
 }
 
 impl FunctionCall {
-    /// `row` has the last row of the batch before, which is where the input has left off.
+    /// `row` holds the last row of the previous batch, where the input left off.
     fn next_batch(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         let (mut rows, mut calls, mut bytes) = (Vec::new(), Vec::new(), 0);
         while rows.len() < BATCH_ROWS && bytes < BATCH_BYTES && !self.has_input_ended {

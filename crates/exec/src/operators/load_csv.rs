@@ -71,8 +71,7 @@ impl OpenCsv {
     }
 }
 
-/// Returns the error with which the statement must end, if it was cancelled or has reached its deadline. It
-/// replaces an error from reading the file, which is then only a consequence.
+/// Returns the cancellation or timeout error, if any. It takes precedence over the read error that it caused.
 fn over(context: &Context<'_>) -> Option<ExecError> {
     context.check().err()
 }

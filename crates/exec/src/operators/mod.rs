@@ -11,7 +11,7 @@
 //! [`RowOperator::count`] returns the number of remaining rows. Some operators compute it without producing the
 //! rows; an expansion, for example, adds up the degrees of the nodes.
 //!
-//! Sorts, groupings and joins that outgrow their memory use the disk (`spill.rs`).
+//! Sorts, groupings and joins that outgrow their memory spill to disk (`spill.rs`).
 
 mod aggregation;
 mod apply;
@@ -47,9 +47,9 @@ pub(crate) use rows::row_count;
 pub(crate) use sides::{Sides, type_ids};
 pub(crate) use walk::add_relationships;
 
-/// An operator that runs. It writes its rows into the shared row.
+/// An executable operator, which writes its output into the shared row.
 pub(crate) trait RowOperator {
-    /// Starts the operator again. The next call of `next` uses the row as it is then as the argument.
+    /// Resets the operator. The next call to `next` takes the current row as its argument.
     fn restart(&mut self, context: &mut Context<'_>);
 
     /// Writes the next row. Returns false at the end.

@@ -1,7 +1,7 @@
 //! Runs the query of a procedure inside the calling statement, like a subquery with a row of its own.
 //!
-//! Its operators use the context of the statement. So it shares the draft, the read set, the memory and the time limit, and its
-//! changes are checked against constraints when the statement ends.
+//! Its operators share the statement's context, including the draft, read set, and memory and time limits.
+//! Constraints are checked when the statement ends.
 
 use std::mem::swap;
 use std::sync::Arc;
@@ -46,7 +46,7 @@ impl NestedQuery {
         })
     }
 
-    /// Returns the values of the next row. A query without columns runs to its end, and has no rows.
+    /// Returns the values of the next row. A query without columns runs to completion and returns no rows.
     pub(crate) fn next(&mut self, context: &mut Context<'_>) -> Result<Option<Vec<Value>>, ExecError> {
         while self.advance(context)? {
             let slots = &self.plan.root().slots;

@@ -32,11 +32,11 @@ pub(super) struct Callee {
     positions: Vec<usize>,
 }
 
-/// The statement as one procedure sees it. `procedure_context.rs` has its methods.
+/// A procedure's view of the statement. Its methods are in `procedure_context.rs`.
 pub(crate) struct CallContext<'c, 'a> {
     pub(crate) context: &'c mut Context<'a>,
     pub(crate) declaration: &'c Declaration,
-    /// The columns that the statement uses. None stands for all.
+    /// The columns that the statement uses. None means all.
     pub(crate) yielded: Option<&'c [Arc<str>]>,
     /// Accesses to the store that the statement has not counted yet.
     pub(crate) hits: Cell<u64>,
@@ -72,7 +72,7 @@ impl Callee {
     }
 }
 
-/// Reads a cursor to its end.
+/// Drains a cursor.
 pub(crate) fn all_rows(
     mut cursor: Box<dyn RowCursor>,
     call: &mut CallContext<'_, '_>,
@@ -130,7 +130,8 @@ impl RowOperator for ProcedureCall {
                 // A call without columns returns the input row once.
                 return all_rows(cursor, &mut call).map(|_| true);
             } else if may_write {
-                // A call must not be left half done, nor see what later clauses write for its first rows.
+                // Run the call to completion, so that it is never partial and cannot see writes from later
+                // clauses.
                 self.rows = all_rows(cursor, &mut call)?.into_iter();
             } else {
                 self.cursor = Some(cursor);

@@ -102,7 +102,7 @@ impl RowOperator for Distinct {
     }
 }
 
-/// Evaluates the number of SKIP, LIMIT or SHORTEST, and checks that it is a non-negative integer.
+/// Evaluates the SKIP, LIMIT or SHORTEST count and checks that it is a non-negative integer.
 pub(crate) fn row_count(
     expression: &Expression,
     clause: &str,
@@ -150,16 +150,16 @@ impl RowOperator for Skip {
 pub(super) struct Limit {
     pub(super) input: Source,
     pub(super) count: Expression,
-    /// The input contains a write, so it runs to its end even when the limit is reached.
+    /// The input contains a write, so it runs to completion even when the limit is reached.
     pub(super) exhaust: bool,
     /// How many rows may still be returned. None before the first row.
     pub(super) left: Option<u64>,
-    /// Rows that are still to be returned, if the input has already run to its end.
+    /// Buffered rows, if the input has been drained.
     pub(super) kept: VecDeque<Vec<Value>>,
 }
 
 impl Limit {
-    /// Runs the input to its end and keeps the first `count` rows.
+    /// Drains the input and keeps the first `count` rows.
     fn run_out(&mut self, count: u64, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         while self.input.next(row, context)? {
             context.step()?;
@@ -284,7 +284,7 @@ impl RowOperator for Union {
     }
 }
 
-/// Rows that were copied from the shared row.  They are returned in order.
+/// A FIFO buffer of copies of the shared row.
 #[derive(Default)]
 pub(crate) struct Buffer {
     pub(super) rows: VecDeque<Vec<Value>>,

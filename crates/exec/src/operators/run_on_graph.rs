@@ -1,5 +1,4 @@
-//! Runs statements on other graphs, for a composite database. The server sends them there, and gets the rows back
-//! ([`crate::Constituents::run`]).
+//! Runs statements on the constituents of a composite database through [`crate::Constituents::run`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -12,7 +11,7 @@ use crate::expression::transfer::{export, import};
 use crate::expression::{Context, Expression, value_bytes};
 use crate::{ExecError, GraphQuery, GraphRows, NamePiece, Parameters};
 
-/// How many input rows may wait for their answers at the same time. Different graphs answer in parallel.
+/// Maximum number of requests in flight. Different graphs execute in parallel.
 const ASKED_MAX: usize = 32;
 
 /// A statement for another graph, which may depend on the input row.
@@ -75,7 +74,7 @@ fn has_copies(value: &Value) -> bool {
     }
 }
 
-/// Returns a text with the literals that the plan cache has removed from it.
+/// Rebuilds a query string with the literals extracted by the plan cache.
 pub(super) fn with_literals(pieces: &[NamePiece], parameters: &Parameters) -> Result<Arc<str>, ExecError> {
     let mut text = String::new();
     for piece in pieces {
@@ -94,7 +93,7 @@ pub(super) fn with_literals(pieces: &[NamePiece], parameters: &Parameters) -> Re
     Ok(text.into())
 }
 
-/// The rows of an answer that have arrived, and what will bring the others.
+/// The rows received so far, and the stream of the rest.
 struct GraphResponse {
     rows: Box<dyn GraphRows>,
     ready: std::vec::IntoIter<Vec<Value>>,
@@ -123,13 +122,13 @@ fn fill(row: &mut [Value], slots: &[usize], values: Vec<Value>) -> Result<(), Ex
     Ok(())
 }
 
-/// An input row with the answer to its question.
+/// An input row and the response to its query.
 struct GraphRequest {
     row: Vec<Value>,
     answer: GraphResponse,
 }
 
-/// Runs [`crate::plan::RunOnGraph`]. It asks for several input rows before it returns the first answer.
+/// Runs [`crate::plan::RunOnGraph`], pipelining the queries of several input rows.
 pub(super) struct RunOnGraph {
     pub(super) input: Source,
     pub(super) question: GraphQueryTemplate,
@@ -143,9 +142,9 @@ impl RunOnGraph {
         Self { input, question, slots, asked: VecDeque::new(), is_over: false }
     }
 
-    /// Asks for the next input rows.
+    /// Sends the queries for the next input rows.
     fn ask(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
-        // A statement that writes must see what those before it have written, so it waits for their ends.
+        // Writes run one at a time, because each must see the previous ones.
         let most = if self.question.writes { 1 } else { ASKED_MAX };
         while self.asked.len() < most && !self.is_over {
             context.step()?;
@@ -191,14 +190,14 @@ impl RowOperator for RunOnGraph {
     }
 }
 
-/// Runs [`crate::plan::RunOnGraph`] if the answer is the same for every input row. It asks once, and before its
-/// input does anything, so that the graphs of several such operators answer at the same time.
+/// Runs an uncorrelated [`crate::plan::RunOnGraph`]. The query is sent once, before the input is read, so
+/// several such operators run concurrently.
 pub(super) struct RunOnGraphOnce {
     pub(super) input: Source,
     pub(super) question: GraphQueryTemplate,
     pub(super) slots: Vec<usize>,
     answer: Option<GraphResponse>,
-    /// The rows of the answer that have arrived.
+    /// The rows received so far.
     known: Vec<Vec<Value>>,
     /// The next row to return for the current input row. None before there is one.
     at: Option<usize>,
@@ -209,7 +208,7 @@ impl RunOnGraphOnce {
         Self { input, question, slots, answer: None, known: Vec::new(), at: None }
     }
 
-    /// Returns a row of the answer. Returns None if it has fewer rows.
+    /// Returns a result row, or None past the end.
     fn row(&mut self, at: usize, context: &mut Context<'_>) -> Result<Option<Vec<Value>>, ExecError> {
         if at == self.known.len()
             && let Some(answer) = &mut self.answer
@@ -224,7 +223,7 @@ impl RunOnGraphOnce {
 
 impl RowOperator for RunOnGraphOnce {
     fn restart(&mut self, context: &mut Context<'_>) {
-        // The answer stays: it does not depend on the argument either.
+        // Keep the result, which does not depend on the argument either.
         self.input.restart(context);
         self.at = None;
     }

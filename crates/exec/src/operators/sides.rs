@@ -7,7 +7,7 @@ use smallvec::{SmallVec, smallvec};
 
 use crate::plan::PatternDirection;
 
-/// Relationship types in ascending order. A single None stands for all types.
+/// Relationship types in ascending order. A single None means all types.
 pub(crate) type TypeIds = SmallVec<[Option<TypeId>; 4]>;
 
 /// Looks up the types of a pattern. A pattern without types matches all.
@@ -37,7 +37,7 @@ pub(crate) struct Sides {
     pub(crate) direction: PatternDirection,
 }
 
-/// Returns where the entries with this neighbour are.
+/// Returns the range of entries for this neighbor.
 #[inline]
 fn leading_to(entries: &[Adjacent], neighbour: NodeId) -> std::ops::Range<usize> {
     let begin = entries.partition_point(|entry| entry.neighbour() < neighbour);
@@ -58,7 +58,7 @@ impl Sides {
         });
     }
 
-    /// Does the same as `for_each` until `visit` returns false.
+    /// Like `for_each`, but stops when `visit` returns false.
     #[inline]
     pub(crate) fn for_each_while<'g>(
         &self,
@@ -69,7 +69,7 @@ impl Sides {
         for (number, side) in self.direction.sides().iter().enumerate() {
             for type_id in &self.types {
                 for mut entries in graph.adjacency(node, *side, *type_id) {
-                    // The first side has had the self-loops already.
+                    // Self-loops were already visited in the first direction.
                     if number == 1
                         && let loops = leading_to(entries, node)
                         && !loops.is_empty()

@@ -25,7 +25,7 @@ impl Sort {
         let limit = match &self.limit {
             None => usize::MAX,
             Some(limit) => match row_count(limit, "LIMIT", row, context) {
-                // The sum of SKIP and LIMIT is too large for an integer. There cannot be so many rows.
+                // SKIP + LIMIT overflowed, which is effectively no limit.
                 Err(error) if error.detail == "IntegerOverflow" => usize::MAX,
                 count => usize::try_from(count?).unwrap_or(usize::MAX),
             },

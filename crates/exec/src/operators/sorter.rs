@@ -1,7 +1,7 @@
-//! Sorts records stably, and uses the disk if they do not fit into memory.
+//! Stable external merge sort.
 //!
-//! A record is a list of values whose first ones are its keys. When the records outgrow their share of the
-//! memory, they are sorted and written to a file as a *run*. At the end, the runs are merged.
+//! A record is a list of values that starts with its keys. When the records exceed their memory budget, they
+//! are sorted and spilled as a *run*. The runs are merged at the end.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -15,8 +15,7 @@ use crate::expression::Context;
 use crate::interruptible::sort_interruptibly;
 use crate::{ExecError, SpillFile};
 
-/// With a limit, surplus records are removed when there are twice as many as the limit, but not before there
-/// are this many.
+/// With a limit, the buffer is truncated when it reaches twice the limit or this size, whichever is larger.
 const CUT_AT_LEAST: usize = 64;
 /// Runs are written and read in blocks of at most about this size.
 const BLOCK_BYTES_MAX: usize = 64 << 10;
@@ -28,12 +27,12 @@ pub(super) struct Sorter {
     descending: Vec<bool>,
     /// How many records are still to be returned, at most.
     limit: usize,
-    /// The records in memory. After `finish`, the next one is the last.
+    /// In-memory records, in reverse order after `finish`.
     records: Vec<SortRecord>,
     trigger: SpillTrigger,
     file: Option<Box<dyn SpillFile>>,
     codec: RecordCodec,
-    /// After `finish`, the runs are ordered by their heads, and the next one is the last.
+    /// After `finish`, sorted in reverse order of their heads.
     runs: Vec<Run>,
 }
 
@@ -83,7 +82,7 @@ impl Sorter {
         Ok(())
     }
 
-    /// Sorts the records in memory, and drops those behind the limit.
+    /// Sorts the records in memory, and drops those beyond the limit.
     fn cut(&mut self, context: &Context<'_>) -> Result<(), ExecError> {
         sort_interruptibly(&mut self.records, context, |a, b| compare(&self.descending, a, b))?;
         self.records.truncate(self.limit);
@@ -130,7 +129,7 @@ impl Sorter {
         Ok(())
     }
 
-    /// Reads the next record of a run, and puts the run at its place among the others.
+    /// Reads a run's next record and reinserts the run in order.
     fn advance(&mut self, mut run: Run) -> Result<(), ExecError> {
         if run.at == run.bytes.len() {
             let (Some(block), Some(file)) = (run.blocks.next(), &self.file) else { return Ok(()) };
@@ -139,7 +138,7 @@ impl Sorter {
         let (mut rest, bytes) = (&run.bytes[run.at..], run.bytes.len());
         self.codec.decode(&mut run.head, &mut rest)?;
         run.at = bytes - rest.len();
-        // Of two records with equal keys, the one from the earlier run comes first.
+        // On equal keys, the earlier run wins.
         let is_later = |other: &Run| {
             compare(&self.descending, &other.head, &run.head)
                 .then(other.blocks.end.cmp(&run.blocks.end))

@@ -1,4 +1,4 @@
-//! What the operators that spill to disk have in common.
+//! Common support for operators that spill to disk.
 
 use std::sync::Arc;
 
@@ -9,23 +9,23 @@ use samyama_graph::{Value, decode_value, encode_value};
 use crate::expression::{Context, value_bytes};
 use crate::{ExecError, SpillFile};
 
-/// A list or map counts as shared from this many references and this size on.
+/// The minimum reference count and size for a list or map to be treated as shared.
 const SHARED_REFERENCES_MIN: usize = 16;
 const SHARED_BYTES_MIN: usize = 1 << 10;
-/// The byte before each value of a record.
+/// The tag byte of each value in a record.
 const INLINE: u8 = 0;
 const SHARED: u8 = 1;
 
 /// Decides when an operator has to spill.
 #[derive(Default)]
 pub(super) struct SpillTrigger {
-    /// The least memory that the statement has had since the operator began to collect rows.
+    /// The statement's lowest memory usage since the operator started collecting rows.
     least_bytes: Option<usize>,
 }
 
 impl SpillTrigger {
-    /// Returns whether the statement has much memory, and a fair part of it has come with these rows. The threshold is a third of
-    /// the limit, because a list or a hash table doubles its size when it grows.
+    /// Returns whether memory usage is high and these rows account for a significant part of it. The
+    /// threshold is a third of the limit, because vectors and hash tables double when they grow.
     pub(super) fn is_full(&mut self, context: &Context<'_>) -> bool {
         let (used, most) = (context.memory.used_bytes(), context.limits.memory_bytes_max);
         let least = *self.least_bytes.insert(self.least_bytes.unwrap_or(used).min(used));
@@ -38,7 +38,7 @@ impl SpillTrigger {
 }
 
 /// # Errors
-/// Of kind `BudgetSpent`: the statement has to move to a thread that may wait for the disk.
+/// `BudgetSpent` if the statement must move to a thread that may block on I/O.
 pub(super) fn may_spill(context: &Context<'_>) -> Result<bool, ExecError> {
     if context.caller.resources.spill.is_none() {
         return Ok(false);
@@ -50,7 +50,7 @@ pub(super) fn create_file(context: &Context<'_>) -> Result<Box<dyn SpillFile>, E
     context.caller.resources.spill.as_ref().ok_or_else(|| context.memory.exceeded())?.create()
 }
 
-/// Returns whether a value is the same after it was written and read.
+/// Returns whether a value survives an encoding round trip.
 fn can_be_written(value: &Value, depth: usize) -> bool {
     match value {
         _ if depth >= VALUE_DEPTH_MAX => false,
@@ -71,8 +71,8 @@ fn shared_address(value: &Value) -> Option<usize> {
     (references >= SHARED_REFERENCES_MIN).then_some(address)
 }
 
-/// Writes records and reads them back. A large value that many records share stays in memory, and the records have only its number.
-/// Otherwise the file would grow with the square of the rows.
+/// Encodes and decodes records. Large, widely shared values stay in memory and are referenced by index;
+/// otherwise the file could grow quadratically.
 #[derive(Default)]
 pub(super) struct RecordCodec {
     shared: Vec<Value>,
@@ -112,7 +112,7 @@ impl RecordCodec {
             if !can_be_written(value, 0) {
                 return Err(context.memory.exceeded());
             }
-            // A part of it that is shared in memory is written each time.
+            // Shared parts are written once per reference.
             context.memory.ensure(value_bytes(value))?;
             block.push(INLINE);
             encode_value(value, block);
@@ -121,7 +121,7 @@ impl RecordCodec {
         Ok(())
     }
 
-    /// Reads the next record of a block, and moves behind it.
+    /// Decodes the next record of a block and advances past it.
     pub(super) fn decode(&self, record: &mut [Value], block: &mut &[u8]) -> Result<(), ExecError> {
         let damaged = || ExecError::internal("a temporary file is corrupt".to_owned());
         for value in record {

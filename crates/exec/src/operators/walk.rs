@@ -1,5 +1,4 @@
-//! Functions that all expansions use: they resolve relationship types, list the relationships of a node, and
-//! check whether the same MATCH already uses a relationship.
+//! Helpers shared by all expansions: type resolution, adjacency iteration and relationship uniqueness checks.
 
 use std::sync::Arc;
 
@@ -91,7 +90,7 @@ impl Walk {
         self.first_steps_from(from, usize::MAX, context, steps);
     }
 
-    /// Does the same as `steps_from`, but stops when `steps` has `most` elements.
+    /// Like `steps_from`, but stops when `steps` has `most` elements.
     #[inline]
     pub(super) fn first_steps_from(
         &self,
@@ -111,7 +110,7 @@ impl Walk {
     }
 }
 
-/// Appends the relationship that a value is, or those that it has as a list.
+/// Appends the ids in a relationship or list of relationships.
 pub(crate) fn add_relationships(value: &Value, ids: &mut Vec<RelationshipId>) {
     match value {
         Value::Relationship(id) => ids.push(*id),
@@ -136,7 +135,7 @@ fn holds(value: &Value, relationship: RelationshipId) -> bool {
 /// Returns the node in a slot, or None if the slot is null.
 ///
 /// # Errors
-/// The slot holds another value.
+/// The slot holds a non-node value.
 pub(super) fn node_at(slot: usize, row: &[Value]) -> Result<Option<NodeId>, ExecError> {
     node_of(&row[slot])
 }
@@ -153,7 +152,7 @@ pub(crate) struct Hop {
 }
 
 impl Hop {
-    /// Returns whether the relationship fulfils the condition, or true if there is none.
+    /// Returns whether the relationship satisfies the condition, or true if there is none.
     #[inline]
     pub(super) fn allows(
         hop: &Option<Hop>,

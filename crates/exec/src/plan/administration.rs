@@ -1,4 +1,4 @@
-//! What a session has to know about a command that changes users, roles, privileges, databases or aliases. The plan of such a
+//! Metadata for a command that changes users, roles, privileges, databases or aliases. The plan of such a
 //! command is one call of a procedure in `python/samyama/_engine/admin`, which returns a row for each change.
 
 use std::sync::Arc;
@@ -22,10 +22,10 @@ pub struct Administration {
 }
 
 impl Expression {
-    /// Returns the value of a literal or parameter. `what` says in errors what it is.
+    /// Returns the value of a literal or parameter. `what` describes it in errors.
     ///
     /// # Errors
-    /// The value is no string.
+    /// The value is not a string.
     pub fn given_string(&self, parameters: &Parameters, what: &str) -> Result<Arc<str>, ExecError> {
         let message = match (self.given(parameters).unwrap_or(&Value::Null), self) {
             (Value::String(text), _) => return Ok(Arc::clone(text)),
@@ -39,7 +39,8 @@ impl Expression {
 }
 
 impl Plan {
-    /// Returns the plan of a command for which there is no Cypher. The arguments of its procedure are the first literals.
+    /// Returns the plan for a command that has no Cypher syntax. The first literals are the procedure's
+    /// arguments.
     pub fn of_command(procedure: &str, argument_count: usize) -> Plan {
         let call = ProcedureCall {
             info: Info::default(),

@@ -15,7 +15,7 @@ pub struct More {
     pub arguments: Vec<(Arc<str>, Value)>,
 }
 
-/// Returns the name that Neo4j has for its runtime of the same kind.
+/// Returns the name of the equivalent Neo4j runtime.
 pub(crate) fn runtime_name(has_columns: bool) -> &'static str {
     if has_columns { "PIPELINED" } else { "SLOTTED" }
 }

@@ -20,7 +20,7 @@ pub enum Expression {
     Parameter {
         name: Arc<str>,
     },
-    /// The literal with number `index` that the plan cache removed from the query text.
+    /// A literal extracted from the query by the plan cache.
     AutoParameter {
         index: usize,
     },
@@ -108,7 +108,7 @@ pub enum Expression {
     PathBuild {
         slots: Vec<u32>,
     },
-    /// The value of `value`, which is computed only if `slot` holds null, and then kept there.
+    /// Evaluates `value` if `slot` is null, and caches the result there.
     Once {
         slot: u32,
         value: Box<Expression>,

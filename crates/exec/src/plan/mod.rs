@@ -9,7 +9,7 @@
 //! it. Labels, types, property keys and functions are stored by name, not by id, so a plan stays valid
 //! when the graph gets new names.
 //!
-//! This module does not optimise or run plans.
+//! This module does not optimize or run plans.
 
 mod administration;
 mod describe;
@@ -50,14 +50,13 @@ pub use schema::*;
 pub(crate) use slots::SlotSet;
 pub use write::*;
 
-/// Minimum number of bytes that one level of nesting takes in the document. So the document's length
-/// limits how deep it can nest.
+/// Minimum encoded size of one nesting level, so a document's length bounds its depth.
 const LEVEL_BYTES_MIN: usize = 8;
 
 /// The version of the plan document that this executor reads.
 pub const IR_VERSION: u64 = 1;
 
-/// What a plan does. The letters are those of Bolt's result summaries.
+/// The query type, with the letters used in Bolt result summaries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 pub enum PlanKind {
     #[serde(rename = "r")]
@@ -103,8 +102,7 @@ pub enum Parallelism {
 /// The column runtime takes plans up to this depth, which fit on the stack of any thread.
 const CHUNKS_LEVELS_MAX: usize = if cfg!(debug_assertions) { 24 } else { 100 };
 
-/// A piece of a column's name: text, or the number of a literal that the plan cache removed from the query
-/// text. The literal's source text is inserted there.
+/// Part of a column name: fixed text, or the index of an extracted literal whose source text goes here.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(untagged)]
 pub enum NamePiece {
@@ -200,7 +198,7 @@ pub(crate) struct NamesRead {
     pub(crate) types: Option<Vec<Arc<str>>>,
 }
 
-/// A graph that a USE names, as the query writes it.
+/// A graph reference as written in a USE clause.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UsedGraph {
@@ -246,10 +244,9 @@ pub struct Batched {
     /// The number of rows per batch: a literal or a parameter.
     rows: Expression,
     pub on_error: OnError,
-    /// How long a batch is tried again after transient errors: a literal or a parameter.
+    /// How long a batch is retried after transient errors: a literal or a parameter.
     retry_seconds: Option<Expression>,
-    /// Whether the rows get one more column, after those of `inner`: a map that says
-    /// what became of the batch.
+    /// Whether to append a column with the batch's status map.
     pub status: bool,
 }
 
@@ -257,7 +254,7 @@ pub struct Batched {
 pub const ROWS: &str = "\0rows";
 
 impl Batched {
-    /// Returns how long a batch is tried again after transient errors, which is zero without ON ERROR RETRY.
+    /// Returns how long a batch is retried after transient errors, which is zero without ON ERROR RETRY.
     ///
     /// # Errors
     /// The given value is not a number, or is negative.
@@ -291,8 +288,7 @@ impl Batched {
     }
 }
 
-/// Only the version of a document. It is read first, so that a plan of another version is refused for its
-/// version and not for an unknown field.
+/// Decoded first, so that an incompatible plan reports a version mismatch instead of an unknown field.
 #[derive(Deserialize)]
 struct PlanVersion {
     version: u64,
@@ -421,7 +417,7 @@ impl Plan {
         !self.stages.is_empty()
     }
 
-    /// Returns None unless the statement is a command that changes the database `system`.
+    /// Returns None unless the statement is a command that changes the `system` database.
     pub fn administration(&self) -> Option<&Administration> {
         self.administration.as_deref()
     }
@@ -451,7 +447,8 @@ impl Plan {
         self.database.as_ref()
     }
 
-    /// Returns the graphs that USE names further on. The plan is right only if all of them are its own database.
+    /// Returns the graphs named by later USE clauses. The plan is valid only if they all refer to its own
+    /// database.
     pub fn graphs(&self) -> &[UsedGraph] {
         &self.graphs
     }
@@ -481,23 +478,22 @@ impl Plan {
     pub fn columns(&self) -> &[Vec<NamePiece>] {
         &self.columns
     }
-    /// Returns the names of the parameters that the client must give.
+    /// Returns the names of the required parameters.
     pub fn parameters(&self) -> &[Arc<str>] {
         &self.parameters
     }
     pub fn notifications(&self) -> &[Notification] {
         &self.notifications
     }
-    /// Returns what a user must be allowed to do to run the plan, apart from reading and changing nodes and
-    /// relationships.
+    /// Returns the privileges needed to run the plan, other than for reading and writing entities.
     pub fn requirements(&self) -> &[Requirement] {
         &self.requirements
     }
     pub fn cacheable(&self) -> bool {
         self.cacheable
     }
-    /// Whether the plan is right for every value of the stripped literals. False where the planner took two of them for one
-    /// expression because their values were equal.
+    /// Whether the plan is valid for any values of the extracted literals. False if the planner unified two
+    /// of them because they were equal.
     pub fn fits_other_literals(&self) -> bool {
         self.fits_other_literals
     }

@@ -1,4 +1,4 @@
-//! The enum of all operators, and functions that walk over the tree of operators.
+//! The operator enum and tree traversal.
 
 use std::sync::Arc;
 
@@ -78,7 +78,7 @@ impl Operator {
             || self.children().into_iter().any(Operator::uses_batch_rows)
     }
 
-    /// Returns the number of operators from this one down, including itself.
+    /// Returns the number of operators in this subtree.
     pub(crate) fn size(&self) -> usize {
         self.children().into_iter().map(Operator::size).sum::<usize>() + 1
     }
@@ -90,7 +90,7 @@ impl Operator {
         self.children().into_iter().fold(deepest, |deepest, child| deepest.max(child.levels())) + 1
     }
 
-    /// Returns the number of operators on the longest way from this one down, including itself.
+    /// Returns the height of this subtree.
     pub(super) fn height(&self) -> usize {
         // `describe` shows more than two children as a chain of pairs, in which the first two are deepest.
         let children = self.children();

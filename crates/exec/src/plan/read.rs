@@ -46,8 +46,8 @@ pub struct Argument {
     pub info: Info,
 }
 
-/// Bounds of the ids that a scan returns, both included. The scan may return other rows too, so a filter has to test them. The
-/// expressions use no slots.
+/// Inclusive id bounds for a scan. They are only a hint, so a filter must recheck the rows. The expressions
+/// use no slots.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct IdBounds {
@@ -82,8 +82,8 @@ pub struct NodeByLabelScan {
     pub ids: Option<IdBounds>,
 }
 
-/// For each input row, returns at least the nodes that have the labels which `labels` names, and these values for `keys`. It
-/// chooses an index or a label when it runs. A filter has to test the rows.
+/// For each input row, returns a superset of the nodes with the given `labels` and values for `keys`. It
+/// picks an index or label at run time. A filter must recheck the rows.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DynamicLabelNodeLookup {
@@ -106,8 +106,8 @@ pub struct NodeByIdSeek {
     pub ids: Expression,
 }
 
-/// For each input row, returns the nodes with a label whose properties fulfil the predicates. It
-/// uses the index on `keys`.
+/// For each input row, returns the nodes with a label whose properties satisfy the predicates. It uses the
+/// index on `keys`.
 ///
 /// The predicates are equality on the first keys, then at most one range or prefix on the next key. An index
 /// on a single key can also be searched for the elements of a list.
@@ -132,11 +132,12 @@ pub struct NodeIndexSeek {
     pub upper_included: bool,
     /// A string with which the value of the next key must begin.
     pub prefix: Option<Expression>,
-    /// See [`samyama_graph::IndexRange::fragment`]. A filter has to test the rows.
+    /// See [`samyama_graph::IndexRange::fragment`]. A filter must recheck the rows.
     pub fragment: Option<Expression>,
-    /// The two corners of a box as a list; see [`samyama_graph::IndexRange::area`]. A filter has to test the rows.
+    /// The two corners of a box as a list; see [`samyama_graph::IndexRange::area`]. A filter must recheck the
+    /// rows.
     pub area: Option<Expression>,
-    /// If this is given, the nodes come in the order of their keys. Only for a range, or for everything, in an index with one key.
+    /// If set, nodes are returned in key order. Valid only for range and full scans of a single-key index.
     pub descending: Option<bool>,
 }
 
@@ -161,9 +162,10 @@ pub struct RelationshipIndexSeek {
     pub upper: Option<Expression>,
     pub upper_included: bool,
     pub prefix: Option<Expression>,
-    /// See [`samyama_graph::IndexRange::fragment`]. A filter has to test the rows.
+    /// See [`samyama_graph::IndexRange::fragment`]. A filter must recheck the rows.
     pub fragment: Option<Expression>,
-    /// The two corners of a box as a list; see [`samyama_graph::IndexRange::area`]. A filter has to test the rows.
+    /// The two corners of a box as a list; see [`samyama_graph::IndexRange::area`]. A filter must recheck the
+    /// rows.
     pub area: Option<Expression>,
 }
 
@@ -223,9 +225,9 @@ pub struct VarLengthExpand {
     pub exclude: Vec<u32>,
     /// The slot that holds a relationship while `predicate` is evaluated.
     pub hop: Option<u32>,
-    /// A condition that every relationship of the path must fulfil.
+    /// A condition that every relationship of the path must satisfy.
     pub predicate: Option<Expression>,
-    /// Further upper bounds for the length of a path, beside `max`.
+    /// Additional upper bounds on the path length.
     pub longest: Vec<Expression>,
     /// The query uses only the last nodes and not the paths, so each reachable node is returned once.
     pub distinct_ends: bool,
@@ -272,14 +274,14 @@ pub struct ShortestPath {
     pub all: bool,
     /// The slot that holds a relationship while `predicate` or a condition of `some` is evaluated.
     pub hop: Option<u32>,
-    /// A condition that every relationship of the path must fulfil.
+    /// A condition that every relationship of the path must satisfy.
     pub predicate: Option<Expression>,
-    /// Return the longer paths too, after the shortest ones and in the order of their lengths.
+    /// Also return longer paths, in order of length.
     pub longer: bool,
-    /// Conditions for the longer paths. Each condition must be fulfilled by at least one
-    /// relationship of the path.
+    /// Conditions for the longer paths. Each condition must be satisfied by at least one relationship of the
+    /// path.
     pub some: Vec<Expression>,
-    /// Further upper bounds for the length of a path, beside `max`.
+    /// Additional upper bounds on the path length.
     pub longest: Vec<Expression>,
 }
 
@@ -326,7 +328,7 @@ pub struct Repeat {
     pub mode: PathMode,
 }
 
-/// Returns the rows up to the first one whose `length` differs from that of the first row. The input is ordered by length.
+/// Returns the leading rows that have the same `length`. The input is ordered by length.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SelectPaths {
@@ -345,7 +347,7 @@ pub struct StatefulShortestPath {
     pub info: Info,
     pub input: Operator,
     pub from: u32,
-    /// At least one. They are in the order of the search.
+    /// Nonempty, in search order.
     pub segments: Vec<PathSegment>,
     /// The end of the last segment is already bound, and the path must end at that node.
     pub into: bool,
@@ -362,7 +364,7 @@ pub struct StatefulShortestPath {
     pub mode: PathMode,
 }
 
-/// A sequence of steps that is repeated `min` to `max` times, and the node behind it.
+/// A sequence of steps that is repeated `min` to `max` times, and the node after it.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PathSegment {
@@ -370,7 +372,7 @@ pub struct PathSegment {
     pub steps: Vec<SegmentStep>,
     pub min: u64,
     pub max: Option<u64>,
-    /// The slot for the relationships: a list if `is_list`, and else the only one.
+    /// The slot for the relationships: a list if `is_list`, otherwise a single relationship.
     pub relationships: u32,
     pub is_list: bool,
     /// As in [`Repeat`].
@@ -405,7 +407,7 @@ impl PathSegment {
     }
 }
 
-/// Writes a count that the store keeps into `slot`, without a scan.
+/// Reads a count from the count store into `slot`, without a scan.
 ///
 /// It counts the nodes with `label`, or the relationships of `types` that start at a node with `start_label`
 /// or end at one with `end_label`. At most one of these two labels is given. A label that is not given, or an

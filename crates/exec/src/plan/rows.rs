@@ -67,7 +67,7 @@ pub struct Aggregation {
     pub aggregates: Vec<Aggregate>,
 }
 
-/// Of all input rows that have equal values in `slots`, returns only the first one.
+/// Returns the first row for each distinct combination of `slots`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Distinct {
@@ -85,9 +85,9 @@ pub struct Sort {
     pub keys: Vec<Expression>,
     pub descending: Vec<bool>,
     pub limit: Option<Expression>,
-    /// The input is in the order of the first key already.
+    /// The input is already sorted by the first key.
     pub presorted: bool,
-    /// Slots that nothing reads afterwards. The rows are kept without them.
+    /// Dead slots, omitted from buffered rows.
     pub dead: Vec<u32>,
 }
 
@@ -107,7 +107,7 @@ pub struct Limit {
     pub info: Info,
     pub input: Operator,
     pub count: Expression,
-    /// The input contains a write, so it runs to its end even when `count` rows have been returned.
+    /// The input contains a write, so it runs to completion even when `count` rows have been returned.
     pub exhaust: bool,
 }
 
@@ -121,8 +121,7 @@ pub struct Unwind {
     pub list: Expression,
 }
 
-/// Returns the rows of all inputs, one input after the other. The value of slot `mappings[i][j]` of
-/// input `i` goes to `slots[j]`.
+/// Concatenates its inputs. The value of slot `mappings[i][j]` of input `i` goes to `slots[j]`.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Union {
@@ -193,7 +192,7 @@ pub struct HashJoin {
 pub struct Eager {
     pub info: Info,
     pub input: Operator,
-    /// Slots that nothing reads afterwards. The rows are kept without them.
+    /// Dead slots, omitted from buffered rows.
     pub dead: Vec<u32>,
 }
 
@@ -224,7 +223,7 @@ pub struct LoadCsv {
     pub position_slots: [u32; 2],
     pub url: Expression,
     pub headers: bool,
-    /// The character between two fields. A comma if not given.
+    /// The field delimiter. Defaults to a comma.
     pub delimiter: Option<Expression>,
 }
 
@@ -259,9 +258,9 @@ pub struct RunOnGraph {
     /// The name of the graph or, with `by_element_id`, the element id of something in it.
     pub graph: Expression,
     pub by_element_id: bool,
-    /// The text of the statement. Each literal that was removed from it is inserted again.
+    /// The query text, into which extracted literals are reinserted.
     pub text: Vec<NamePiece>,
-    /// The parameters of the client that the statement gets.
+    /// The client parameters to pass along.
     pub parameters: Vec<Arc<str>>,
     /// The parameters that hold variables of the row, with their values.
     pub imports: Vec<Arc<str>>,
@@ -269,6 +268,6 @@ pub struct RunOnGraph {
     pub slots: Vec<u32>,
     /// Whether the statement changes its graph.
     pub writes: bool,
-    /// Whether the answer is the same for every input row.
+    /// Whether the result is the same for every input row.
     pub once: bool,
 }

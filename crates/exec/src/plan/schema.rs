@@ -44,10 +44,10 @@ pub struct CreateIndex {
     pub label: Arc<str>,
     pub keys: Vec<Arc<str>>,
     pub if_not_exists: bool,
-    /// Further labels or types, for a full-text index.
+    /// Additional labels or types, for a full-text index.
     pub others: Vec<Arc<str>>,
     pub options: Option<Expression>,
-    /// An expression that gives the name when the statement runs. It replaces `name`.
+    /// Computes the name at run time, overriding `name`.
     pub name_from: Option<Expression>,
 }
 
@@ -87,7 +87,7 @@ pub struct CreateConstraint {
     pub if_not_exists: bool,
     /// The required type of the property, for a type constraint.
     pub value_type: Option<Arc<str>>,
-    /// An expression that gives the name when the statement runs. It replaces `name`.
+    /// Computes the name at run time, overriding `name`.
     pub name_from: Option<Expression>,
 }
 

@@ -55,7 +55,7 @@ impl Sub for SlotSet {
 }
 
 impl Expression {
-    /// Returns all slots that the expression may read, also in its subplans.
+    /// Returns all slots that the expression may read, including in its subplans.
     pub(crate) fn slots_used(&self) -> SlotSet {
         let mut used = match self {
             Expression::Slot { slot } | Expression::Once { slot, .. } => SlotSet::of([slot]),
@@ -71,7 +71,7 @@ impl Expression {
 }
 
 impl Operator {
-    /// Returns all slots that this operator of a reading plan may write, without those of its children.
+    /// Returns the slots that this read-only operator may write, excluding its children.
     pub(crate) fn slots_written(&self) -> SlotSet {
         use Operator as O;
         match self {
@@ -124,7 +124,7 @@ impl Operator {
         }
     }
 
-    /// Returns all slots that this operator may read or write, without those of its children.
+    /// Returns all slots that this operator may read or write, excluding its children.
     pub(crate) fn slots_used(&self) -> SlotSet {
         use Operator as O;
         let mut used = match self {
@@ -144,12 +144,12 @@ impl Operator {
         used | self.slots_written()
     }
 
-    /// Unites the `slots` of this operator and of all operators below it.
+    /// Returns the union of `slots` over this subtree.
     pub(crate) fn over_tree(&self, slots: fn(&Operator) -> SlotSet) -> SlotSet {
         self.children().into_iter().fold(slots(self), |set, child| set | child.over_tree(slots))
     }
 
-    /// Does the same as `over_tree`, but leaves out the input and everything below the input.
+    /// Like `over_tree`, but excludes the input subtree.
     pub(crate) fn above_input(&self, slots: fn(&Operator) -> SlotSet) -> SlotSet {
         self.children().into_iter().skip(1).fold(slots(self), |set, child| set | child.over_tree(slots))
     }

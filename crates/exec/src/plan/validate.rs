@@ -1,6 +1,6 @@
-//! Checks what serde cannot check: slots are in range, lists that belong together have equal lengths,
-//! ProduceResults is the root and occurs only there, and a plan of kind `r` does not write. The executor
-//! relies on this and indexes without further checks.
+//! Checks what serde cannot check: slots are in range, parallel lists have equal lengths, ProduceResults is
+//! the root and occurs only there, and a plan of kind `r` does not write. The executor relies on this and
+//! indexes without further checks.
 
 use super::{Document, Expression, Operator, PlanKind, SubplanKind};
 use crate::limits::SLOTS_MAX;
@@ -23,7 +23,7 @@ fn equal_lengths(what: &str, a: usize, b: usize) -> Result<(), String> {
     if a == b { Ok(()) } else { Err(format!("{what} differ in number: {a} and {b}")) }
 }
 
-/// What the checks of operators and expressions need to know about the plan.
+/// The validation context.
 #[derive(Clone, Copy)]
 struct Check {
     slots: u32,

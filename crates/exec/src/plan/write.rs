@@ -13,7 +13,7 @@ pub struct CreateNode {
     pub slot: u32,
     pub labels: Vec<Arc<str>>,
     pub properties: Option<Expression>,
-    /// Expressions that give further labels when the statement runs: each gives a name or a list of names.
+    /// Dynamic labels. Each expression evaluates to a name or a list of names.
     pub label_values: Vec<Expression>,
 }
 
@@ -58,9 +58,9 @@ pub struct Create {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(tag = "op", deny_unknown_fields)]
 pub enum SetItem {
-    /// Neighbouring items `entity.key = value` for the same entity. All values are evaluated before the first
+    /// Consecutive `entity.key = value` items for the same entity. All values are evaluated before the first
     /// property is set. Each key is a constant string; it is an expression because the plan cache may have
-    /// removed the string from the query text.
+    /// extracted the string from the query text.
     SetProperty {
         entity: Expression,
         keys: Vec<Expression>,
@@ -145,11 +145,11 @@ pub struct Delete {
     pub input: Operator,
     pub targets: Vec<Expression>,
     pub detach: bool,
-    /// Slots that nothing reads afterwards. The rows are kept without them.
+    /// Dead slots, omitted from buffered rows.
     pub dead: Vec<u32>,
 }
 
-/// For each input row and each element of `list`, runs `body` to its end, with the element in `slot`.
+/// For each input row and each element of `list`, runs `body` to completion, with the element in `slot`.
 /// Returns each input row once.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -1,4 +1,4 @@
-//! Where effects have changed a graph. The values are looked up in the graphs before and after them.
+//! The locations changed by effects. Values are looked up in the before and after graphs.
 
 use samyama_graph::{Difference, Effect, EntityKind, Graph, KeyId, LabelId, NodeId};
 

@@ -16,7 +16,7 @@ use crate::value_size::value_bytes;
 
 const LARGE_KEY_BYTES: usize = 4_096;
 
-/// It is cheap to clone.
+/// Cheap to clone.
 #[derive(Clone)]
 pub struct ChangeSet {
     pub list: Arc<Vec<GraphChange>>,
@@ -41,7 +41,7 @@ pub struct Footprint {
     changes_schema: bool,
 }
 
-/// The keys that entities had in one index before or after a change that can concern it.
+/// Index keys before and after each change that may affect the index.
 struct IndexKeys {
     shape: PredicateShape,
     seed: u64,

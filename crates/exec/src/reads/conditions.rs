@@ -27,8 +27,8 @@ pub(crate) struct ScanCondition<V> {
     pub(crate) value: V,
 }
 
-/// Returns the conditions with which a chain of filters above a node scan begins. Those cannot fail, so
-/// skipping a node that does not meet them has no visible effect.
+/// Returns the leading simple conditions of the filters above a node scan. They cannot raise errors, so
+/// skipping nonmatching nodes has no visible effect.
 pub(crate) fn scan_conditions(mut operator: &Operator) -> Vec<ScanCondition<&Expression>> {
     let mut predicates = Vec::new();
     let slot = loop {

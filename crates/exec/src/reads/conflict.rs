@@ -22,7 +22,8 @@ pub struct Validator<'g> {
     reads: &'g Reads,
     before: &'g Graph,
     after: &'g Graph,
-    /// Both graphs as a restricted reader sees them. Otherwise conflicts would tell which predicates match a hidden value.
+    /// Both graphs as a restricted reader sees them. Otherwise conflicts would reveal which predicates match
+    /// a hidden value.
     visible: Option<Box<[Graph; 2]>>,
     groups: SmallVec<[ResolvedGroup<'g>; 2]>,
 }

@@ -5,7 +5,7 @@ use std::hash::{BuildHasher, Hash};
 use foldhash::HashMap;
 use foldhash::quality::FixedState;
 
-/// A collision only causes a false conflict, so the seed can be fixed, as the simulator needs it.
+/// A collision only causes a false conflict, so the seed can be fixed, as the simulator requires.
 pub(super) const HASHER: FixedState = FixedState::with_seed(0);
 /// With this shift, one word covers all numbers.
 const SHIFT_MAX: u32 = u64::BITS - u64::BITS.ilog2();

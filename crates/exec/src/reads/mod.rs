@@ -1,7 +1,8 @@
 //! Precision locking: what a statement has read, and whether another transaction changes it (decision 0913).
 //!
-//! Operators pass each [`Read`] to a recorder, which builds a [`ReadSet`]. The writer tests the [`ChangeSet`] of other transactions
-//! against it, both to validate a transaction and to decide who has to wait. The store keeps no versions or locks.
+//! Operators pass each [`Read`] to a recorder, which builds a [`ReadSet`]. The writer tests the [`ChangeSet`]
+//! of other transactions against it, both to validate a transaction and to decide which one must wait. The
+//! store keeps no versions or locks.
 //!
 //! Source: Neumann, Mühlbauer and Kemper, "Fast Serializable Multi-Version Concurrency Control", SIGMOD 2015.
 

@@ -30,7 +30,7 @@ impl Domain {
     }
 }
 
-/// What else counts as read of each entity that matches, and of the end nodes of a relationship.
+/// What else is treated as read for each matching entity and its endpoints.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Coverage {
     Nothing,
@@ -131,7 +131,7 @@ fn bounds_bytes(range: &IndexRange) -> usize {
 #[derive(Clone, Debug, Default)]
 pub(super) struct PredicateSet {
     pub(super) groups: Vec<PredicateGroup>,
-    /// The hashes of the domains for which no group was left. All of their content counts as read.
+    /// Hashes of the domains that exceeded the group limit. They are treated as fully read.
     pub(super) whole_domains: IdBitmap,
     /// The numbers of keys and of ranges in all groups. They bound the time for testing one change.
     keys: usize,
@@ -152,7 +152,7 @@ impl PredicateSet {
         }
     }
 
-    /// Keeps the bounds if there is room for them.
+    /// Stores the bounds if capacity allows.
     fn add_range(&mut self, at: usize, hash: u64, range: &IndexRange, entries_max: usize) {
         let group = &mut self.groups[at];
         if (1..=READ_BOUND_BYTES_MAX).contains(&bounds_bytes(range)) {
@@ -180,7 +180,7 @@ impl PredicateSet {
         }
     }
 
-    /// Finds or adds a group. If there is no room, promotes the read to its domain instead.
+    /// Finds or adds a group. At capacity, promotes the read to its domain instead.
     fn group(&mut self, shape: PredicateShape, entries_max: usize) -> Option<usize> {
         if let Some(at) = self.groups.iter().position(|group| group.shape == shape) {
             return Some(at);

@@ -89,7 +89,7 @@ pub enum Read {
     SchemaOf(EntityKind),
     /// That an index is not dropped.
     Index(Arc<str>),
-    /// For a procedure that does not say what it reads.
+    /// For a procedure that does not declare its reads.
     Everything,
 }
 

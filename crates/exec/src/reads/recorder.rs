@@ -32,7 +32,7 @@ pub(crate) struct ReadRecorder {
     unvalidated: Option<Box<Reads>>,
     /// Whether the current reads decide what a write does, and so are validated at every level.
     pub(crate) is_for_write: bool,
-    /// The number of reads so far, with repetitions.
+    /// The number of reads so far, including duplicates.
     pub(crate) count: usize,
     /// Whether predicates already cover all that the plan's operators read.
     pub(super) is_promoted: bool,

@@ -20,7 +20,7 @@ pub struct ReadSet(pub(super) Option<Arc<Reads>>);
 #[derive(Clone, Debug, Default)]
 pub(super) struct Reads {
     pub(super) entries_max: usize,
-    /// Those of a reader from whom a part of the graph is hidden.
+    /// The reader's rights, if they hide part of the graph.
     pub(super) rights: Option<Arc<Rights>>,
     pub(super) existence: IdBitmap,
     pub(super) content: IdBitmap,
@@ -44,7 +44,7 @@ pub(super) struct Reads {
 #[derive(Clone, Debug, Default)]
 pub(super) struct ByName {
     named: Vec<(Arc<str>, IdBitmap)>,
-    /// Counts for every name.
+    /// Applies to every name.
     any: IdBitmap,
 }
 
@@ -66,7 +66,7 @@ impl ByName {
         }
     }
 
-    /// Yields the bitmaps that count for a name, or all of them.
+    /// Yields the bitmaps that apply to a name, or all of them.
     pub(super) fn bitmaps(&self, name: Option<&str>) -> impl Iterator<Item = &IdBitmap> {
         self.bitmaps_where(move |known| name.is_none_or(|name| known == name))
     }
@@ -177,7 +177,7 @@ impl FromIterator<Read> for ReadSet {
 }
 
 impl ReadSet {
-    /// Adds the reads of another set. This copies the set if it has a clone.
+    /// Merges another set, copying on write.
     pub fn extend(&mut self, other: &ReadSet) {
         match (&mut self.0, &other.0) {
             (Some(own), Some(more)) => Arc::make_mut(own).extend(more),
@@ -199,7 +199,7 @@ impl ReadSet {
         self.0.as_ref().map_or(0, |reads| reads.memory_bytes())
     }
 
-    /// Adds a lookup of each unique key that changes have taken, so that another transaction waits instead of taking it too.
+    /// Adds a lookup for each unique key claimed by the changes, so that competing transactions wait.
     pub fn add_unique_keys(&mut self, changes: impl Iterator<Item = GraphChange>, after: &Graph) {
         let Some(reads) = self.0.as_mut().map(Arc::make_mut) else { return };
         for (change, entity) in changes.filter_map(|change| Some((change, change.entity()?))) {

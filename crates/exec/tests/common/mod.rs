@@ -121,14 +121,14 @@ pub fn text(expression: &E) -> String {
     }
 }
 
-/// Checks a table of expressions and the texts that `text` must return for them.
+/// Checks each expression against its expected `text` output.
 pub fn golden(rows: impl IntoIterator<Item = (E, &'static str)>) {
     for (expression, expected) in rows {
         assert_eq!(text(&expression), expected, "of {expression:?}");
     }
 }
 
-/// Returns a caller without resources who may do everything.
+/// Returns an unrestricted caller with no resources.
 pub fn caller() -> Caller<'static> {
     static PARTS: LazyLock<(Resources, SecurityContext, CompletedWaits)> = LazyLock::new(Default::default);
     Caller { resources: &PARTS.0, security: &PARTS.1, waits: &PARTS.2 }

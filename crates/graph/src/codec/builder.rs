@@ -14,7 +14,7 @@ use crate::{KeyId, LabelId, NodeId, TokenKind, TypeId, Value};
 /// No id is skipped, so the position of a node is its id (`id_codec.rs`).
 const NO_GAP: u64 = 0;
 
-/// Takes all nodes, and then all relationships. It checks nothing: `read_snapshot` does.
+/// Accepts all nodes, then all relationships. Validation is left to `read_snapshot`.
 #[derive(Default)]
 pub struct SnapshotBuilder {
     nodes: u64,
@@ -76,7 +76,7 @@ impl SnapshotBuilder {
         std::mem::replace(&mut self.sections, room)
     }
 
-    /// Returns what precedes all sections, and the graph's fingerprint. `tokens` are the labels, the relationship
+    /// Returns the snapshot preamble and the graph's fingerprint. `tokens` are the labels, the relationship
     /// types and the property keys, each in the order of their ids.
     pub fn start(&self, tokens: &[Vec<String>; 3]) -> (Vec<u8>, u128) {
         let (mut fingerprint, mut records) = (self.fingerprint, Vec::new());
@@ -90,7 +90,7 @@ impl SnapshotBuilder {
                 fingerprint = fingerprint.wrapping_add(fact);
             }
         }
-        // The graph counts as the result of one transaction, so that nothing takes it for the empty graph.
+        // Count the import as one transaction, so it is not mistaken for an empty graph.
         let header = Header {
             fingerprint,
             transaction_number: 1,
@@ -107,7 +107,7 @@ impl SnapshotBuilder {
         (out, fingerprint)
     }
 
-    /// Returns what follows all sections.
+    /// Returns the snapshot trailer.
     pub fn end() -> Vec<u8> {
         section_head(END, &[])
     }

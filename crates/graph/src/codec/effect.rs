@@ -50,7 +50,7 @@ pub fn encode_effect(effect: &Effect, out: &mut Vec<u8>) {
 /// it has not checked.
 ///
 /// # Errors
-/// If the bytes are cut short, contain an unknown tag, or contain a value that is nested too deeply.
+/// If the bytes are truncated, contain an unknown tag, or contain a value that is nested too deeply.
 pub fn decode_effect(bytes: &mut &[u8]) -> Result<Effect, FormatError> {
     Ok(match bytes.take_u8()? {
         1 => Effect::CreateToken {
@@ -104,7 +104,7 @@ pub(super) fn put_properties(out: &mut Vec<u8>, properties: &[(KeyId, Value)]) {
     put_pairs(out, properties.len(), properties.iter().map(|(key, value)| (*key, value)));
 }
 
-/// Writes the same as [`put_properties`], and unpacks only one value at a time.
+/// Like [`put_properties`], but unpacks one value at a time.
 pub(super) fn put_stored_properties(out: &mut Vec<u8>, store: &PropertyStore, id: u64) {
     put_pairs(out, store.borrowed(id).count(), store.of(id));
 }
@@ -123,7 +123,7 @@ fn take_properties(bytes: &mut &[u8]) -> Result<Vec<(KeyId, Value)>, FormatError
     Ok(properties)
 }
 
-/// Does the same as `take_properties`, but appends to a list. Returns the number of properties.
+/// Like `take_properties`, but appends to a list. Returns the number of properties.
 #[inline]
 pub(super) fn append_properties(
     bytes: &mut &[u8],

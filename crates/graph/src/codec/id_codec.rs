@@ -1,5 +1,5 @@
-//! How a snapshot stores ids, so that its size does not depend on how large they have become. A record begins with the number of ids
-//! that were skipped before it, and a relationship names its nodes by their positions in the snapshot.
+//! Compact id encoding for snapshots, independent of id magnitude. Each record starts with the gap since the
+//! previous id, and relationships refer to nodes by position.
 
 use samyama_bytes::{FormatError, ReadBytes, WriteBytes, malformed};
 
@@ -18,7 +18,7 @@ impl IdGaps {
         out.put_uint(id - std::mem::replace(&mut self.next, id + 1));
     }
 
-    /// An id that is too large is refused when its entity is created.
+    /// An id that is too large is rejected when its entity is created.
     pub(super) fn take(&mut self, bytes: &mut &[u8]) -> Result<u64, FormatError> {
         let id = self.next.saturating_add(bytes.take_uint()?);
         self.next = id.saturating_add(1);
@@ -26,7 +26,7 @@ impl IdGaps {
     }
 }
 
-/// For each page of nodes: how many nodes precede it, and the mask of its own.
+/// For each node page, the number of preceding nodes and its occupancy mask.
 pub(super) struct NodePositions(Pages<[u64; 2]>);
 
 impl NodePositions {
@@ -48,7 +48,7 @@ impl NodePositions {
     }
 }
 
-/// What decoding a section has to know of the earlier ones.
+/// Decoder state carried between sections.
 #[derive(Default)]
 pub(super) struct LoadedIds {
     nodes: Vec<NodeId>,

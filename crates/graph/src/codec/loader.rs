@@ -11,8 +11,7 @@ use crate::{
     Value,
 };
 
-/// The content of one section. The labels and properties of all records follow each other in two lists, so that a
-/// record needs no allocation.
+/// A decoded section. Labels and properties are stored in two flat lists to avoid per-record allocations.
 #[derive(Default)]
 pub(super) struct LoadedRecords {
     records: Vec<LoadedRecord>,
@@ -118,7 +117,7 @@ impl Loader {
         Ok(())
     }
 
-    /// Builds the adjacency and the indexes, side by side.
+    /// Builds the adjacency and indexes in parallel.
     pub(super) fn finish(self) -> Result<Graph, ApplyError> {
         let Loader { mut graph, schema } = self;
         graph.build_adjacency(|graph| schema.iter().try_for_each(|effect| graph.change(effect)))?;

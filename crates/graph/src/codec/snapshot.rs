@@ -2,9 +2,9 @@
 //! `magic | version | header section | token, node, relationship, schema sections | end section`. Each
 //! section has a CRC32C checksum. A section is closed once it has passed 1 MiB.
 //!
-//! Loading creates everything again with the functions that apply effects, so a snapshot is checked by the same
-//! rules. Adjacency and indexes are built afterwards, side by side. At the end the fingerprint of the loaded graph is
-//! compared with the one in the header, which also finds damage that the checksums miss.
+//! Loading uses the same code and validation as applying effects, then builds adjacency and indexes in
+//! parallel. Finally the fingerprint is compared with the header, which catches corruption that the checksums
+//! miss.
 
 use std::io::{self, Read, Write};
 use std::sync::mpsc;
@@ -157,7 +157,7 @@ fn section_crc(kind: u8, bytes: &[u8]) -> u32 {
 /// Reads a snapshot and verifies it.
 ///
 /// # Errors
-/// `InvalidData` with a description if the snapshot is damaged, or the error of `input`.
+/// `InvalidData` with a description if the snapshot is corrupt, or the error of `input`.
 pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
     let header = read_header(input)?;
     let mut ids = LoadedIds::default();
@@ -167,10 +167,10 @@ pub fn read_snapshot(input: &mut dyn Read) -> io::Result<View> {
     header.finish(loader.finish().map_err(refused)?)
 }
 
-/// Reads a snapshot to its end and checks its checksums, without building the graph.
+/// Verifies all checksums without building the graph.
 ///
 /// # Errors
-/// If `input` fails, or the snapshot is damaged.
+/// If `input` fails, or the snapshot is corrupt.
 pub fn check_snapshot(input: &mut dyn Read) -> io::Result<()> {
     read_header(input)?;
     while read_section(input)?.0 != END {}
@@ -202,7 +202,7 @@ fn load(sections: impl Iterator<Item = io::Result<LoadedRecords>>) -> io::Result
     Ok(loader)
 }
 
-/// Does the same as `load`. This thread reads and decodes the sections, and another one adds them to the graph.
+/// Like `load`, but this thread reads and decodes the sections, and another one adds them to the graph.
 fn load_on_two_threads(sections: impl Iterator<Item = io::Result<LoadedRecords>>) -> io::Result<Loader> {
     std::thread::scope(|scope| {
         let (sender, receiver) = mpsc::sync_channel(1);

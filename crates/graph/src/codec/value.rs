@@ -13,7 +13,7 @@ use crate::{
     RelationshipId, Time, TypedVector, Value, VirtualRelationship, Zone,
 };
 
-/// A list of at least this many floats that all fit into 32 bits, such as an embedding, has four bytes for each.
+/// A list of at least this many floats, such as an embedding, is stored as f32 if that is lossless.
 const SINGLES_MIN: usize = 8;
 
 /// Appends one value to `out`.
@@ -129,7 +129,7 @@ fn encode_point(x: &Point, out: &mut Vec<u8>) {
 /// has not checked.
 ///
 /// # Errors
-/// If the bytes are cut short, contain an unknown tag, or contain a value that is nested too deeply.
+/// If the bytes are truncated, contain an unknown tag, or contain a value that is nested too deeply.
 pub fn decode_value(bytes: &mut &[u8]) -> Result<Value, FormatError> {
     decode_at(bytes, 0)
 }

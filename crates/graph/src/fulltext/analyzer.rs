@@ -1,7 +1,6 @@
-//! The analyzers of full-text indexes, which turn a text into words. They have the names that Neo4j gives them.
+//! Full-text analyzers, which turn text into terms. They are named as in Neo4j.
 //!
-//! An analyzer for a language leaves out its stop words, and reduces the other words to their stems with the
-//! Snowball algorithm of that language.
+//! A language analyzer removes stop words and applies that language's Snowball stemmer.
 
 use std::sync::LazyLock;
 
@@ -13,7 +12,7 @@ use super::tokenizer;
 
 pub const DEFAULT_ANALYZER: &str = "standard-no-stop-words";
 
-/// The analyzer `keyword` keeps only so much of a text. Lucene refuses a longer one.
+/// The `keyword` analyzer truncates terms to this length. Lucene rejects longer ones.
 const TERM_BYTES_MAX: usize = 32_766;
 
 /// Lucene's English stop words.
@@ -103,7 +102,7 @@ static ANALYZERS: LazyLock<Vec<Analyzer>> = LazyLock::new(|| {
 });
 
 impl Analyzer {
-    /// Returns all analyzers in the order of their names.
+    /// Returns all analyzers, sorted by name.
     pub fn all() -> &'static [Analyzer] {
         &ANALYZERS
     }
@@ -112,7 +111,7 @@ impl Analyzer {
         Self::all().iter().find(|analyzer| analyzer.name == name)
     }
 
-    /// An analyzer that only a later version knows is replaced by the default one.
+    /// Falls back to the default for an analyzer added in a later version.
     pub(crate) fn named_or_default(name: &str) -> &'static Analyzer {
         Self::named(name).unwrap_or_else(|| Self::named_or_default(DEFAULT_ANALYZER))
     }
@@ -133,10 +132,10 @@ impl Analyzer {
         format!("{words}{stop_words}.{}", if self.name == DEFAULT_ANALYZER { " The default." } else { "" })
     }
 
-    /// Changes case and accents as in the words of the index, but neither splits nor stems the text. Wildcards,
-    /// fuzzy words and the ends of ranges are searched in this form.
+    /// Applies case and accent folding without tokenizing or stemming. Used for wildcards, fuzzy terms and
+    /// range bounds.
     pub fn normalize(&self, text: &str) -> String {
-        // Each character stays one, as in Java: İ becomes i.
+        // Map characters one to one, as Java does: İ becomes i.
         let lower = |text: &str| {
             text.chars().filter_map(|character| character.to_lowercase().next()).collect::<String>()
         };
@@ -153,7 +152,8 @@ impl Analyzer {
         }
     }
 
-    /// Calls `emit` with each term of a text and its position. A stop word has a position too. Returns the number of positions.
+    /// Calls `emit` with each term and its position. Stop words occupy positions too. Returns the position
+    /// count.
     pub fn analyze(&self, text: &str, emit: &mut dyn FnMut(&str, u32)) -> u32 {
         let mut position = 0;
         let token = &mut |token: &str| {
@@ -188,7 +188,7 @@ impl Analyzer {
     }
 }
 
-/// Java's `Character.isWhitespace`, which excludes non-breaking spaces and includes the separators of ASCII.
+/// Java's `Character.isWhitespace`, which excludes non-breaking spaces and includes the ASCII separators.
 pub fn is_java_whitespace(character: char) -> bool {
     match character {
         '\u{85}' | '\u{A0}' | '\u{2007}' | '\u{202F}' => false,
@@ -202,7 +202,7 @@ fn stem(language: Algorithm, word: &str) -> String {
     if stem.is_empty() { word.to_owned() } else { stem.into_owned() }
 }
 
-/// Removes the accents from a text in lower case, and writes other Latin letters with those of ASCII.
+/// Folds lowercase Latin text to ASCII.
 fn fold(text: &str) -> String {
     let mut folded = String::new();
     for character in text.nfkd() {
@@ -223,7 +223,7 @@ fn fold(text: &str) -> String {
     folded.nfc().collect()
 }
 
-/// Replaces the Latin letters of full width and the Katakana of half width.
+/// Normalizes full-width Latin and half-width Katakana.
 fn usual_width(text: &str) -> String {
     let mut result = String::with_capacity(text.len());
     for character in text.chars() {
@@ -289,7 +289,7 @@ mod tests {
         }
     }
 
-    /// Texts are analyzed while the log is applied, where a panic would end the node.
+    /// Analysis runs while applying the log, where a panic would crash the node.
     #[test]
     fn no_word_makes_a_stemmer_panic() {
         assert_eq!(words("greek", "ισαισα αντίθετε").len(), 2);

@@ -7,7 +7,8 @@ use super::{Analyzer, texts};
 use crate::Value;
 use crate::store::sorted_set::{Items, SortedSet};
 
-/// No analyzer makes this term. Each entity with a text has it, and its only position is the number of other terms.
+/// A sentinel term that no analyzer produces. Every indexed entity has it, with the field length as its only
+/// position.
 pub(crate) const LENGTH_TERM: &str = "";
 
 pub(crate) type Blocks<'a> = Items<'a, PostingBlock, 31>;
@@ -20,14 +21,14 @@ pub(crate) struct InvertedIndex {
     pub(crate) memory_bytes: u64,
 }
 
-/// How many entities have terms in a field, and how many terms these are.
+/// A field's document count and total term count.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FieldStatistics {
     pub entities: u64,
     pub terms: u64,
 }
 
-/// Numbers the terms of texts. Users choose the terms, so the map has the standard hash, which resists collisions.
+/// Assigns ids to terms. Terms are user-controlled, so the map uses the collision-resistant default hasher.
 #[derive(Default)]
 struct Vocabulary {
     numbers: HashMap<Box<str>, usize>,
@@ -51,7 +52,8 @@ impl Vocabulary {
         self.terms.len() as u32 - 1
     }
 
-    /// Calls `visit` with the number, the text, the norm and the encoded positions of each different term of a value. Returns its length.
+    /// Calls `visit` with the id, text, norm and encoded positions of each distinct term. Returns the field
+    /// length.
     fn analyze(
         &mut self,
         analyzer: &Analyzer,
@@ -81,7 +83,7 @@ impl Vocabulary {
 }
 
 impl InvertedIndex {
-    /// Builds the index of values that have texts, in the order of their entities.
+    /// Builds the index from text values in entity order.
     pub(crate) fn build(analyzer: &'static Analyzer, values: impl Iterator<Item = (u64, Value)>) -> Self {
         let (mut vocabulary, mut statistics) = (Vocabulary::default(), FieldStatistics::default());
         let (mut writers, mut blocks) = (Vec::new(), Vec::new());
@@ -116,7 +118,7 @@ impl InvertedIndex {
         self.statistics.add(length, if is_added { 1 } else { -1 });
     }
 
-    /// Replaces the block to which an entity belongs by one with the new posting, or without the entity.
+    /// Rewrites an entity's block to add or remove its posting.
     fn rewrite(&mut self, term: &[u8], id: u64, new: Option<(u8, &[u8])>, writer: &mut BlockWriter) {
         let old = self.blocks_from(term, id).next().filter(|block| block.term() == term).cloned();
         if let Some(old) = &old {
@@ -153,7 +155,7 @@ impl InvertedIndex {
         }
     }
 
-    /// Yields all blocks from the one on to which this term and this entity belong.
+    /// Yields blocks starting at the one that covers this term and entity.
     pub(crate) fn blocks_from(&self, term: &[u8], id: u64) -> Blocks<'_> {
         let head = head_of(term);
         self.blocks.after(|block| block.compare_term(head, term).then(block.id_max.cmp(&id)).is_lt())
@@ -169,7 +171,7 @@ fn content(posting: Posting<'_>) -> (u64, u8, &[u8]) {
     (posting.id(), posting.norm(), posting.encoded_positions())
 }
 
-/// How the postings are divided into blocks depends on the order of the changes, and does not matter.
+/// Ignores block boundaries, which depend on update order.
 impl PartialEq for InvertedIndex {
     fn eq(&self, other: &Self) -> bool {
         self.statistics == other.statistics && self.all().eq(other.all())

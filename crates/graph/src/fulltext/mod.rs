@@ -1,7 +1,7 @@
 //! The content of full-text indexes (decision 0127).
 //!
-//! Each property key of an index is a *field* with an inverted index of its own. That is a persistent value like the rest of the
-//! graph, so every view and every transaction searches exactly its own texts, with exact statistics.
+//! Each indexed property is a *field* with its own inverted index. It is persistent like the rest of the
+//! graph, so every view and transaction searches its own version, with exact statistics.
 
 mod analyzer;
 pub(crate) mod inverted;

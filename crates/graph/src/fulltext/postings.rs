@@ -1,6 +1,6 @@
-//! A block of postings: some of the entities that contain one term, in ascending order. It is one allocation, and never changes.
+//! An immutable block of postings for one term, sorted by entity and stored in one allocation.
 //!
-//! It has the term, then eight bytes for each entity, then the positions of all of them as differences of variable length.
+//! Layout: the term, eight bytes per entity, then all positions as varint deltas.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -87,7 +87,7 @@ impl PostingBlock {
         &self.data()[..self.term_bytes.into()]
     }
 
-    /// Compares the term of this block with another one, of which `head` is the [`head_of`].
+    /// Compares this block's term with another term whose [`head_of`] is `head`.
     #[inline]
     pub(crate) fn compare_term(&self, head: u64, term: &[u8]) -> Ordering {
         let by_rest = || {
@@ -125,7 +125,7 @@ impl PostingBlock {
         u64::from(self.id_high) << 32 | u64::from(u64::from_le_bytes(record) as u32)
     }
 
-    /// Returns the posting of an entity. The search begins at `at`, and moves that past all smaller ids.
+    /// Returns an entity's posting, searching from `at` and advancing it past all smaller ids.
     #[inline]
     pub(crate) fn seek(&self, id: u64, at: &mut usize) -> Option<Posting<'_>> {
         let records = self.parts().0;

@@ -1,20 +1,20 @@
-//! Splits a text into tokens at the word boundaries of Unicode (UAX #29), as Lucene's standard tokenizer does.
+//! Tokenizes text at Unicode word boundaries (UAX #29), as Lucene's standard tokenizer does.
 
 use std::sync::LazyLock;
 
 use regex::Regex;
 use unicode_segmentation::UnicodeSegmentation;
 
-/// A longer token is cut into pieces.
+/// Longer tokens are split.
 const TOKEN_CHARACTERS_MAX: usize = 255;
 
-/// What lies between two boundaries is a token if it has a letter, a digit or an emoji.
+/// A segment is a token if it contains a letter, digit or emoji.
 static OF_TOKEN: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"[\p{L}\p{Nl}\p{Nd}\p{Extended_Pictographic}\p{Regional_Indicator}\u{20E3}]")
         .unwrap_or_else(|error| unreachable!("{error}"))
 });
 
-/// Thai, Lao, Burmese and Khmer have no blanks between words, so a whole run of their letters is a token.
+/// Thai, Lao, Burmese and Khmer have no spaces between words, so a whole run of their letters is a token.
 fn is_southeast_asian(character: char) -> bool {
     matches!(character, '\u{E00}'..='\u{EFF}' | '\u{1000}'..='\u{109F}' | '\u{1780}'..='\u{17FF}')
         && character.is_alphabetic()
@@ -45,7 +45,7 @@ pub(super) fn standard(text: &str, emit: &mut dyn FnMut(&str)) {
     }
 }
 
-/// Does the same as [`standard`], but a run of Chinese, Japanese or Korean letters gives each pair of neighbours.
+/// Like [`standard`], but emits bigrams for runs of CJK characters.
 pub(super) fn bigrams(mut text: &str, emit: &mut dyn FnMut(&str)) {
     while !text.is_empty() {
         let (other, rest) = text.split_at(text.find(is_cjk).unwrap_or(text.len()));

@@ -1,11 +1,9 @@
-//! Hides from the readers of a graph what a user may not see.
+//! Enforces read privileges by hiding entities and properties.
 //!
-//! A graph that is read for a user has a [`AccessFilter`]. The public functions of [`Graph`] that read ask the
-//! functions in this file, so a hidden node does not exist for any of them. A graph without an access filter hides
-//! nothing, and the question costs one branch.
+//! A restricted graph has an [`AccessFilter`], which every public read method of [`Graph`] consults, so
+//! hidden nodes appear not to exist. Without a filter, the check costs one branch.
 //!
-//! Counts that the store keeps contain hidden entities. If a user may not see all of them, they are counted
-//! again, one by one.
+//! Stored counts include hidden entities, so they are recomputed by scanning for restricted users.
 
 use std::sync::Arc;
 
@@ -19,7 +17,7 @@ use crate::{Adjacent, Direction, EntityKind, Graph, KeyId, LabelId, NodeId, Rela
 #[derive(Clone)]
 pub(crate) struct AccessFilter {
     resolved: Arc<ResolvedPrivileges>,
-    /// The nodes with at least this id were created by the reader's own statement, which sees them in any case.
+    /// Nodes from this id up were created by the current statement and are always visible to it.
     own_nodes: u64,
     /// The same for relationships.
     own_relationships: u64,
@@ -49,7 +47,7 @@ impl AccessFilter {
         sees_type && sees_end(record.start) && sees_end(record.end)
     }
 
-    /// Returns whether all existing relationships of a type are seen if their nodes are.
+    /// Returns whether all existing relationships of a type are visible if their nodes are.
     fn sees_type(&self, type_id: TypeId) -> bool {
         self.resolved.relationships.allows_any(&[type_id])
     }
@@ -92,7 +90,7 @@ impl Graph {
         })
     }
 
-    /// Returns whether the relationship is seen and its property may be read.
+    /// Returns whether the relationship is visible and its property may be read.
     pub(crate) fn reads_relationship_key(&self, id: RelationshipId, key: KeyId) -> bool {
         let Some(filter) = &self.filter else { return true };
         self.seen_relationship(id).is_some_and(|record| {
@@ -110,8 +108,7 @@ impl Graph {
         })
     }
 
-    /// Returns whether the graph hides anything from its reader. If it does, a change of a node's labels can
-    /// change any answer.
+    /// Returns whether the graph hides anything. If so, changing a node's labels can affect any result.
     pub fn is_restricted(&self) -> bool {
         self.filter.is_some()
     }
@@ -136,7 +133,7 @@ impl Graph {
         if sees_type && filter.resolved.nodes.is_unlimited() {
             return set.len();
         }
-        // Of a type that is hidden, only the statement's own relationships are seen.
+        // For a hidden type, only relationships created by this statement are visible.
         let from = if sees_type { 0 } else { filter.own_relationships };
         set.count_from(from, |id| self.seen_relationship(RelationshipId(id)).is_some())
     }

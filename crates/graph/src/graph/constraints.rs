@@ -1,4 +1,4 @@
-//! Checks the constraints on single entities: existence and type of properties.
+//! Property existence and type constraints.
 //!
 //! These constraints must hold at the end of a statement, not after each effect:
 //! `CREATE (n:P) SET n.name = 'x'` is allowed even if every `P` must have a name. `Draft::apply` therefore
@@ -56,7 +56,7 @@ impl Graph {
         self.rules > 0
     }
 
-    /// Returns the first constraint on single entities that this node violates.
+    /// Returns the first existence or type constraint that this node violates.
     pub fn node_violation(&self, id: NodeId) -> Option<Violation> {
         let node = self.node(id)?;
         let ours =
@@ -65,14 +65,14 @@ impl Graph {
         ours.find_map(|one| one.violation(id.0, |key| self.node_properties.get(id.0, key).to_value()))
     }
 
-    /// Returns the first constraint on single entities that this relationship violates.
+    /// Returns the first existence or type constraint that this relationship violates.
     pub fn relationship_violation(&self, id: RelationshipId) -> Option<Violation> {
         let record = self.relationships.get(id.0)?;
         let mut ours = self.constraints_on(EntityKind::Relationship(record.type_id));
         ours.find_map(|one| one.violation(id.0, |key| self.relationship_properties.get(id.0, key).to_value()))
     }
 
-    /// Checks that all entities fulfil all constraints. This is part of the self-check.
+    /// Checks that all entities satisfy all constraints. This is part of the self-check.
     pub(crate) fn verify_rules(&self) -> Result<(), String> {
         for constraint in self.constraints.iter() {
             let source = self.source_of([constraint.entity], &constraint.keys);

@@ -1,4 +1,4 @@
-//! Compares two versions of a graph. The time depends on the pages that they do not share.
+//! Diffs two graph versions in time proportional to their unshared pages.
 
 use crate::store::id_set::IdSet;
 use crate::store::properties::PropertyStore;
@@ -16,7 +16,7 @@ pub enum Difference {
 }
 
 impl Graph {
-    /// Yields the differences in the nodes and relationships of two versions, whatever their readers may see.
+    /// Yields the differences in the nodes and relationships of two versions, ignoring access filters.
     pub fn differences<'g>(&'g self, newer: &'g Graph) -> impl Iterator<Item = Difference> {
         let nodes = [&self.all_nodes, &newer.all_nodes];
         let relationships = [&self.all_relationships, &newer.all_relationships];

@@ -1,12 +1,11 @@
-//! Views and drafts. `Draft::apply` is the only function in the whole program that changes the content of a
-//! graph, and `Draft::undo` takes such a change back.
+//! Views and drafts. All graph mutations go through `Draft::apply` and are reverted by `Draft::undo`.
 //!
-//! Each effect is checked completely before anything is changed, so a refused effect leaves the draft as it
-//! was. Every change updates the records and everything that is derived from them: the adjacency of both
-//! nodes, bitmaps, counts, indexes and the fingerprint. `verify.rs` recomputes all of these to check them.
+//! Each effect is checked completely before anything is changed, so a rejected effect leaves the draft
+//! unchanged. Every change updates the records and everything that is derived from them: the adjacency of
+//! both nodes, bitmaps, counts, indexes and the fingerprint. `verify.rs` recomputes all of these to check
+//! them.
 //!
-//! Dropping the last view of a large graph takes long, because it frees everything that only this view holds.
-//! Do it on a thread that nobody waits for.
+//! Dropping the last view of a large graph is slow, so do it on a background thread.
 
 use std::mem::take;
 use std::ops::Deref;
@@ -80,8 +79,8 @@ impl View {
         draft.freeze()
     }
 
-    /// Returns the graph as a user may see it. What the user may not see does not exist for any function that
-    /// reads the returned view. It is free of cost if the user may see everything.
+    /// Returns the graph restricted to what a user may see. Hidden data appears not to exist. Costs nothing
+    /// for an unrestricted user.
     pub fn seen_by(&self, rights: &Arc<Rights>) -> View {
         match AccessFilter::of_view(rights.resolved(&self.tokens)) {
             None if self.filter.is_none() => self.clone(),
@@ -91,7 +90,7 @@ impl View {
 }
 
 impl Rights {
-    /// Does the same as [`View::seen_by`] for a borrowed graph.
+    /// Like [`View::seen_by`], for a borrowed graph.
     pub fn restrict(&self, graph: &Graph) -> Graph {
         Graph { filter: AccessFilter::of_view(self.resolved(&graph.tokens)), ..graph.clone() }
     }
@@ -102,7 +101,7 @@ impl Rights {
 #[derive(Clone, Default)]
 pub struct Draft {
     graph: Graph,
-    /// The user for whom the draft is changed. The graph then has the access filter of this user.
+    /// The user making the changes, whose access filter the graph carries.
     actor: Option<WriteGuard>,
     /// None unless [`Draft::keep_undo_log`] was called.
     undo_log: Option<UndoLog>,
@@ -123,8 +122,8 @@ impl Draft {
     /// Applies one effect. No other function changes the content of a graph.
     ///
     /// # Errors
-    /// If the effect does not fit the graph, violates a constraint, or is forbidden for the user of
-    /// [`Draft::act_for`]. The draft is then as it was before the call.
+    /// If the effect is inconsistent with the graph, violates a constraint, or is forbidden for the user of
+    /// [`Draft::act_for`]. The draft is left unchanged.
     pub fn apply(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         let overflows = self.undo_log.as_ref().is_some_and(|log| log.would_overflow(&self.graph, effect));
         let inverse = self.undo_log().filter(|_| !overflows).and_then(|_| self.graph.inverse_of(effect));
@@ -141,7 +140,7 @@ impl Draft {
     /// skips a constraint: if the caller has not run the builds that it needs, it does their work.
     ///
     /// # Errors
-    /// Those of [`Draft::apply`], and [`ApplyError::EntityTooLarge`].
+    /// As for [`Draft::apply`], plus [`ApplyError::EntityTooLarge`].
     pub fn apply_uncommitted(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         self.graph.check_entity_growth(effect)?;
         for index in self.populations_fed_by(effect).iter().filter_map(|build| build.unique_index()) {
@@ -165,8 +164,9 @@ impl Draft {
         missing.into_iter().for_each(|index| self.graph.finish_population(index));
     }
 
-    /// Moves a validated transaction from `base` to `head` by applying the effects between those, rather than its own again.
-    /// Returns None if the result, or the success of any effect, could depend on that order.
+    /// Rebases a validated transaction from `base` onto `head` by applying the intervening effects instead of
+    /// replaying its own. Returns None if the result, or the success of any effect, could depend on the
+    /// order.
     ///
     /// Followers apply the log order, so each reason for which an effect can fail must be excluded. Validation excludes those that
     /// concern its entities and their relationships, a token collision fails here, and the rest are schema changes and unique keys.
@@ -176,7 +176,7 @@ impl Draft {
         head: &Graph,
         mut between: impl Iterator<Item = &'e Effect>,
     ) -> Option<Draft> {
-        // Counts the changes of indexes and constraints, also those that cancel out.
+        // Counts schema changes, including ones that cancel out.
         let schema = |graph: &Graph| {
             let (labels, types, keys) = graph.token_counts();
             graph.schema_epoch.wrapping_sub(u64::from(labels + types + keys))
@@ -197,7 +197,7 @@ impl Draft {
     fn apply_for_actor(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         let Some(actor) = &mut self.actor else { return self.graph.change(effect) };
         actor.check(&self.graph, effect)?;
-        // The code that changes the graph must find everything, also what is hidden from the user.
+        // Mutations must see hidden data too.
         let filter = self.graph.filter.take();
         let result = self.graph.change(effect);
         self.graph.filter = filter;
@@ -208,10 +208,9 @@ impl Draft {
         result
     }
 
-    /// Reads and changes the graph on behalf of a user from now on, or (with None) without any restriction.
-    /// Until then the functions that read hide what the user may not see, and [`Draft::apply`] refuses what
-    /// the user may not do. What a statement creates, it sees in any case, so call this once for each
-    /// statement.
+    /// Restricts the draft to a user's rights, or lifts the restriction with None. Reads then hide what the
+    /// user may not see, and [`Draft::apply`] rejects forbidden changes. Call this once per statement,
+    /// because a statement always sees what it creates.
     pub fn act_for(&mut self, rights: Option<&Arc<Rights>>) {
         self.actor = rights.map(|rights| WriteGuard::new(rights, &self.graph));
         self.graph.filter = self.actor.as_ref().and_then(WriteGuard::filter);
@@ -219,7 +218,7 @@ impl Draft {
 
     /// Raises the next free ids to at least these values. The ids that are skipped are reserved for an open
     /// transaction, and no other transaction gets them. Reservations are not in the log and not part of the
-    /// fingerprint. A reserved id may stay unused for ever.
+    /// fingerprint. A reserved id may never be used.
     pub fn reserve_ids(&mut self, next_node: NodeId, next_relationship: RelationshipId) {
         self.graph.next_node = self.graph.next_node.max(next_node.0);
         self.graph.next_relationship = self.graph.next_relationship.max(next_relationship.0);
@@ -228,7 +227,7 @@ impl Draft {
     /// Marks the end of a transaction: `number` becomes the graph's transaction number.
     ///
     /// # Panics
-    /// If `number` is not the last transaction number + 1: the log has a hole or was applied twice.
+    /// If `number` is not the last transaction number + 1: the log has a gap or was applied twice.
     pub fn finish_transaction(&mut self, number: u64) {
         let last = self.graph.transaction_number;
         assert!(
@@ -245,14 +244,14 @@ impl Draft {
         self.undo_log = Some(UndoLog::new(bytes_max, encode));
     }
 
-    /// Returns the encoded effects that take back those since the end of the last transaction, if they are given to [`Draft::undo`]
-    /// in reverse order. Returns None if they are not kept.
+    /// Returns the encoded inverse effects of the current transaction, to be passed to [`Draft::undo`] in
+    /// reverse order. None if no undo log was kept.
     pub fn undo_log(&self) -> Option<&[u8]> {
         self.undo_log.as_ref()?.bytes()
     }
 
-    /// Drops the value that `last`, the newest effect, has overwritten from the undo log. It must be one that the same transaction
-    /// has written.
+    /// Removes from the undo log the value overwritten by `last`, the newest effect. The same transaction
+    /// must have written that value.
     pub fn forget_overwritten_value(&mut self, last: &Effect) {
         if let (Some(log), Some(removal)) = (&mut self.undo_log, removal_of(last)) {
             log.replace_last(&removal);
@@ -262,35 +261,35 @@ impl Draft {
     /// Applies one effect of an undo log.
     ///
     /// # Errors
-    /// If it does not fit the graph.
+    /// If the effect is inconsistent with the graph.
     pub fn undo(&mut self, inverse: &Effect) -> Result<(), ApplyError> {
         self.graph.undo(inverse)
     }
 
-    /// Lowers the transaction number, after the whole undo log of the last transaction was applied.
+    /// Decrements the transaction number once the last transaction is fully undone.
     pub fn finish_undo(&mut self) {
         self.graph.transaction_number -= 1;
         take(&mut self.graph.removed_keys);
     }
 
-    /// Returns the draft as a view that hides nothing.
+    /// Converts the draft to an unrestricted view.
     pub fn freeze(self) -> View {
         View(Arc::new(Graph { filter: None, ..self.graph }))
     }
 
-    /// Returns a view of the draft in its current state, which hides nothing. The draft can be changed further.
+    /// Returns an unrestricted snapshot of the draft.
     pub fn view(&self) -> View {
         View(Arc::new(self.graph.unrestricted()))
     }
 
-    /// Returns a view that hides what the draft hides at the moment, for the entities in a statement's rows.
+    /// Returns a snapshot with the draft's current access filter, for resolving entities in result rows.
     pub fn view_for_rows(&self) -> View {
         View(Arc::new(self.graph.clone()))
     }
 }
 
 impl Graph {
-    /// Makes one change, without asking who makes it.
+    /// Applies an effect without checking privileges.
     pub(crate) fn change(&mut self, effect: &Effect) -> Result<(), ApplyError> {
         self.change_content(effect)?;
         self.update_vectors(effect);

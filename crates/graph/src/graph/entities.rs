@@ -18,7 +18,7 @@ use crate::{
 };
 
 const DIRECTIONS: [Direction; 2] = [Direction::Outgoing, Direction::Incoming];
-/// With this many entities, starting threads to load a snapshot is worth its price.
+/// The minimum entity count for loading a snapshot in parallel.
 pub(crate) const THREADS_FROM: u64 = 20_000;
 
 impl Graph {

@@ -1,10 +1,10 @@
-//! Reads one field of a full-text index. Texts that the user may not read are in no list and in no count.
+//! Reads one field of a full-text index. Hidden values are excluded from both postings and statistics.
 
 use crate::fulltext::inverted::{Blocks, FieldStatistics, InvertedIndex, LENGTH_TERM};
 use crate::fulltext::postings::{Posting, PostingBlock, head_of};
 use crate::{EntityKind, Graph, IndexId, KeyId};
 
-/// Passing this many blocks costs about as much as a search from the root.
+/// Skipping this many blocks costs about as much as a search from the root.
 const PASSED_MAX: usize = 8;
 
 #[derive(Clone, Copy)]
@@ -24,7 +24,7 @@ pub struct PostingList<'a> {
     cursor: (usize, usize),
 }
 
-/// Goes through the terms of a field in ascending order.
+/// Iterates over the terms of a field in ascending order.
 pub struct TermCursor<'a> {
     field: FieldReader<'a>,
     blocks: Blocks<'a>,
@@ -59,7 +59,7 @@ impl<'a> FieldReader<'a> {
         statistics
     }
 
-    /// Returns all entities with a text in this field.
+    /// Returns all entities with text in this field.
     pub fn entities(self) -> PostingList<'a> {
         self.postings(LENGTH_TERM)
     }
@@ -113,7 +113,7 @@ impl<'a> PostingList<'a> {
 }
 
 impl<'a> TermCursor<'a> {
-    /// Returns the first term that is not less than `least`. That must be greater than the term of the last call.
+    /// Returns the first term at or after `least`, which must be greater than the previous call's term.
     pub fn seek(&mut self, least: &[u8]) -> Option<&'a str> {
         let head = head_of(least);
         let near =

@@ -1,4 +1,4 @@
-//! Estimates the memory that index entries take, so that a statement whose entries do not fit is refused before they are made.
+//! Estimates index memory, so that a statement can be rejected before it allocates entries that do not fit.
 
 use std::collections::HashSet;
 use std::hash::BuildHasher;
@@ -9,27 +9,26 @@ use crate::index::schema_catalog::Numbers;
 use crate::index::trigrams::TEXT_BYTES_MAX;
 use crate::{Effect, EntityKind, FloatList, Graph, IndexDefinition, IndexKind, KeyId, Value};
 
-/// What an entry of an index takes for one value. Entries count twice, because they are collected and sorted before they are
-/// moved into their tree.
+/// Memory per indexed value, doubled because entries are collected and sorted before moving into the tree.
 const ENTRY_BYTES: usize = 2 * 40;
 const INTEGER_ENTRY_BYTES: usize = 2 * 16;
 const TRIGRAM_BYTES: usize = 2 * 12;
-/// What the trigrams of a short string take.
+/// Memory for the trigrams of a short string.
 const TEXT_ENTRY_BYTES: usize = 310;
-/// What a term that is new to a full-text index takes while it is added, and what each occurrence of a term takes.
+/// Peak memory per new full-text term, and memory per occurrence.
 const TERM_BYTES: usize = 260;
 const OCCURRENCE_BYTES: usize = 12;
-/// The terms of a single value are only counted if it is longer than this. A shorter one is taken to have a term every
-/// `TERM_LENGTH` bytes, each of them new.
+/// Terms are counted only in values longer than this. Shorter ones are assumed to have a new term every
+/// `TERM_LENGTH` bytes.
 const UNCOUNTED_BYTES_MAX: usize = 1_024;
 const TERM_LENGTH: usize = 7;
-/// Counting remembers at most this many terms. Any other one counts as new each time.
+/// Maximum distinct terms tracked while counting. Others count as new on every occurrence.
 const COUNTED_TERMS_MAX: usize = 400_000;
-/// What a vector takes in an index apart from one byte for each number: mostly the links to its neighbours.
+/// Memory per indexed vector beyond one byte per dimension, mostly neighbor links.
 const VECTOR_BYTES: usize = 300;
 
 impl Graph {
-    /// Returns about how much memory all indexes take. The time grows with their number.
+    /// Estimates total index memory, in time linear in the number of indexes.
     pub fn index_bytes(&self) -> u64 {
         let bytes = |index: &Index| {
             let entry_bytes =
@@ -41,7 +40,7 @@ impl Graph {
         self.indexes.iter().map(bytes).sum()
     }
 
-    /// Returns about how many bytes the indexes grow at most while an effect is applied.
+    /// Estimates the peak index growth while an effect is applied.
     pub fn index_growth_bytes(&self, effect: &Effect) -> usize {
         let of_type = |type_id| self.indexes.about(std::iter::once(EntityKind::Relationship(type_id)));
         match effect {
@@ -104,7 +103,7 @@ impl Graph {
     }
 }
 
-/// Returns what a value takes in an index. Strings are shared with the graph, but their trigrams and words are not.
+/// Estimates a value's index memory. Strings are shared with the graph, but their trigrams and words are not.
 fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
     match (kind, value) {
         (_, Value::Null) => 0,
@@ -127,7 +126,7 @@ fn value_bytes(kind: &IndexKind, value: &Value) -> usize {
     }
 }
 
-/// Returns about what it takes to add values to one field of a full-text index.
+/// Estimates the memory needed to add values to a full-text field.
 fn field_bytes(analyzer: &str, values: impl Iterator<Item = Value>) -> usize {
     let (analyzer, mut seen, mut bytes) = (Analyzer::named_or_default(analyzer), HashSet::new(), 0);
     for value in values {

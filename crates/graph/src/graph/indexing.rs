@@ -21,7 +21,7 @@ fn covers_node(definition: &IndexDefinition, labels: &Labels) -> bool {
 
 /// An index entry without its entity: the number of the index, and the key.
 pub(crate) type IndexEntryKey = (u32, IndexKey);
-/// The entries of one entity, which are mostly one or two.
+/// One entity's entries, usually one or two.
 type IndexEntryKeys = SmallVec<[IndexEntryKey; 2]>;
 
 /// A superset of some keys of unique indexes.

@@ -1,12 +1,11 @@
-//! The data of a graph, and everything that can be read from a view or a draft. `draft.rs` contains the
-//! functions that change a graph.
+//! The graph's data and read API. Mutations are in `draft.rs`.
 //!
 //! A graph consists of the records of nodes and relationships, their properties in columns, the adjacency of both
 //! directions, a bitmap of ids for each label and each relationship type, indexes as ordered sets, and exact
 //! counts. All versions of a graph share this data, so cloning a graph copies only a few pointers.
 //!
-//! The public functions that read hide what the graph's reader may not see (`access_filter.rs`). A new one must
-//! do so, too; `tests/hidden.rs` compares all of them with a graph that lacks what is hidden.
+//! Every public read method must apply the access filter (`access_filter.rs`). `tests/hidden.rs` checks each
+//! one against a graph with the hidden data removed.
 
 pub(crate) mod access_filter;
 pub(crate) mod builds;
@@ -79,7 +78,7 @@ pub struct Graph {
     pub(crate) constraints: SchemaCatalog<ConstraintDefinition>,
     /// The number of constraints on single entities, which are all constraints except uniqueness.
     pub(crate) rules: u32,
-    /// The unique keys that the current transaction has removed, also if it had inserted them itself.
+    /// Unique keys removed by the current transaction, including ones it inserted.
     pub(crate) removed_keys: indexing::UniqueKeys,
     /// Keys that count as taken. Empty outside [`Draft::rebased`](crate::Draft::rebased).
     pub(crate) reserved_keys: indexing::UniqueKeys,
@@ -428,8 +427,9 @@ impl Graph {
         self.indexes_on(entity).filter(|index| index.kind.is_ordered() && self.is_available(index))
     }
 
-    /// Returns whether statements can rely on an index. That of a constraint is available from its commit, also on a member that is
-    /// still building it: a loader that scanned instead would take far longer than the build.
+    /// Returns whether statements can rely on an index. A constraint's index is available from its commit,
+    /// even on a member that is still building it: a loader that scanned instead would take far longer than
+    /// the build.
     pub fn is_available(&self, index: &IndexDefinition) -> bool {
         index.owner.is_some() || !self.is_populating(index.id)
     }
@@ -462,8 +462,8 @@ impl Graph {
         self.first_in_index(index, range, false, usize::MAX, out);
     }
 
-    /// Does the same as [`Graph::index_seek`] for the first `count` entities, which is at least 1. With `descending` they are the last
-    /// ones; then the index has one key, and the range nothing but bounds.
+    /// Like [`Graph::index_seek`], but returns only the first `count` entities (at least 1). `descending`
+    /// returns the last ones, and requires a single-key index and a bounds-only range.
     pub fn first_in_index(
         &self,
         index: IndexId,
@@ -501,7 +501,7 @@ struct Slices<'a> {
     chunks: AdjacencyChunks<'a>,
     /// The graph, if it hides relationships.
     restricted: Option<&'a Graph>,
-    /// The entries of the last chunk that were not yet tested for whether they are hidden.
+    /// Entries of the current chunk not yet checked for visibility.
     rest: &'a [Adjacent],
 }
 

@@ -1,7 +1,6 @@
 //! Readers for one property or one label of many entities. The executor reads its batches with them.
 //!
-//! A reader borrows values instead of cloning them, and it hides what the graph's user may not see. It
-//! remembers the page of the last id, so ids in ascending order are the fastest.
+//! Readers borrow values and apply the access filter. They cache the last page, so ascending ids are fastest.
 
 use crate::store::column::PropertyColumn;
 use crate::store::id_set::IdSet;
@@ -71,7 +70,7 @@ impl<'a> PropertyReader<'a> {
         });
     }
 
-    /// Does the same as `integers` for floats.
+    /// Like `integers`, for floats.
     pub fn floats(&mut self, ids: &[u64], out: &mut Vec<f64>) {
         self.numbers(ids, out, PropertyColumn::floats, |value| {
             if let ValueRef::Float(one) = value { Some(one) } else { None }

@@ -4,31 +4,33 @@ use crate::limits::ENTITY_BYTES_MAX;
 use crate::store::slots::place;
 use crate::{ApplyError, Effect, Graph, KeyId, NodeId, Value, ValueRef};
 
-/// What a node or relationship counts without its properties, and a name without its bytes.
+/// The base size of a node, relationship or token name.
 pub(super) const ENTITY_BYTES: u64 = 64;
-/// What a label of a node, a property or an element of a list counts, beside the bytes of a string.
+/// The base size of a label, property or list element, excluding string bytes.
 pub(super) const VALUE_BYTES: u64 = 16;
-/// What a datetime, a duration or a point counts in addition.
+/// The additional size of a datetime, duration or point.
 const BOXED_VALUE_BYTES: u64 = 48;
-/// What a label and a relationship type count if they meet at a node. One node can have millions of such pairs.
+/// The size of each co-occurring label and relationship type pair. One node can have millions of pairs.
 const PAIR_BYTES: u64 = 32;
-/// With more labels and types than this, one effect can change too many counts of pairs to be taken for a short step.
+/// With more labels and types than this, one effect can update too many pair counts to be considered cheap.
 const FEW_NAMES_MAX: usize = 256;
-/// An effect that changes no more counts of pairs than this at a node is cheap.
+/// An effect is cheap if it updates at most this many pair counts per node.
 const FEW_PAIRS_MAX: usize = 16;
 
 const FEW_KEYS_MAX: usize = 1_024;
 const FEW_INDEXES_MAX: usize = 64;
 const SMALL_VALUE_BYTES_MAX: u64 = 2 << 10;
 
-/// The size of a list with more strings than this is remembered, so that writes to other properties do not scan it.
+/// The size of a list with more strings than this is cached, so that writes to other properties do not scan
+/// it.
 const SHORT_LIST_LENGTH_MAX: usize = 64;
 
 /// Whether the entity is a node, its id, and the key.
 pub(crate) type PropertyId = (bool, u64, KeyId);
 
 impl Graph {
-    /// Returns about how much memory the nodes, relationships, labels, properties and names take, including hidden ones. Indexes do not count.
+    /// Estimates how much memory the nodes, relationships, labels, properties and names take, including
+    /// hidden ones. Indexes do not count.
     pub fn size_bytes(&self) -> u64 {
         ENTITY_BYTES * (self.all_nodes.len() + self.all_relationships.len())
             + PAIR_BYTES * self.pattern_counts.pairs
@@ -113,12 +115,14 @@ impl Graph {
         }
     }
 
-    /// Returns whether a new relationship or label can take long, because it is counted for each label or type of its nodes.
+    /// Returns whether a new relationship or label can be slow, because it is counted for each label or type
+    /// of its nodes.
     pub fn has_many_names(&self) -> bool {
         self.by_label.len() + self.by_type.len() > FEW_NAMES_MAX
     }
 
-    /// Returns whether a small effect takes little time. An effect of a few bytes can index, hash or free stored values of any size.
+    /// Returns whether small effects are cheap. An effect of a few bytes can index, hash or free stored
+    /// values of any size.
     pub fn has_cheap_effects(&self) -> bool {
         self.large_values == 0
             && !self.has_many_names()

@@ -1,7 +1,7 @@
-//! The undo log of a draft: for each effect, the effect that takes it back.
+//! A draft's undo log, which holds the inverse of each effect.
 //!
-//! Applying them in reverse order passes through the same graphs as the transaction did, so no constraint can refuse one. No effect
-//! removes a name, so the log has `CreateToken` itself in that place.
+//! Applying them in reverse revisits the transaction's intermediate states, so no constraint can reject one.
+//! No effect deletes a token, so `CreateToken` is logged as its own inverse.
 
 use crate::store::id_set::IdSet;
 use crate::{ApplyError, Effect, Graph, TokenKind, Value};
@@ -9,7 +9,7 @@ use crate::{ApplyError, Effect, Graph, TokenKind, Value};
 /// A larger buffer is not kept for the next transaction.
 const SPARE_BYTES_MAX: usize = 4_096;
 
-/// [`encode_effect`](crate::encode_effect), which the caller gives, because the codec depends on this module.
+/// [`encode_effect`](crate::encode_effect), injected by the caller because the codec depends on this module.
 pub(super) type EncodeEffect = fn(&Effect, &mut Vec<u8>);
 
 #[derive(Clone)]
@@ -18,7 +18,7 @@ pub(super) struct UndoLog {
     bytes: Option<Vec<u8>>,
     bytes_max: usize,
     encode: EncodeEffect,
-    /// Where the newest one begins.
+    /// The offset of the newest entry.
     last_offset: usize,
 }
 
@@ -66,7 +66,7 @@ impl UndoLog {
 }
 
 impl Graph {
-    /// Returns the effect that takes back one that is about to be applied. Returns None only if that one does not fit the graph.
+    /// Returns the inverse of an effect about to be applied, or None if it is inconsistent with the graph.
     pub(super) fn inverse_of(&self, effect: &Effect) -> Option<Effect> {
         Some(match *effect {
             Effect::CreateToken { .. } => effect.clone(),
@@ -111,12 +111,12 @@ impl Graph {
         })
     }
 
-    /// Applies an effect of an undo log. The schema epoch goes back too, and the next free ids do not.
+    /// Applies an undo effect. This rolls back the schema epoch, but not the id counters.
     pub(super) fn undo(&mut self, inverse: &Effect) -> Result<(), ApplyError> {
         let (epoch, next_index) = (self.schema_epoch, self.next_index);
-        // A dropped index comes back with its old id.
+        // A dropped index is restored with its old id.
         self.next_index = 0;
-        // No builder follows a past graph.
+        // Historical graphs have no background builder.
         self.builds.registry = None;
         let result = match inverse {
             Effect::CreateToken { kind, id, name } => self.remove_token(*kind, *id, name),

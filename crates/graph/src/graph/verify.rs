@@ -130,7 +130,7 @@ impl Graph {
         Ok(fingerprint)
     }
 
-    /// Checks that only entities that exist have properties. The functions that read rely on it.
+    /// Checks that only live entities have properties, which the read methods rely on.
     fn verify_properties(&self) -> Result<(), String> {
         for (store, ids) in [
             (&self.node_properties, &self.all_nodes),

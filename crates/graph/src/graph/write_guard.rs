@@ -1,4 +1,4 @@
-//! Refuses the changes that a user may not make.
+//! Enforces write privileges.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::{
     ApplyError, Direction, Effect, Graph, KeyId, LabelId, NodeId, RelationshipId, TokenKind, TypeId, Value,
 };
 
-/// The user for whom a draft is changed.
+/// The privileges of the user modifying a draft.
 #[derive(Clone)]
 pub(crate) struct WriteGuard {
     rights: Arc<Rights>,
@@ -115,7 +115,7 @@ impl WriteGuard {
     }
 
     /// A node with hidden relationships cannot be deleted. The error is the same as without the privilege to
-    /// delete the node, because it must not tell that there are such relationships.
+    /// delete the node, because it must not reveal that they exist.
     fn check_delete(&self, graph: &Graph, id: NodeId) -> Result<(), ApplyError> {
         let node = graph.seen_node(id).ok_or(ApplyError::NodeMissing(id))?;
         let has_hidden =

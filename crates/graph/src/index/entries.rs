@@ -29,12 +29,12 @@ struct IntegerEntry {
 #[derive(Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct StringEntry {
     head: KeyPrefix,
-    /// None only in the unused room of a tree node.
+    /// None only in unused tree node slots.
     key: Option<Arc<str>>,
     id: u64,
 }
 
-/// The first sixteen bytes of a string, filled up with zeros. They decide most comparisons without a cache miss.
+/// The first sixteen bytes of a string, zero-padded. They decide most comparisons without a cache miss.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 struct KeyPrefix(u64, u64);
 
@@ -125,7 +125,7 @@ impl Entries {
         }
     }
 
-    /// Removes an entry. Returns false if it was not there.
+    /// Removes an entry. Returns false if it was not present.
     pub(crate) fn remove(&mut self, key: &[Equivalent], id: u64) -> bool {
         match IndexEntry::new(key, id) {
             IndexEntry::Integer(entry) => self.integers.remove(&entry),
@@ -162,7 +162,7 @@ impl Entries {
         from.take_while(move |entry| (entry.head, entry.key.as_deref()) == wanted).map(|entry| entry.id)
     }
 
-    /// Loads the entries of these keys into the processor's cache. Returns entities that probably have the keys.
+    /// Prefetches the entries for these keys. Returns entities that probably have the keys.
     pub(crate) fn prefetch(&self, keys: &[&Value]) -> Vec<NodeId> {
         let (mut integers, mut heads) = (Vec::with_capacity(keys.len()), Vec::new());
         for key in keys {
@@ -187,13 +187,13 @@ impl Entries {
         found.map(|entry| entry.id)
     }
 
-    /// Yields the entities whose key is a string that contains `fragment`. It looks at all strings.
+    /// Yields the entities whose key is a string that contains `fragment`. Scans all strings.
     pub(crate) fn with_fragment(&self, fragment: &str) -> impl Iterator<Item = u64> {
         let has_it = move |entry: &&StringEntry| entry.key.as_ref().is_some_and(|key| key.contains(fragment));
         self.strings.after(|_| false).filter(has_it).map(|entry| entry.id)
     }
 
-    /// Yields the entries from the key `start` on, except those whose key is one integer or one string.
+    /// Yields entries starting at `start`, except those with a single integer or string key.
     pub(crate) fn others_from<'a>(
         &'a self,
         start: &[Equivalent],
@@ -201,7 +201,7 @@ impl Entries {
         self.others.after(|entry| *entry.key < *start).map(|entry| (&entry.key, entry.id))
     }
 
-    /// Visits all entries from the key `start` on, in order, until `visit` returns false.
+    /// Visits entries in order from `start` until `visit` returns false.
     pub(crate) fn scan(&self, start: &[Equivalent], visit: impl FnMut(&[Equivalent], u64) -> bool) {
         let strings = self.strings.after(|entry| string(entry).0[..] < *start).map(string);
         let integers = self.integers.after(|entry| integer(entry).0[..] < *start).map(integer);
@@ -209,7 +209,7 @@ impl Entries {
         Self::merge(strings.chain(integers), self.others_from(start), Ordering::Less, visit);
     }
 
-    /// Does the same as `scan` in descending order.
+    /// Like `scan`, in descending order.
     pub(crate) fn scan_back(&self, start: &[Equivalent], visit: impl FnMut(&[Equivalent], u64) -> bool) {
         Self::merge(
             (self.integers.before(&|entry| integer(entry).0[..] <= *start).map(integer))
@@ -239,7 +239,7 @@ impl Entries {
     }
 }
 
-/// Collects entries in any order, to build an index from all of them at once.
+/// Collects unsorted entries for bulk loading.
 #[derive(Default)]
 pub(crate) struct Unsorted {
     integers: Vec<IntegerEntry>,
@@ -247,16 +247,16 @@ pub(crate) struct Unsorted {
     others: Vec<OtherEntry>,
 }
 
-/// What sorting has found out about entries whose key is that of the entry before them.
+/// Duplicate keys found while sorting.
 #[derive(Default)]
 pub(crate) struct Duplicates {
     pub(crate) count: u64,
-    /// The lowest id of such an entry, and the id of the entry before it.
+    /// The lowest id with a duplicate key, and its predecessor's id.
     pub(crate) first: Option<(u64, u64)>,
 }
 
 impl Duplicates {
-    /// Sorts entries and notes the duplicates among them.
+    /// Sorts entries and records duplicates.
     fn sort<T: Ord>(&mut self, entries: &mut [T], same_key: impl Fn(&T, &T) -> bool, id: impl Fn(&T) -> u64) {
         entries.sort_unstable();
         for pair in entries.windows(2).filter(|pair| same_key(&pair[0], &pair[1])) {

@@ -175,7 +175,7 @@ impl Index {
         if !self.definition.kind.is_ordered() {
             return None;
         }
-        // The share of the time that the scan takes. The rest is sorting.
+        // The fraction of the time that the scan takes. The rest is sorting.
         let (scan_share, mut unsorted) = (if self.has_trigrams() { 0.2 } else { 0.7 }, Unsorted::default());
         for id in source.scan(&|done| report(done * scan_share)) {
             if let Some(key) = whole_key(&source.keys, &source.properties_of(id)) {
@@ -190,8 +190,8 @@ impl Index {
         duplicates.first
     }
 
-    /// Takes over the `changed` entities from a new version of the source. Stops like [`Index::fill`], and at a duplicate in a unique
-    /// index, which it returns.
+    /// Updates the `changed` entities from a new version of the source. Stops like [`Index::fill`], and at a
+    /// duplicate in a unique index, which it returns.
     pub(crate) fn update(
         &mut self,
         [old, new]: [&IndexSource; 2],
@@ -265,20 +265,21 @@ impl Index {
         });
     }
 
-    /// Does the same as `seek` in descending order, for a range with nothing but bounds on the only key.
+    /// Like `seek`, in descending order. Requires a bounds-only range on a single key.
     pub(crate) fn seek_back(&self, range: &IndexRange, mut visit: impl FnMut(u64) -> bool) {
         let [lower, upper] = [&range.lower, &range.upper].map(|bound| match bound {
             Bound::Included(value) | Bound::Excluded(value) => Some(Equivalent(value.clone())),
             Bound::Unbounded => None,
         });
-        // Null sorts behind all other values.
+        // Null sorts after all other values.
         self.entries.scan_back(&[upper.unwrap_or_default()], |key, id| match within(&key[0].0, range) {
             Within::Yes => visit(id),
             _ => key >= lower.as_slice(),
         });
     }
 
-    /// Answers the lookups that need no scan of the entries, and returns whether it has visited all. Returns None for other lookups.
+    /// Handles lookups that need no scan, returning whether all matches were visited. Returns None for other
+    /// lookups.
     fn seek_directly(&self, range: &IndexRange, visit: impl FnMut(u64) -> bool) -> Option<bool> {
         if let Some(fragment) = range.fragment.as_ref().filter(|_| self.has_trigrams()) {
             return Some(match self.trigrams.candidates(fragment) {
@@ -325,7 +326,7 @@ enum Within {
     Past,
 }
 
-/// Tells whether a value is in the range. Cypher's comparison decides this; orderability only decides when
+/// Returns whether a value is in the range. Cypher's comparison decides this; orderability only decides when
 /// the scan can end.
 fn within(value: &Value, range: &IndexRange) -> Within {
     if let Some(prefix) = &range.prefix {
@@ -340,7 +341,7 @@ fn within(value: &Value, range: &IndexRange) -> Within {
             compare::Comparison::Ordered(Ordering::Equal) => Some(matches!(bound, Bound::Included(_))),
             compare::Comparison::Ordered(ordering) => Some(ordering == wanted),
             compare::Comparison::Unordered => Some(false),
-            // A value without an order, such as a duration, is at most itself.
+            // Unordered values such as durations still satisfy `x <= x`.
             compare::Comparison::Null => (matches!(bound, Bound::Included(_))
                 && compare::equals(value, limit) == Some(true))
             .then_some(true),

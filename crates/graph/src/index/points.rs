@@ -1,7 +1,7 @@
 //! The part of an index that finds the points in a box.
 //!
-//! A search reads the strip between the box's two values of x. The keys of the index have that order too, but each of them lies
-//! behind two pointers, so the coordinates are also kept in a compact set.
+//! A search reads the strip between the box's x bounds. The keys of the index have that order too, but each
+//! of them lies behind two pointers, so the coordinates are also kept in a compact set.
 
 use super::entries::Entries;
 use crate::store::sorted_set::SortedSet;
@@ -18,7 +18,7 @@ struct PointEntry {
 #[derive(Clone, Default)]
 pub(super) struct PointSet(SortedSet<PointEntry, 63>);
 
-/// Returns an integer that has the order of a coordinate. Both zeros get the same one, and so do all NaN.
+/// Maps a coordinate to an order-preserving integer, canonicalizing zeros and NaNs.
 fn ordinal(coordinate: f64) -> i64 {
     let magnitude = coordinate.abs().min(f64::INFINITY).to_bits().cast_signed();
     if coordinate < 0.0 { -magnitude } else { magnitude }
@@ -49,7 +49,7 @@ impl PointSet {
         }
     }
 
-    /// Yields the entities in a box. If its values of x are in the wrong order, it crosses the antimeridian.
+    /// Yields the entities in a box. If its x bounds are reversed, it crosses the antimeridian.
     pub(super) fn within(&self, [low, high]: [Point; 2]) -> impl Iterator<Item = u64> {
         let (west, east, rows) = (ordinal(low.x), ordinal(high.x), ordinal(low.y)..=ordinal(high.y));
         let strips = if west > east {

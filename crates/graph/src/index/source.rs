@@ -6,13 +6,13 @@ use crate::store::record::PropertyList;
 use crate::store::slots::ids_in;
 use crate::{KeyId, ValueRef};
 
-/// A scan reports its progress each time that it has read this many entities.
+/// A scan reports progress once per this many entities.
 const REPORT_INTERVAL: usize = 64;
 
 /// Receives the completed fraction of some work, and returns whether to continue. After one false, it always returns false.
 pub(crate) type Report<'a> = &'a dyn Fn(f64) -> bool;
 
-/// One version of that data, whatever its reader may see. It shares all memory with the graph.
+/// An unrestricted version of that data, sharing all memory with the graph.
 #[derive(Clone)]
 pub(crate) struct IndexSource {
     /// The entities of each label or type.

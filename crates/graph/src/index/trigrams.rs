@@ -1,20 +1,20 @@
 //! The part of a text index that serves `CONTAINS` and `ENDS WITH`.
 //!
-//! A trigram is a sequence of three bytes. For each trigram, the index has the entities whose text contains it. A text
-//! that contains "graph" contains "gra", "rap" and "aph", so only the entities in all three lists can match. The query
-//! tests each of them afterwards.
+//! A trigram is a sequence of three bytes. For each trigram, the index has the entities whose text contains
+//! it. A string that contains "graph" contains "gra", "rap" and "aph", so only the entities in all three
+//! lists can match. The query rechecks each candidate.
 
 use super::source::Report;
 use crate::store::sorted_set::SortedSet;
 
-/// Each different trigram of a text costs twelve bytes. A longer text is listed only under `LONG`, and is a candidate
-/// of every search.
+/// Each distinct trigram costs 12 bytes. Longer strings are listed only under `LONG` and are candidates in
+/// every search.
 pub(crate) const TEXT_BYTES_MAX: usize = 1_024;
 /// No trigram has this number.
 const LONG: u32 = 1 << 24;
 /// A search uses at most this many lists. More would exclude few further candidates.
 const LISTS_MAX: usize = 8;
-/// Passing this many entries costs about as much as a search from the root of the set.
+/// Skipping this many entries costs about as much as a search from the root of the set.
 const PASSED_MAX: usize = 32;
 /// A build reports its progress after sorting this many entries.
 const SORT_STEP_ENTRIES: usize = 1 << 16;
@@ -33,7 +33,7 @@ fn entry(trigram: u32, id: u64) -> TrigramEntry {
     TrigramEntry { trigram, id }
 }
 
-/// Returns the different trigrams of a text.
+/// Returns the distinct trigrams of a string.
 fn trigrams_of(text: &[u8]) -> Vec<u32> {
     let mut all: Vec<_> = text.windows(3).map(|at| u32::from_be_bytes([0, at[0], at[1], at[2]])).collect();
     all.sort_unstable();
@@ -97,7 +97,7 @@ impl Trigrams {
             .map(|entry| entry.id)
     }
 
-    /// Keeps those of the ascending ids that are in the list of a trigram.
+    /// Intersects the sorted ids with a trigram's posting list.
     fn keep_listed(&self, trigram: u32, ids: &mut Vec<u64>) {
         let mut rest = self.entries_from(entry(trigram, 0));
         let mut next = rest.next();

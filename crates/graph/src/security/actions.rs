@@ -1,11 +1,11 @@
-//! What a privilege can allow, and which actions contain which others.
+//! Privilege actions and their hierarchy.
 
 use std::fmt;
 
 use serde::de::value::{Error, StrDeserializer};
 use serde::{Deserialize, Serialize};
 
-/// An action. It is stored and shown in snake case, as in the column `action` of Neo4j's SHOW PRIVILEGES.
+/// An action. It is stored and shown in snake case, as in the `action` column of Neo4j's SHOW PRIVILEGES.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Action {

@@ -1,7 +1,8 @@
-//! Typed privileges. `samyama_replica::catalog` derives them from the graph of the database `system`.
+//! Typed privileges. `samyama_replica::catalog` derives them from the `system` database.
 //!
-//! `rights` decides what one user may do, and `resolved` looks up the names in these privileges for one graph. With that,
-//! `graph/access_filter.rs` hides what the user may not see, and `graph/write_guard.rs` refuses changes.
+//! `rights` decides what one user may do, and `resolved` looks up the names in these privileges for one
+//! graph. With that, `graph/access_filter.rs` hides what the user may not see, and `graph/write_guard.rs`
+//! rejects forbidden changes.
 
 mod actions;
 mod privilege;

@@ -10,14 +10,14 @@ use super::actions::Action;
 /// resource `Property("name")`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Privilege {
-    /// Whether it was made by DENY. A denied privilege wins over every granted one.
+    /// Whether this is a DENY, which overrides any grant.
     pub is_denied: bool,
     pub action: Action,
     pub segment: Segment,
     pub resource: Resource,
 }
 
-/// The objects that a privilege is about.
+/// The objects that a privilege applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Segment {
     /// Everything to which the action can apply.
@@ -26,13 +26,13 @@ pub enum Segment {
     Nodes(Option<Arc<str>>),
     /// The relationships of a type, or all relationships.
     Relationships(Option<Arc<str>>),
-    /// The procedures, functions or settings whose names match a pattern with `*` and `?`, in upper or lower case.
+    /// Procedures, functions or settings matching a case-insensitive glob with `*` and `?`.
     Glob(Arc<str>),
     /// The user with exactly this name.
     User(Arc<str>),
 }
 
-/// The part of a node or relationship that a privilege is about.
+/// The part of a node or relationship that a privilege applies to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Resource {
     All,
@@ -40,13 +40,12 @@ pub enum Resource {
     Label(Arc<str>),
 }
 
-/// Something that a statement does for which a user needs a privilege, apart from reading and changing nodes
-/// and relationships. The planner lists the requirements of a plan, and the server checks them before the plan
-/// runs.
+/// A privilege that a statement needs, other than for reading and writing entities. The planner lists the
+/// requirements of a plan, and the server checks them before the plan runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Requirement {
     pub action: Action,
-    /// The name of the procedure, function or user that the action is about. Empty if the action needs none.
+    /// The target procedure, function or user. Empty if the action has no target.
     pub name: Arc<str>,
 }
 

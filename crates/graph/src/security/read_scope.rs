@@ -1,4 +1,4 @@
-//! Decides whether a result that was kept from an earlier statement may still be shown.
+//! Decides whether a stored result from an earlier statement may still be returned.
 
 use std::collections::BTreeSet;
 
@@ -9,13 +9,13 @@ use super::rights::Rights;
 use crate::Digest;
 use crate::tokens::Tokens;
 
-/// What a user may read, in any graph. A denial counts even if the graph at hand lacks the name that it is about, because
-/// the kept result may come from a later graph.
+/// A user's read access, independent of any graph. A denial counts even if the current graph lacks its name,
+/// because the stored result may come from a later graph.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ReadScope {
     #[default]
     Everything,
-    /// A hash of the set of privileges to read. It is stored with answers (`docs/format/stored_results.md`).
+    /// A hash of the read privileges, stored with results (`docs/format/stored_results.md`).
     Restricted(u128),
     /// A hash of all privileges, for a result that may depend on any of them.
     Exact(u128),
@@ -35,7 +35,7 @@ impl ReadScope {
         Self::Exact(hash_set(rights.privileges().iter().map(hash_with_action)))
     }
 
-    /// Returns whether this scope certainly includes all that was read with `earlier`.
+    /// Returns whether this scope is guaranteed to include everything readable under `earlier`.
     pub fn covers(self, earlier: Self) -> bool {
         self == earlier || matches!((self, earlier), (Self::Everything, Self::Restricted(_)))
     }

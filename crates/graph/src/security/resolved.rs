@@ -10,8 +10,8 @@ use crate::{KeyId, LabelId, TokenKind, TypeId};
 /// What one user may see and change in a graph.
 #[derive(Debug)]
 pub(crate) struct ResolvedPrivileges {
-    /// The names for which the privileges were resolved. Another graph needs this again, because a name that a
-    /// privilege mentions can be new there.
+    /// The token version used for resolution. New tokens require resolving again, because a privilege may
+    /// mention them.
     tokens: TokensVersion,
     pub(crate) nodes: Scope<LabelId>,
     pub(crate) relationships: Scope<TypeId>,
@@ -106,7 +106,7 @@ impl ResolvedPrivileges {
         }
     }
 
-    /// Returns whether the user may not see everything.
+    /// Returns whether anything is hidden from the user.
     pub(crate) fn hides(&self) -> bool {
         !(self.nodes.is_unlimited()
             && self.relationships.is_unlimited()
@@ -124,8 +124,8 @@ fn action_for_new(kind: TokenKind) -> Action {
     }
 }
 
-/// Adds a privilege on one label or type, or on all, to the scopes of the actions that it contains. `key` is None if it is about
-/// no property of the graph, and `Some(None)` if it is about all.
+/// Adds a privilege on one label or type, or on all, to the scopes of the actions that it contains. `key` is
+/// None if it matches no property of the graph, and `Some(None)` if it applies to all.
 fn add_to<T: Copy + Ord>(
     [traverse, create, delete]: [&mut Scope<T>; 3],
     [read, set]: [&mut PropertyScope<T>; 2],

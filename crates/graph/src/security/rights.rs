@@ -18,7 +18,7 @@ pub struct Rights {
     pub user: Arc<str>,
     /// The name of the database, for messages.
     pub(crate) database: Arc<str>,
-    /// The names of the user's roles, with `PUBLIC`.
+    /// The names of the user's roles, including `PUBLIC`.
     roles: Vec<Arc<str>>,
     privileges: Vec<Privilege>,
     /// The resolved privileges for the graph that was read last. Most statements run on graphs with the same names.
@@ -98,7 +98,7 @@ impl Rights {
         })
     }
 
-    /// Returns whether these rights have every grant of `earlier`, and no denial that it has not.
+    /// Returns whether these rights have every grant of `earlier`, and no additional denials.
     pub fn include(&self, earlier: &Rights) -> bool {
         earlier.privileges.iter().all(|one| one.is_denied || self.privileges.contains(one))
             && self.privileges.iter().all(|one| !one.is_denied || earlier.privileges.contains(one))
@@ -124,12 +124,11 @@ impl fmt::Display for Rights {
     }
 }
 
-/// Returns whether a name matches a pattern in which `*` stands for any characters and `?` for one. Upper and
-/// lower case are the same, because they are the same in the names of procedures.
+/// Matches a glob with `*` and `?`. Matching is case-insensitive, like procedure names.
 fn matches_glob(pattern: &str, name: &str) -> bool {
     let lower = |text: &str| text.to_lowercase().chars().collect::<Vec<_>>();
     let (pattern, name) = (lower(pattern), lower(name));
-    // `ends[n]` tells whether the pattern so far matches the first n characters of the name.
+    // `ends[n]` is whether the pattern so far matches the first n characters of the name.
     let mut ends = vec![false; name.len() + 1];
     ends[0] = true;
     for character in pattern {

@@ -1,4 +1,4 @@
-//! For which labels, or for which relationship types, an action is allowed.
+//! The labels or relationship types on which an action is allowed.
 
 use std::collections::BTreeMap;
 
@@ -87,7 +87,7 @@ impl<T: Copy + Ord> Scope<T> {
     }
 }
 
-/// For which properties of which entities an action is allowed.
+/// The properties and entities on which an action is allowed.
 #[derive(Debug)]
 pub(crate) struct PropertyScope<T> {
     /// The privileges for all properties.
@@ -119,7 +119,7 @@ impl<T: Copy + Ord> PropertyScope<T> {
         !is_denied && (self.all.granted.has_any(names) || one.granted.has_any(names))
     }
 
-    /// Returns whether there can be an entity for whose property the action is allowed.
+    /// Returns whether the action could be allowed on this property for any entity.
     pub(crate) fn allows_somewhere(&self, key: KeyId) -> bool {
         let mut scopes = vec![&self.all];
         scopes.extend(self.by_key.get(&key));

@@ -15,7 +15,7 @@ impl IdSet {
         self.len
     }
 
-    /// Returns one bit for each of the 64 ids from `64 * number` on.
+    /// Returns the bits for the 64 ids starting at `64 * number`.
     #[inline]
     pub(crate) fn word(&self, number: u64) -> u64 {
         self.words.get(number).copied().unwrap_or(0)
@@ -35,7 +35,7 @@ impl IdSet {
         self.word(id / 64) >> (id % 64) & 1 == 1
     }
 
-    /// Does the same as `scan`, but appends to a vector, and is faster.
+    /// A faster `scan` that appends to a vector.
     pub(crate) fn append<T>(
         &self,
         from: u64,
@@ -92,14 +92,14 @@ impl IdSet {
         self.scan_where(from, limit, |_| true, take)
     }
 
-    /// Returns how many ids from `from` on fulfil a condition.
+    /// Counts the ids at or above `from` that satisfy a predicate.
     pub(crate) fn count_from(&self, from: u64, keep: impl Fn(u64) -> bool) -> u64 {
         let mut count = 0;
         self.scan_where(from, usize::MAX, keep, |_| count += 1);
         count
     }
 
-    /// Does the same as `scan` with those ids that fulfil a condition.
+    /// Like `scan`, filtered by a predicate.
     pub(crate) fn scan_where(
         &self,
         from: u64,

@@ -1,5 +1,5 @@
-//! The copy-on-write data structures in which nodes, relationships and properties are kept. They know nothing of
-//! indexes, constraints or privileges.
+//! Copy-on-write storage for nodes, relationships and properties, independent of indexes, constraints and
+//! privileges.
 
 pub(crate) mod adjacency;
 pub(crate) mod column;

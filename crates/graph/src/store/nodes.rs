@@ -1,4 +1,4 @@
-//! Which nodes exist, and their labels.
+//! Node existence and labels.
 //!
 //! Nodes with consecutive ids often have the same labels. A page of 64 such nodes stores their record once.
 
@@ -47,7 +47,7 @@ impl Nodes {
         self.pages.get(page).filter(|page| page.alive >> slot & 1 == 1).map(|page| page.record(slot))
     }
 
-    /// Starts to load what `get` reads first.
+    /// Prefetches what `get` reads first.
     #[inline]
     pub(crate) fn prefetch(&self, id: u64) {
         if let Some(page) = self.pages.get(place(id).0) {

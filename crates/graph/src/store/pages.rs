@@ -5,8 +5,8 @@
 //! leaf a thousand times copies it once. Copying an inner node costs one atomic increment per child, which is
 //! why the fan-out is small.
 //!
-//! No leaf is empty, and each inner node has at least two children. So size and depth follow the items that exist, however large
-//! their indexes are, and however many were removed.
+//! No leaf is empty and every inner node has at least two children, so size and depth depend on the live
+//! items, not on the magnitude of their indexes or on past removals.
 
 use triomphe::Arc;
 
@@ -17,14 +17,14 @@ use super::slots::{clear, item, room_for, slots_of};
 const BITS: u32 = 5;
 const FAN_OUT: usize = 1 << BITS;
 
-/// The vector, or a subtree of it. `first` is the lowest index that belongs into the subtree.
+/// The vector, or a subtree of it. `first` is the lowest index that the subtree covers.
 #[derive(Clone, Default)]
 pub(crate) enum Pages<T> {
     #[default]
     Empty,
     /// `slots.rs` describes `present` and `items`.
     Leaf { first: u64, present: u32, items: Arc<[T]> },
-    /// The bits of an index from `shift` on choose the child.
+    /// The index bits starting at `shift` select the child.
     Inner { first: u64, shift: u32, children: Arc<Children<T>> },
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn own_slice<T: Clone + Counted>(slice: &mut Arc<[T]>) -> &mut [T] {
     Arc::get_mut(slice).unwrap_or_else(|| unreachable!("a new copy has one owner"))
 }
 
-/// Does the same as `Arc::make_mut`, but keeps the code that copies out of the caller's loop.
+/// Like `Arc::make_mut`, with the copy path out of line.
 #[inline(always)]
 pub(crate) fn own<T: Clone>(shared: &mut Arc<T>) -> &mut T {
     #[cold]
@@ -134,7 +134,7 @@ impl<T: Clone + Default + Counted> Pages<T> {
         }
     }
 
-    /// Gives the tree the lowest root that also covers an index outside of it.
+    /// Grows the root just enough to cover an out-of-range index.
     #[cold]
     fn extend_to(&mut self, index: u64) {
         *self = match self.position() {
@@ -174,7 +174,7 @@ impl<T: Clone + Default + Counted> Pages<T> {
         }
     }
 
-    /// Visits the items from the index `from` on until `visit` returns a result.
+    /// Visits the items starting at `from` until `visit` returns a result.
     pub(crate) fn find_from<R>(&self, from: u64, visit: &mut impl FnMut(u64, &T) -> Option<R>) -> Option<R> {
         let (first, shift) = self.position()?;
         let skipped = (from.saturating_sub(first) >> shift).min(FAN_OUT as u64) as usize;
@@ -191,7 +191,8 @@ impl<T: Clone + Default + Counted> Pages<T> {
         }
     }
 
-    /// Appends the indexes at which two versions may differ, with repetitions. Shared subtrees are skipped.
+    /// Appends the indexes at which two versions may differ, possibly with duplicates. Shared subtrees are
+    /// skipped.
     pub(crate) fn diff(&self, other: &Self, out: &mut Vec<u64>) {
         let is_aligned = self.position() == other.position();
         match (self, other) {

@@ -7,7 +7,7 @@ use super::prefetch::Counted;
 use crate::{Direction, LabelId, TypeId};
 
 /// The key of a count of relationships: the label of the node at one end, whether that is the start
-/// (`Outgoing`) or the end (`Incoming`), and the relationship type, where None stands for all types.
+/// (`Outgoing`) or the end (`Incoming`), and the relationship type, where None means all types.
 pub(crate) type PatternKey = (LabelId, Direction, Option<TypeId>);
 
 #[derive(Clone, Default)]

@@ -1,15 +1,14 @@
-//! Asks the processor to load memory into its cache before it is needed. This has no effect on any result.
+//! CPU prefetch hints, which never affect results.
 //!
-//! In a large graph, most of the time of a write is spent waiting for memory. The processor can wait for about twenty
-//! places at once, but only if it is told about all of them before the first one is used.
+//! Writes to a large graph are dominated by memory latency. The CPU can overlap about twenty cache misses if
+//! they are all issued before the first use.
 
 use crate::{FloatList, Value};
 
 const CACHE_LINE_BYTES: usize = 64;
-/// The processor loads the rest of a longer value by itself once it sees that the value is read in order.
+/// The hardware prefetcher handles the rest of a longer value.
 const VALUE_BYTES_MAX: usize = 2048;
 
-/// Starts to load a value.
 #[inline]
 pub(crate) fn prefetch<T: ?Sized>(value: &T) {
     let bytes =
@@ -33,15 +32,15 @@ fn prefetch_line(address: *const u8) {
 
 /// An item of a page that is copied on write.
 ///
-/// Cloning or dropping a page changes the reference count of each of its items. These changes are atomic, so the
-/// processor would wait for one count after the other.
+/// Cloning or dropping a page changes the reference count of each of its items. These updates are atomic,
+/// which would serialize their cache misses.
 pub(crate) trait Counted {
-    /// Starts to load the reference count that a clone of the item changes, if there is one.
+    /// Prefetches the item's reference count, if it has one.
     #[inline(always)]
     fn prefetch_count(&self) {}
 }
 
-/// Starts to load the reference counts of all items.
+/// Prefetches the reference counts of all items.
 #[inline(always)]
 pub(crate) fn prefetch_counts<T: Counted>(items: &[T]) {
     items.iter().for_each(T::prefetch_count);

@@ -19,7 +19,7 @@ type PropertyPage = Option<Arc<[PropertyColumn]>>;
 /// A page has one spare column for this many others, so that adding or removing a key does not clone all columns of a wide page.
 const COLUMNS_PER_SPARE: usize = 128;
 
-/// Makes a page of columns in any order. Drops the empty ones.
+/// Builds a page from unsorted columns, dropping empty ones.
 fn new_page(columns: impl Iterator<Item = PropertyColumn>) -> PropertyPage {
     let mut columns: Vec<_> = columns.filter(|column| column.len() > 0).collect();
     columns.sort_by_key(|column| column.key);

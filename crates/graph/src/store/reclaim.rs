@@ -1,4 +1,5 @@
-//! Frees large structures on a thread of their own. The last view of a dropped index can end on any thread, including the writer.
+//! Frees large structures on a background thread. The last view of a dropped index can be released on any
+//! thread, including the writer.
 
 /// Freeing this many entries takes about a millisecond.
 const INLINE_ENTRIES_MAX: u64 = 1 << 16;
@@ -7,7 +8,7 @@ const INLINE_ENTRIES_MAX: u64 = 1 << 16;
 pub(crate) fn reclaim<T: Send + 'static>(entries: u64, take: impl FnOnce() -> T) {
     if entries > INLINE_ENTRIES_MAX {
         let content = take();
-        // If there is no thread, the closure is dropped here.
+        // If spawning fails, the closure is dropped here.
         drop(std::thread::Builder::new().name("samyama-free".into()).spawn(move || drop(content)));
     }
 }

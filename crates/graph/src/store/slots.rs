@@ -1,4 +1,5 @@
-//! Arrays with up to `N` items whose memory follows the number of items. The caller keeps a mask of the slots that are present.
+//! Sparse arrays of up to `N` items, with memory proportional to the item count. The caller keeps the
+//! occupancy mask.
 //!
 //! An array of length `N` is indexed by slot. A shorter one holds only the items that are present, in the order of their slots. An
 //! array doubles when it is full, and shrinks when three quarters of it are unused.
@@ -26,7 +27,7 @@ pub(crate) fn slots_of(mut mask: u64) -> impl Iterator<Item = usize> {
     })
 }
 
-/// Yields the ids of the chosen slots in ascending order. `pages` may have any order, and repetitions.
+/// Yields the ids of the chosen slots in ascending order. `pages` may be unsorted and contain duplicates.
 pub(crate) fn ids_in(pages: Vec<u64>, slots: impl Fn(u64) -> u64) -> impl Iterator<Item = u64> {
     sorted_unique(pages).flat_map(move |page| ids_in_page(page, slots(page)))
 }
@@ -53,7 +54,7 @@ pub(crate) fn item<const N: usize, T>(all: &[T], present: u64, slot: usize) -> &
     if all.len() == N { &all[slot] } else { &all[rank(present, slot)] }
 }
 
-/// Returns the item of a slot for writing. If the slot is not present, the function makes room for it, and the item is the default.
+/// Returns a slot's item for writing, inserting the default if it is vacant.
 #[inline]
 pub(crate) fn room_for<const N: usize, T: Clone + Default + Counted>(
     all: &mut Arc<[T]>,

@@ -1,4 +1,4 @@
-//! A persistent ordered set: a B+-tree whose nodes have room for `N` items and are shared between versions.
+//! A persistent ordered set: a B+-tree whose nodes hold up to `N` items and are shared between versions.
 //!
 //! Unlike `imbl::OrdSet`, it can be built from sorted items with full leaves, and a search needs neither an owned
 //! item nor an allocation.
@@ -45,7 +45,7 @@ impl<T: Clone, const N: usize> Clone for InnerNode<T, N> {
     }
 }
 
-/// Up to `N` items, without an allocation of their own.
+/// Up to `N` items, stored inline.
 #[derive(Clone)]
 #[repr(C)]
 struct Row<T, const N: usize> {
@@ -100,13 +100,13 @@ fn count_before<T>(items: &[T], is_before: impl Fn(&T) -> bool) -> usize {
     if std::mem::needs_drop::<T>() {
         return items.partition_point(is_before);
     }
-    // Plain numbers are cheap to compare. These comparisons do not depend on each other as those of a binary
-    // search do, so the processor loads their cache lines at the same time.
+    // Numbers are cheap to compare. Unlike in a binary search, these comparisons are independent, so their
+    // cache misses overlap.
     let skipped = 8 * items.chunks_exact(8).filter(|chunk| is_before(&chunk[7])).count();
     skipped + items[skipped..].iter().take(7).filter(|item| is_before(item)).count()
 }
 
-/// Does the same as `count_before`. At the end of the whole set it tries the last item first, because keys often
+/// Like `count_before`, but at the right edge of the tree it tries the last item first, because keys often
 /// ascend.
 #[inline]
 fn place_for<T>(items: &[T], is_last: bool, is_before: impl Fn(&T) -> bool) -> usize {
@@ -242,7 +242,7 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
         }
     }
 
-    /// Removes an item. Returns false if it was not there.
+    /// Removes an item. Returns false if it was not present.
     pub(crate) fn remove(&mut self, item: &T) -> bool {
         self.root.remove(item)
     }
@@ -268,7 +268,7 @@ impl<T: Ord + Clone + Default, const N: usize> SortedSet<T, N> {
         Items { root: &self.root, leaf: &leaf[count_before(leaf, is_before)..], next }
     }
 
-    /// Searches many keys side by side, one level of the tree at a time, so that their cache misses overlap.
+    /// Searches many keys in lockstep, one level of the tree at a time, so that their cache misses overlap.
     /// Yields the first item that is not before each key, unless that item is in another leaf.
     pub(crate) fn prefetch<'s, K>(
         &'s self,

@@ -1,17 +1,17 @@
-//! Copies of nodes, relationships and paths of other graphs. A statement on a composite database gets them from
-//! the graphs that it asks, and a client from its server.
+//! Detached copies of nodes, relationships and paths, as a composite query receives from its constituents or
+//! a client from its server.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
 
 use crate::{Map, Value};
 
-/// A copy of a node, relationship or path, with what the graph knew about it.
+/// A self-contained copy of a node, relationship or path.
 #[derive(Clone, Debug)]
 pub enum Copied {
     Node(CopiedNode),
     Relationship(CopiedRelationship),
-    /// The nodes and relationships of a path, in turn. The first and the last one are nodes.
+    /// Alternating nodes and relationships, starting and ending with a node.
     Path(Vec<Arc<Copied>>),
 }
 
@@ -81,7 +81,7 @@ impl Copied {
         self.names().any(|one| **one == *name)
     }
 
-    /// Returns the graph and the ids that say which node, relationship or path this is.
+    /// Returns the identifying graph and ids.
     pub(crate) fn identity(&self) -> (&str, Vec<i64>) {
         match self {
             Copied::Node(node) => (&node.graph, vec![node.id]),

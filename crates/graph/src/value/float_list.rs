@@ -1,5 +1,5 @@
-//! How a property stores a long list of floats, such as an embedding: with 4 or 8 bytes for a number instead of
-//! the 24 of a [`Value`]. No bit is lost, and reading the property gives an ordinary list.
+//! Packed storage for long float lists such as embeddings, using 4 or 8 bytes per element instead of the 24
+//! of a [`Value`]. Packing is lossless and transparent to readers.
 
 use std::cell::RefCell;
 use std::ops::RangeInclusive;
@@ -11,8 +11,8 @@ use crate::Value;
 const LENGTHS: RangeInclusive<usize> = 32..=4_096;
 
 thread_local! {
-    /// The lists that this thread has unpacked last, the newest first. Without them, a loop over
-    /// `a.vector[i] * b.vector[i]` would unpack both lists for each `i`.
+    /// A cache of recently unpacked lists, newest first. Without it, a loop over `a.vector[i] * b.vector[i]`
+    /// would unpack both lists for each `i`.
     static UNPACKED: RefCell<[Option<(FloatList, Value)>; 4]> = const { RefCell::new([const { None }; 4]) };
 }
 

@@ -1,8 +1,8 @@
-//! Lets short strings that repeat share one allocation.
+//! Interning of short, repeated strings.
 //!
-//! The process has one table of fixed size. When a string is stored for the first time, the table notes only a
-//! part of its hash, so strings that never repeat displace nothing. The second time it keeps the string, and
-//! from then on it hands that one out. The table affects how much memory a graph needs, and never its content.
+//! The process has one fixed-size table. The first occurrence of a string records only part of its hash, so
+//! unique strings evict nothing. The second occurrence interns it. Interning affects memory usage, never
+//! content.
 
 use std::hash::BuildHasher;
 use std::sync::{Arc, LazyLock, Mutex};
@@ -14,12 +14,12 @@ use crate::Value;
 /// Longer strings rarely repeat. This limit also bounds what the table keeps alive, to about 2.5 MB.
 const LENGTH_BYTES_MAX: usize = 128;
 const SETS: usize = 4096;
-/// The number of strings in a set. A string's hash decides to which set it belongs.
+/// The set associativity of the table.
 const WAYS: usize = 4;
 
 static TABLE: LazyLock<Mutex<Table>> = LazyLock::new(|| Mutex::new(Table::new()));
 
-/// Returns a value that is equal to `value`, for storing it.
+/// Returns an equal value for storage, interned if possible.
 #[inline]
 pub(crate) fn shared(value: &Value) -> Value {
     // A thread never waits for the table: it stores its own copy instead.
@@ -33,7 +33,7 @@ pub(crate) fn shared(value: &Value) -> Value {
 }
 
 struct Table {
-    /// For each set, parts of the hashes of strings that were stored lately.
+    /// Partial hashes of each set's recently seen strings.
     seen: Vec<[u16; 16]>,
     /// For each set, the strings that have repeated. The newest comes first.
     kept: Vec<[Option<Arc<str>>; WAYS]>,

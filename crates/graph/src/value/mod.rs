@@ -14,7 +14,7 @@ use std::sync::Arc;
 use crate::{Copied, NodeId, Point, RelationshipId, TypedVector};
 
 /// A Cypher value. `Node`, `Relationship` and `Path` are references into the graph of the statement, not copies.
-// With a tag of one byte, the compiler moves a value in pieces that are not aligned, for which the processor stalls.
+// With a one-byte tag, the compiler emits unaligned moves that stall the CPU.
 #[derive(Clone, Debug, Default)]
 #[repr(u64)]
 pub enum Value {
@@ -41,7 +41,7 @@ pub enum Value {
     Duration(Arc<Duration>),
     Point(Arc<Point>),
     Vector(Arc<TypedVector>),
-    /// The most significant byte comes first.
+    /// Big-endian.
     Uuid([u8; 16]),
 }
 
@@ -125,10 +125,10 @@ impl Map {
     }
 }
 
-/// A relationship that a query made for its result; it is not in the graph, and so carries what the graph would know.
+/// A relationship that exists only in a query result, and so carries its own data.
 #[derive(Clone, Debug)]
 pub struct VirtualRelationship {
-    /// Negative, and unique within the statement. Relationships of the graph have ids from 0 on.
+    /// Negative, and unique within the statement. Stored relationships have nonnegative ids.
     pub id: i64,
     pub start: NodeId,
     pub end: NodeId,
@@ -206,7 +206,7 @@ pub struct Duration {
 
 impl Duration {
     /// Returns true if the whole length in seconds fits into 64 bits, with 2,629,746 seconds in a month and
-    /// 86,400 in a day. Drivers refuse to read longer durations.
+    /// 86,400 in a day. Drivers reject longer durations.
     pub fn has_length(&self) -> bool {
         let days = i128::from(self.months) * 2_629_746 + i128::from(self.days) * 86_400;
         i64::try_from(days + i128::from(self.seconds)).is_ok()

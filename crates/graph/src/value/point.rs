@@ -9,7 +9,6 @@ pub struct Point {
     pub z: Option<f64>,
 }
 
-/// Why coordinates are not those of a point.
 #[derive(Clone, Copy, Debug, PartialEq, thiserror::Error)]
 pub enum InvalidPoint {
     #[error("unknown srid {0}: use 4326, 4979, 7203 or 9157")]

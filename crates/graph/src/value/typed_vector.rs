@@ -1,4 +1,4 @@
-//! Values of the type VECTOR: a fixed number of coordinates that all have one numeric type.
+//! VECTOR values: fixed-length sequences of one numeric type.
 
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
@@ -10,7 +10,7 @@ use crate::Value;
 /// How many coordinates a vector may have.
 pub const VECTOR_DIMENSIONS: RangeInclusive<usize> = 1..=4_096;
 
-/// The type of the coordinates. Vectors are sorted in this order, and the numbers are part of the format of values.
+/// The coordinate type. Vectors sort in this order, and the discriminants are part of the value encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum CoordinateType {
     Integer8 = 0,
@@ -29,7 +29,6 @@ pub struct TypedVector {
     bytes: Box<[u8]>,
 }
 
-/// The reason why numbers or bytes are no vector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
 pub enum InvalidVector {
     #[error("a vector must have 1 to 4096 coordinates, got {0}")]
@@ -45,7 +44,7 @@ pub enum InvalidVector {
 }
 
 impl CoordinateType {
-    /// All types, each at the position of its number.
+    /// All types, indexed by discriminant.
     pub const ALL: [Self; 6] =
         [Self::Integer8, Self::Integer16, Self::Integer32, Self::Integer64, Self::Float32, Self::Float64];
 
@@ -61,7 +60,7 @@ impl CoordinateType {
         [1, 2, 4, 8, 4, 8][self as usize]
     }
 
-    /// Appends a number. A float loses its fraction if the type is one of integers.
+    /// Appends a number, truncating floats for integer types.
     fn write(self, number: &Value, out: &mut Vec<u8>) -> Result<(), InvalidVector> {
         let (whole, float) = match *number {
             Value::Integer(integer) => (i128::from(integer), integer as f64),

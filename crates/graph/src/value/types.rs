@@ -1,16 +1,15 @@
-//! Types in the form in which queries and constraints name them, for example `INTEGER NOT NULL` or
-//! `LIST<STRING | FLOAT>`. This module parses a type and tells whether a value has it.
+//! Parses and checks Cypher type expressions such as `INTEGER NOT NULL` and `LIST<STRING | FLOAT>`.
 //!
-//! Every type that is not `NOT NULL` includes null. The front end passes types on in one spelling
-//! (`ZONED DATETIME`, with ` | ` between alternatives), so the parser needs no synonyms.
+//! Every type that is not `NOT NULL` includes null. The front end normalizes the spelling (`ZONED DATETIME`,
+//! with ` | ` between alternatives), so the parser needs no synonyms.
 
 use crate::{CoordinateType, Copied, Value};
 
-/// Bounds the depth of the recursion, and the number of alternatives that are tried for each element of a list. The front end refuses
-/// longer types with a message.
+/// Bounds the depth of the recursion, and the number of alternatives that are tried for each element of a
+/// list. The front end rejects longer types.
 const TEXT_BYTES_MAX: usize = 1_024;
 
-/// A type, as a list of alternatives. A value has the type if it has one of the alternatives.
+/// A union of alternative types.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ValueType(Vec<Alternative>);
 
@@ -27,7 +26,7 @@ enum TypeKind {
     Any,
     /// Every value that can be stored as a property.
     PropertyValue,
-    /// A type without parts, in the spelling of `valueType()`.
+    /// An unparameterized type, spelled as by `valueType()`.
     Simple(&'static str),
     List(ValueType),
     /// `VECTOR<INTEGER8>(3)`. The type of the coordinates, the dimension, or both can be left out.

@@ -1,7 +1,7 @@
 //! `apoc.export.*` and `apoc.import.*`: a graph as text in JSON, CSV, GraphML or Cypher (`docs/cypher/export_and_import.md`).
 //!
-//! An export returns its text as rows, because a node writes no files for a client. An import is a part of the transaction of its
-//! caller, so it happens wholly or not at all.
+//! Exports return their output as rows, because the server never writes files for a client. Imports run in
+//! the caller's transaction and are atomic.
 
 pub mod export;
 pub mod import;
@@ -10,7 +10,7 @@ use std::time::Instant;
 
 use samyama_graph::Value;
 
-/// Appends the columns that all these procedures but those for Cypher have to the start of a signature.
+/// Appends to a signature the progress columns shared by all formats except Cypher.
 macro_rules! with_progress {
     ($($start:literal),+) => {
         concat!($($start),+, " :: (file :: STRING, source :: STRING, format :: STRING, nodes :: INTEGER, \

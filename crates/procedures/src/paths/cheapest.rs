@@ -1,4 +1,4 @@
-//! Dijkstra's algorithm for the path with the least weight between two nodes.
+//! Dijkstra's algorithm for the lowest-weight path between two nodes.
 
 use std::cmp::Reverse;
 use std::collections::BinaryHeap;
@@ -12,7 +12,7 @@ use samyama_graph::{NodeId, Path, PathStep, RelationshipId, Value};
 use super::options::RelationshipFilter;
 use crate::native::{Opened, failed, rows};
 
-/// The best way to a node so far: its weight, and its last step with the node before that.
+/// The best known path to a node: its weight, last step and predecessor.
 type Way = (f64, Option<(PathStep, NodeId)>);
 
 pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
@@ -25,7 +25,7 @@ pub fn dijkstra(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
     }
     let filter = RelationshipFilter::parse(if let Value::String(text) = filter { text } else { "" });
     let mut ways = FxHashMap::<NodeId, Way>::from_iter([(*start, (0.0, None))]);
-    // Floats that are not negative have the same order as their bits.
+    // Nonnegative floats sort like their bit patterns.
     let mut waiting = BinaryHeap::from([Reverse((0.0_f64.to_bits(), *start))]);
     while let Some(Reverse((bits, node))) = waiting.pop() {
         let weight = f64::from_bits(bits);

@@ -1,5 +1,5 @@
-//! The procedures of APOC that search the graph from a node. `options.rs` reads their configuration, `traversal.rs` finds all
-//! paths that it allows, and `cheapest.rs` the one with the least weight.
+//! APOC path procedures. `options.rs` reads their configuration, `traversal.rs` finds all paths that it
+//! allows, and `cheapest.rs` the one with the lowest weight.
 
 mod cheapest;
 mod options;
@@ -80,7 +80,7 @@ fn each_node_once(
     if traversal.options.depth_min > 1 {
         return Err(failed(context, "minLevel can only be 0 or 1 in a subgraph"));
     }
-    // As in APOC, this is what these procedures mean, whatever the configuration says.
+    // As in APOC, these procedures override the configured uniqueness.
     traversal.options.uniqueness = Uniqueness::NodeGlobal;
     Ok(traversal)
 }

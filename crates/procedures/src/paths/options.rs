@@ -1,4 +1,4 @@
-//! The configuration of a traversal, and what its filters mean.
+//! Traversal configuration and filters.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::native::failed;
 
 const FILTER_BYTES_MAX: usize = 64 << 10;
 
-/// A filter of relationships such as `KNOWS>|<LIKES`: directions, each with a type or with None for all.
+/// A relationship filter such as `KNOWS>|<LIKES`: directions, each with a type or with None for all.
 pub struct RelationshipFilter(Vec<(&'static [Direction], Option<Arc<str>>)>);
 
 impl RelationshipFilter {
@@ -40,7 +40,7 @@ impl RelationshipFilter {
                 }
                 let forward = direction == Direction::Outgoing;
                 let entries = graph.adjacency(node, direction, type_id.flatten()).flatten();
-                // A loop is on both sides of its node, and is one step.
+                // A self-loop appears in both directions but is one step.
                 let entries =
                     entries.filter(|entry| forward || sides.len() == 1 || entry.neighbour() != node);
                 steps.extend(entries.map(|entry| PathStep {
@@ -58,7 +58,7 @@ impl RelationshipFilter {
 /// Alternatives such as `A:B|C`. A node must have all labels of one of them.
 type LabelSets = Vec<Vec<String>>;
 
-/// A filter of labels such as `+A|-B`, by the sign before each alternative.
+/// A label filter such as `+A|-B`, grouped by prefix.
 #[derive(Default)]
 struct LabelFilter {
     /// `-`: the search never visits these nodes.
@@ -88,7 +88,7 @@ impl LabelFilter {
     }
 }
 
-/// What may not occur twice, and where.
+/// What must be unique, and in which scope.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Uniqueness {
     RelationshipPath,
@@ -110,17 +110,18 @@ const UNIQUENESSES: [(&str, Uniqueness); 7] = [
     ("NONE", Uniqueness::None),
 ];
 
-/// What becomes of a path.
+/// Whether to return a path and whether to extend it.
 pub struct PathVerdict {
     pub is_result: bool,
     pub goes_on: bool,
 }
 
 pub struct TraversalOptions {
-    /// The filters of successive steps. They repeat.
+    /// Per-step filters, applied cyclically.
     relationships: Vec<RelationshipFilter>,
     labels: Vec<LabelFilter>,
-    /// If not, the first filter of relationships is for the first step alone, and the first filter of labels for the node after it.
+    /// If false, the first relationship filter applies only to the first step, and label filters start at the
+    /// second node.
     begins_at_start: bool,
     filters_start: bool,
     ends: FxHashSet<NodeId>,
@@ -132,7 +133,7 @@ pub struct TraversalOptions {
     pub rows_max: usize,
     pub uniqueness: Uniqueness,
     pub is_breadth_first: bool,
-    /// Whether there is a row with null if there is no other.
+    /// Whether an empty result yields one null row.
     pub is_optional: bool,
 }
 
@@ -232,7 +233,7 @@ impl TraversalOptions {
         }
     }
 
-    /// Judges a path with `depth` relationships that ends at `node`.
+    /// Evaluates a path with `depth` relationships that ends at `node`.
     pub fn judge(&self, graph: &Graph, node: NodeId, depth: usize) -> PathVerdict {
         let (is_free, is_short) = (depth == 0 && !self.filters_start, depth < self.depth_min);
         let by_labels = self.judge_labels(graph, node, depth);

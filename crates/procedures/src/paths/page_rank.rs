@@ -1,4 +1,5 @@
-//! Personalized PageRank on the graph itself. It has the rounds of `gds.pageRank`, and visits only the nodes that a score reaches.
+//! Personalized PageRank without a projection. It iterates like `gds.pageRank`, but visits only nodes that
+//! receive a score.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Visits the paths from some start nodes, breadth first or depth first. It finds each path when its caller asks for it.
+//! Lazy breadth-first or depth-first path traversal.
 
 use std::collections::VecDeque;
 use std::iter::successors;
@@ -18,7 +18,7 @@ pub enum Returned {
     Ends,
 }
 
-/// A path, as its last step and the position of the path before it.
+/// A path, stored as its last step and the index of its parent.
 #[derive(Clone, Copy)]
 struct Branch {
     node: NodeId,
@@ -32,7 +32,7 @@ pub struct Traversal {
     branches: Vec<Branch>,
     /// The positions of the branches that are not visited yet.
     waiting: VecDeque<usize>,
-    /// The nodes or relationships that may not be visited again, each with its depth if only that is taken.
+    /// Visited nodes or relationships, with their depth for per-level uniqueness.
     visited: FxHashSet<(u64, usize)>,
     results: usize,
 }
@@ -53,12 +53,12 @@ impl Traversal {
         self.branches.append(&mut branches);
     }
 
-    /// Yields a path and each shorter one on the way to it.
+    /// Yields a path and all its prefixes.
     fn backwards(&self, last: Branch) -> impl Iterator<Item = Branch> {
         successors(Some(last), |branch| branch.before.map(|(_, at)| self.branches[at]))
     }
 
-    /// Returns what a branch takes from all others, if the uniqueness is not about one path.
+    /// Returns a branch's key in `visited`, unless uniqueness is per path.
     fn claim(&self, branch: &Branch) -> Option<(u64, usize)> {
         let relationship = branch.before.map(|(step, _)| step.relationship.0);
         match self.options.uniqueness {

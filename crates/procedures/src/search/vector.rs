@@ -1,4 +1,4 @@
-//! The procedures of vector indexes: the search for the nearest vectors, and the wait for the background work.
+//! Vector index procedures: nearest neighbor search and waiting for background builds.
 
 use std::cell::OnceCell;
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub const PROCEDURES: &[Native] = &[
     },
 ];
 
-/// How often `db.awaitIndexes` looks at the progress.
+/// The polling interval of `db.awaitIndexes`.
 const AWAIT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Returns the rows of `db.index.vector.queryNodes(index, k, vector, options)`, or of
@@ -97,7 +97,7 @@ fn await_indexes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Ope
         [Value::Integer(seconds)] => (None, *seconds),
         _ => return Err(invalid("expected an index name as a String and a timeout as an Integer")),
     };
-    // A statement that sleeps can be run again, so a clock would begin anew each time.
+    // A sleeping statement can be restarted, which would reset a wall-clock timer.
     let (graph, mut waited) = (context.graph_for(Read::Schema), Duration::ZERO);
     for index in graph.indexes().filter(|index| name.is_none_or(|name| *name == index.name)) {
         while graph.index_progress(index.id) < 1.0 {

@@ -1,4 +1,4 @@
-//! The options of a search for the nearest vectors: `exact`, `candidates`, `among` and `filter`.
+//! Vector search options: `exact`, `candidates`, `among` and `filter`.
 
 use std::cmp::Ordering;
 use std::sync::Arc;
@@ -100,7 +100,7 @@ fn test(operator: &str, operand: &Value) -> Result<Test, ExecError> {
     })
 }
 
-/// Returns the ids of the entities in ascending order, without repetitions.
+/// Returns the sorted, distinct entity ids.
 fn ids(entities: &[Value], nodes: bool) -> Result<Vec<u64>, ExecError> {
     let id = |entity: &Value| match entity {
         Value::Node(id) if nodes => Ok(id.0),

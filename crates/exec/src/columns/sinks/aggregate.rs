@@ -1,8 +1,8 @@
 //! The state of one aggregate function for all groups.
 //!
-//! Counts, extremes and sums of integers can be computed in parts and put together. All other results depend on
-//! the order of the rows, even a sum of floats. A part that is not the first therefore keeps their arguments, and
-//! they are added when the part is merged. So the result does not depend on the number of threads.
+//! Counts, min, max and integer sums can be computed as partial aggregates and merged. All other results
+//! depend on row order, including float sums, so every partition but the first buffers its arguments until
+//! the merge. The result is therefore independent of the thread count.
 
 use std::cmp::Ordering;
 
@@ -18,7 +18,7 @@ use crate::expression::functions::aggregation::Accumulator;
 use crate::expression::functions::sum::Sum;
 use crate::plan::{self, AggregateFunction};
 
-/// Some rows for an aggregate: the group of each, and the values of the arguments.
+/// A batch of aggregate input: each row's group and argument values.
 pub(super) struct AggregateInput<'a> {
     pub(super) groups: Vec<u32>,
     pub(super) arguments: Vec<ChunkColumn<'a>>,
@@ -27,7 +27,7 @@ pub(super) struct AggregateInput<'a> {
 pub(super) struct ColumnAggregate<'a> {
     pub(super) plan: &'a plan::Aggregate,
     states: States,
-    /// The pairs of a group and a value that a DISTINCT aggregate has had.
+    /// The (group, value) pairs seen by a DISTINCT aggregate.
     seen: KeyTable<'a>,
     /// The rows that are added when this part is merged. None in the first part.
     deferred: Option<Vec<AggregateInput<'a>>>,
@@ -41,7 +41,7 @@ enum States {
     Others(Vec<Accumulator>),
 }
 
-/// Replaces the extreme of a group if the cell compares to it as wanted.
+/// Updates a group's minimum or maximum.
 #[inline(always)]
 fn improve(best: &mut Value, cell: Cell<'_>, wanted: Ordering) {
     if !cell.is_null() && (matches!(best, Value::Null) || cell.order((&*best).into()) == wanted) {
@@ -83,7 +83,7 @@ impl<'a> ColumnAggregate<'a> {
     ) -> Result<()> {
         let is_distinct = self.plan.distinct && !input.arguments.is_empty();
         if is_distinct {
-            // Groups pass for nodes, because two small ids fit into one code.
+            // Treat group numbers as node ids, because two small ids fit into one code.
             let groups = ChunkColumn::Nodes(input.groups.iter().copied().map(u64::from).collect());
             let inserted = self.seen.insert(&[&groups, &input.arguments[0]], input.groups.len())?;
             if inserted.new.is_empty() {
@@ -184,7 +184,7 @@ impl<'a> ColumnAggregate<'a> {
         Ok(())
     }
 
-    /// Adds a later part. `groups` has the number here for each of its groups.
+    /// Merges a later partition. `groups` maps its group numbers to ours.
     pub(super) fn merge(
         &mut self,
         part: ColumnAggregate<'a>,

@@ -1,4 +1,4 @@
-//! The operators of the column runtime that read all their input before they return a row.
+//! Blocking operators of the column runtime, which consume all input before returning a row.
 
 mod aggregate;
 mod grouping;
@@ -15,12 +15,12 @@ use super::{Result, Setting};
 use crate::expression::Context;
 use crate::plan::{Operator, SlotSet};
 
-/// Collects chunks. Several threads can each fill a sink with a stretch of the input.
+/// Collects chunks. Several threads can each fill a sink from one range of the input.
 pub(super) trait Sink<'a>: Sized {
     /// What a sink has collected, without its compiled expressions.
     type Part: Send;
 
-    /// `is_first` is false if other rows come before those that this sink gets.
+    /// `is_first` is true for the sink that receives the start of the input.
     fn new(
         step: &PlanStep<'a>,
         is_first: bool,
@@ -35,7 +35,7 @@ pub(super) trait Sink<'a>: Sized {
 
     fn into_part(self) -> Self::Part;
 
-    /// Has the same result as adding the rows from which the part was made.
+    /// Equivalent to adding the rows that produced the partial result.
     fn merge(&mut self, part: Self::Part, context: &mut Context<'a>) -> Result<()>;
 
     /// Returns all rows of the result.

@@ -1,11 +1,11 @@
 //! Fills a sink from its pipeline, on several threads if the work is large and a core is free.
 //!
-//! The pipeline is cut in two. The statement's own thread runs the lower stages and divides their rows into
-//! *morsels*. It then runs the upper stages for the morsels from the first one on. A thread without work takes the
-//! second half of the morsels that another thread has left, and fills a sink of its own from them.
+//! The pipeline is split in two. The statement's thread runs the lower stages, divides their rows into
+//! *morsels*, and runs the upper stages on the morsels in order. An idle thread steals the second half of
+//! another thread's remaining morsels and fills its own sink.
 //!
-//! At the end the sinks are merged in the order of their morsels, so the result is that of a single thread. If a
-//! helper fails, for whatever reason, the statement's own thread runs its morsels again.
+//! The sinks are merged in morsel order, so the result matches single-threaded execution. If a helper fails
+//! for any reason, the statement's thread reruns its morsels.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -26,7 +26,7 @@ use crate::expression::{Context, Fork};
 use crate::plan::{Operator, Parallelism, SlotSet};
 use crate::{CancelFlag, SpareCores};
 
-/// Rows are divided into at least this many morsels, so that threads end at about the same time.
+/// Rows are divided into at least this many morsels, so that threads finish at about the same time.
 const MORSELS_MIN: usize = 64;
 /// The lower stages run ahead by at most this many chunks.
 const ROUND_CHUNKS_MAX: usize = 1_024;
@@ -34,7 +34,7 @@ const ROUND_CHUNKS_MAX: usize = 1_024;
 const COMPUTED_CHUNK_WEIGHT: usize = 128;
 /// A cheap filter is applied before the rows are divided if there are no more chunks than this.
 const FILTERED_CHUNKS_MAX: usize = 16;
-/// Waking a helper is worth its price if the morsels that are left would take this long.
+/// The minimum remaining work that justifies waking a helper.
 const WORK_MIN: Duration = Duration::from_micros(600);
 
 pub(super) fn fill<'a, S: Sink<'a>>(
@@ -71,7 +71,7 @@ pub(super) fn fill<'a, S: Sink<'a>>(
             (round.iter().map(|chunk| chunk.rows).sum::<usize>(), weight < ROUND_CHUNKS_MAX);
         if is_last && lower.end < stages {
             let is_filtered = matches!(pipeline.steps[lower.end].operator, Operator::Filter(o) if !o.predicate.has_subplan());
-            // Too few rows cannot be divided evenly. The next stage may make more of them.
+            // Too few rows to divide evenly. The next stage may produce more.
             if rows <= chunks.rows.get().div_ceil(32) || (is_filtered && round.len() <= FILTERED_CHUNKS_MAX) {
                 (input, lower) = (round.into(), lower.end..lower.end + 1);
                 continue;
@@ -112,7 +112,7 @@ fn morsels(chunks: Vec<Chunk<'_>>, rows: usize) -> Vec<Chunk<'_>> {
     morsels
 }
 
-/// The morsels that the lower stages have made at one time.
+/// One batch of morsels from the lower stages.
 struct Round<'r, 'a> {
     morsels: Vec<Chunk<'a>>,
     /// The step of the sink.
@@ -127,14 +127,14 @@ struct ParallelState<'a, P> {
     fork: Fork<'a>,
     steps: Vec<PlanStep<'a>>,
     setting: Setting<'a>,
-    /// The stretches of morsels that are still to be done. Each belongs to one sink.
+    /// The remaining morsel ranges, one per sink.
     stretches: Mutex<Vec<Range<usize>>>,
     done: Mutex<Vec<Done<P>>>,
-    /// The memory that the helpers have left behind, which the statement takes over.
+    /// Memory allocated by helpers, to be charged to the statement.
     left_bytes: AtomicIsize,
 }
 
-/// A sink that was filled from a stretch of morsels.
+/// A sink that was filled from a range of morsels.
 struct Done<P> {
     morsels: Range<usize>,
     part: P,
@@ -152,7 +152,7 @@ impl<P> ParallelState<'_, P> {
         lock(&self.stretches)[stretch].next()
     }
 
-    /// Makes a new stretch of the second half of the longest one, and returns its number.
+    /// Splits off the second half of the longest range and returns its index.
     fn split(&self) -> Option<usize> {
         let mut stretches = lock(&self.stretches);
         let longest = stretches
@@ -166,7 +166,7 @@ impl<P> ParallelState<'_, P> {
     }
 }
 
-/// Ends the helpers if the statement's own thread fails or panics.
+/// Stops the helpers if the statement's own thread fails or panics.
 struct StopOnDrop<'f>(&'f CancelFlag);
 
 impl Drop for StopOnDrop<'_> {
@@ -236,7 +236,7 @@ impl<'a> Round<'_, 'a> {
                 }
             }
             self.help::<S>(shared.split(), shared);
-            // The helpers finish the morsels that they have begun.
+            // Let the helpers finish their current morsels.
             std::mem::forget(stop);
         });
         add_to_balance(shared.left_bytes.load(Ordering::Relaxed));
@@ -256,7 +256,7 @@ impl<'a> Round<'_, 'a> {
         self.run_here(at..self.morsels.len(), sink, pipeline, context)
     }
 
-    /// Fills sinks from one stretch after the other, until none is left or one fails.
+    /// Processes ranges until none remain or one fails.
     fn help<S: Sink<'a>>(&self, mut stretch: Option<usize>, shared: &ParallelState<'a, S::Part>) {
         untracked(|| {
             let before = balance_bytes();

@@ -1,4 +1,4 @@
-//! Sorts rows, stably. With a limit, rows that cannot be among the first ones are dropped as they come.
+//! Stable sort. With a limit, rows that cannot be in the top N are dropped on arrival.
 
 use std::cmp::Ordering;
 
@@ -22,7 +22,7 @@ pub(in crate::columns) struct Sorting<'a> {
     limit: usize,
     slots: SlotSet,
     kept: Kept<'a>,
-    /// `limit` rows are known whose first key is not behind this value.
+    /// At least `limit` rows have a first key that sorts at or before this value.
     bound: Option<Value>,
 }
 
@@ -38,8 +38,7 @@ impl Kept<'_> {
     }
 }
 
-/// Returns a number for each value, so that a value with a smaller number comes first. Only values with equal
-/// numbers still have to be compared.
+/// Returns an order-preserving abbreviated key for each value. Only ties need a full comparison.
 fn ranks(column: &ChunkColumn<'_>, rows: usize) -> Vec<u64> {
     let of_integer = |number: i64| number as u64 ^ 1 << 63;
     let of_string = |row| match column.cell(row) {
@@ -79,7 +78,7 @@ impl<'a> Sorting<'a> {
         ranked.into_iter().map(|(_, row)| row).collect()
     }
 
-    /// Keeps those of the rows that can be among the first ones.
+    /// Keeps the rows that can still be in the top N.
     fn keep(&mut self, rows: &Chunk<'a>, keys: &[ChunkColumn<'a>], context: &mut Context<'a>) -> Result<()> {
         let taken = if rows.rows > self.limit {
             interruptibly(context, |checkpoint| self.first_rows(keys, rows.rows, checkpoint))?

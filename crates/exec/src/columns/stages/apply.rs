@@ -13,7 +13,7 @@ use crate::plan::{Operator, SlotSet};
 struct ApplyStage<'a> {
     right: Pipeline<'a>,
     is_optional: bool,
-    /// The slots that the right side gets, those that it returns, and those that go past it.
+    /// The right side's input slots, output slots and pass-through slots.
     used: SlotSet,
     written: SlotSet,
     passed: SlotSet,
@@ -50,7 +50,7 @@ pub(super) fn build<'a>(
 }
 
 impl<'a> ApplyStage<'a> {
-    /// Adds a row of nulls for each input row that the matches have passed over.
+    /// Adds a row of nulls for each unmatched input row.
     fn with_nulls(&mut self, matches: Chunk<'a>) -> Chunk<'a> {
         let (mut origins, mut rows) = (Vec::with_capacity(matches.rows), Vec::with_capacity(matches.rows));
         for (row, origin) in matches.origins.iter().flatten().enumerate() {
@@ -80,7 +80,7 @@ impl<'a> ApplyStage<'a> {
         }
     }
 
-    /// Returns rows of nulls for the input rows behind the last match.
+    /// Returns rows of nulls for the input rows after the last match.
     fn last_nulls(&mut self) -> Chunk<'a> {
         let origins = positions(self.unanswered as usize..self.input.rows);
         self.unanswered = self.input.rows as u32;

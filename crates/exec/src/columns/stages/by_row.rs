@@ -15,7 +15,7 @@ use crate::plan::{Operator, SlotSet};
 struct ByRow<'a> {
     source: Source,
     row: Vec<Value>,
-    /// The slots that are copied into the row, those that are copied out of it, and those that go past it.
+    /// The operator's input slots, output slots and pass-through slots.
     used: SlotSet,
     written: SlotSet,
     passed: SlotSet,

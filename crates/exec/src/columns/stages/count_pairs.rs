@@ -1,7 +1,7 @@
-//! Counts the paths of two relationships from each node of a column, without making a row for each.
+//! Counts two-hop paths from each node of a column without materializing them.
 //!
-//! The number for a node is the sum of the degrees of its neighbours, and is computed once. For each row, the paths that would
-//! use one of its relationships again are subtracted. So counting paths of three steps costs as much as listing those of one.
+//! A node's count is the sum of its neighbors' degrees, computed once. Paths that would reuse one of a row's
+//! relationships are subtracted. Counting three-hop paths thus costs as much as enumerating one hop.
 
 use std::collections::hash_map::Entry;
 
@@ -86,7 +86,7 @@ impl PairCounter<'_> {
         self.second.count(self.graph, middle, may_repeat.then_some(relationship).as_slice())
     }
 
-    /// Returns the number of paths from `node` in which a step has one of the relationships that it must not use. Those are sorted.
+    /// Counts the paths from `node` that use an excluded relationship. The exclusion lists are sorted.
     fn repeating(
         &self,
         node: NodeId,

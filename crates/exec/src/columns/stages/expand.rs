@@ -1,7 +1,7 @@
 //! Follows one relationship from each node of a column.
 //!
-//! If nobody needs the relationships or the nodes that they lead to, they are only counted, and the number
-//! becomes the weight of the input row.
+//! If neither the relationships nor their target nodes are needed, their count becomes the weight of the
+//! input row.
 
 use samyama_graph::{Adjacent, Graph, NodeId, RelationshipId};
 
@@ -15,13 +15,13 @@ use crate::expression::Context;
 use crate::operators::{Sides, add_relationships, type_ids};
 use crate::plan::{self, SlotSet};
 
-/// The neighbours of a node are marked if at least this many rows in a row ask about the node.
+/// Mark a node's neighbors if at least this many consecutive rows refer to it.
 const RUN_ROWS_MIN: usize = 8;
 /// Marking this many neighbours takes as long as one search.
 const MARKS_PER_SEARCH: u64 = 32;
-/// The relationships of at least this many scattered nodes are fetched into the cache together.
+/// The minimum number of scattered nodes for which adjacency is prefetched.
 const PREFETCH_ROWS_MIN: usize = 16;
-/// The adjacency of this many consecutive nodes stays in the cache by itself.
+/// The adjacency of this many consecutive nodes stays in the cache without prefetching.
 const CACHED_NODES: u64 = 8_192;
 
 pub(super) struct ExpandStage<'a> {
@@ -38,7 +38,7 @@ pub(super) struct ExpandStage<'a> {
     at: usize,
     /// The relationships that the current input row must not use again, sorted.
     used: Vec<RelationshipId>,
-    /// The relationships that were found, and the input row of each. `returned` of them were passed on.
+    /// The matched relationships and their input rows. The first `returned` have been emitted.
     found: Vec<Adjacent>,
     parents: Vec<u32>,
     returned: usize,
@@ -47,8 +47,8 @@ pub(super) struct ExpandStage<'a> {
 
 /// A bitmap that has a bit for each neighbour of one node. Several ids share a bit.
 ///
-/// A query for cycles asks about many pairs of nodes with one node in common. Few of them are neighbours, and
-/// the bitmap rules out the others without a search.
+/// Cycle queries test many pairs that share one node. Few are adjacent, and the bitmap rules out the rest
+/// without a search.
 #[derive(Default)]
 struct Marks {
     words: Vec<u64>,
@@ -156,8 +156,8 @@ impl<'a> ExpandStage<'a> {
         }
     }
 
-    /// Sets one end to null in rows whose two nodes are certainly no neighbours. Looks at runs of rows that have
-    /// the same node in `from`, or in `to`.
+    /// Nulls one endpoint in rows whose nodes cannot be adjacent. Operates on runs of rows with the same
+    /// `from` or `to` node.
     fn rule_out(&mut self, of_from: bool, context: &Context<'_>) -> Result<()> {
         let sides = if of_from { self.sides.clone() } else { self.sides.reversed() };
         let (shared, others) = if of_from { (&self.from, &mut self.to) } else { (&self.to, &mut self.from) };

@@ -1,4 +1,4 @@
-//! Joins chunks with a right side that is read once and kept. Without keys, all pairs of rows match.
+//! Joins chunks with a materialized right side. Without keys, this is a Cartesian product.
 
 use samyama_graph::compare::equals;
 
@@ -18,13 +18,13 @@ struct JoinStage<'a> {
     right: Option<(Pipeline<'a>, Vec<VectorizedExpression<'a>>)>,
     kept: Chunk<'a>,
     keys: KeyTable<'a>,
-    /// The first kept row for each number of a key, and for each kept row the next one with the same key.
+    /// Hash chains: the first build row of each key, and each row's successor.
     first: Vec<u32>,
     after: Vec<u32>,
     left_keys: Vec<VectorizedExpression<'a>>,
     passed: SlotSet,
     input: Chunk<'a>,
-    /// The next kept row that matches each input row.
+    /// The next build row that matches each input row.
     matches: Vec<u32>,
     at: usize,
 }

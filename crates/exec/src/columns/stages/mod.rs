@@ -1,4 +1,4 @@
-//! The operators of the column runtime that pass chunks on, and the choice of a stage for each operator.
+//! Streaming operators of the column runtime, and stage selection.
 
 mod apply;
 mod by_row;
@@ -21,12 +21,12 @@ use crate::plan::{Expression, Operator};
 
 pub(super) type Built<'a> = Result<Box<dyn Stage<'a> + 'a>>;
 
-/// Builds the stage of a step. An operator without a stage of its own runs row by row inside a stage.
+/// Builds the stage for a step. Operators without a vectorized implementation run row by row.
 pub(super) fn build<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
     use Operator as O;
     let needed = step.need.slots;
     match step.operator {
-        // Nothing writes in this runtime, so no row has to wait in an Eager.
+        // This runtime is read-only, so Eager is a no-op.
         O::Argument(_) | O::Eager(_) => Ok(simple::argument()),
         O::AllNodesScan(o) => {
             Ok(scan::nodes(o.slot, None, scan::id_range(o.ids.as_ref(), context)?, needed, setting.graph))

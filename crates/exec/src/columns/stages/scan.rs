@@ -1,4 +1,4 @@
-//! Scans of nodes and relationships. Each input row gets a scan of its own.
+//! Node and relationship scans, restarted for each input row.
 
 use samyama_graph::{Graph, NodeId, RelationshipId};
 
@@ -10,11 +10,11 @@ use crate::expression::Context;
 use crate::operators::{IdRange, OperatorBuilder, type_ids};
 use crate::plan::{self, PatternDirection, SlotSet};
 
-/// Where a scan goes on: the position in its list of types, and the next id.
+/// Where a scan resumes: the position in its list of types, and the next id.
 type ScanPosition = (usize, u64);
 
 struct Scan<'a, F> {
-    /// Reads a number of entities from a place on. Returns them, and the next place unless they were the last.
+    /// Reads a batch of entities from a position. Returns them with the next position, if any.
     read: F,
     needed: SlotSet,
     input: Chunk<'a>,

@@ -43,7 +43,7 @@ pub(super) fn argument<'a>() -> Box<dyn Stage<'a> + 'a> {
     mapped(|chunk, _| Ok(Some(chunk)))
 }
 
-/// Each condition is tested only on the rows that the conditions before it have left.
+/// Each condition is evaluated only on rows that passed the previous ones.
 pub(super) fn filter<'a>(step: &PlanStep<'a>, setting: Setting<'a>, context: &mut Context<'a>) -> Built<'a> {
     let (mut conditions, mut needed) = (Vec::new(), step.need.slots);
     for condition in step.conditions.iter().rev() {
@@ -89,7 +89,7 @@ pub(super) fn distinct<'a>(plan: &'a plan::Distinct, needed: SlotSet) -> Box<dyn
     })
 }
 
-/// Evaluates the number of SKIP or LIMIT.
+/// Evaluates the SKIP or LIMIT count.
 pub(in crate::columns) fn count(
     expression: &plan::Expression,
     clause: &str,

@@ -1,4 +1,4 @@
-//! Returns the rows of several pipelines, one after the other.
+//! Concatenates the output of several pipelines.
 
 use super::Built;
 use crate::columns::chunk::Chunk;

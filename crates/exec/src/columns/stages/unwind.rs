@@ -1,4 +1,4 @@
-//! UNWIND for chunks. The lists of some rows are computed together, and their elements become a column.
+//! Vectorized UNWIND: evaluates the lists of several rows and flattens them into a column.
 
 use std::collections::VecDeque;
 
@@ -15,11 +15,11 @@ use crate::expression::{Context, Elements};
 use crate::plan::{self, Expression, SlotSet};
 use crate::{ExecError, Parameters};
 
-/// The lists of this many rows are computed together. Those of a whole chunk could need too much memory.
+/// Lists are evaluated for this many rows at a time. A whole chunk could need too much memory.
 const LISTS_MAX: usize = 32;
 
 struct UnwindStage<'a> {
-    /// The list, or the text that is split if there is a `delimiter`.
+    /// The list, or the string to split if `delimiter` is set.
     source: VectorizedExpression<'a>,
     delimiter: Option<u8>,
     slot: u32,
@@ -27,7 +27,7 @@ struct UnwindStage<'a> {
     input: Chunk<'a>,
     /// The first row of `input` whose list was not computed yet.
     at: usize,
-    /// The elements that were not returned yet, with the row to which they belong.
+    /// Pending elements and their input rows.
     lists: VecDeque<(u32, Elements)>,
 }
 
@@ -46,7 +46,7 @@ pub(super) fn build<'a>(
     Ok(Box::new(UnwindStage { source, delimiter, slot: plan.slot, needed, input, at: 0, lists }))
 }
 
-/// Recognises `split(text, ',')` with one ASCII character, whose parts need no list.
+/// Recognizes `split(text, ',')` with one ASCII character, whose parts need no list.
 fn as_split<'a>(list: &'a Expression, parameters: &Parameters) -> Option<(&'a Expression, u8)> {
     let Expression::Function { name, arguments } = list else { return None };
     let ("split", [text, delimiter]) = (&**name, &arguments[..]) else { return None };

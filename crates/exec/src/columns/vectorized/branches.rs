@@ -1,4 +1,4 @@
-//! Expressions that evaluate an operand only for the rows that the operands before it have left open.
+//! Short-circuiting expressions, which evaluate each operand only for undecided rows.
 
 use super::VectorizedExpression;
 use crate::columns::Result;
@@ -28,7 +28,7 @@ pub(super) fn connective<'a>(
     Ok(ChunkColumn::Booleans(result))
 }
 
-/// A column that is put together from the columns of several branches.
+/// A column assembled from several branches.
 struct Pieces<'a> {
     columns: Vec<ChunkColumn<'a>>,
     /// The column and the position in it, for each row.
@@ -36,7 +36,7 @@ struct Pieces<'a> {
 }
 
 impl<'a> Pieces<'a> {
-    /// All rows are null at first.
+    /// All rows start as null.
     fn new(rows: usize) -> Self {
         Pieces { columns: vec![NULLS.clone()], places: vec![(0, 0); rows] }
     }

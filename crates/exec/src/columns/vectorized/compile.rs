@@ -1,4 +1,4 @@
-//! Translates the expressions of a plan to formulas.
+//! Compiles plan expressions to vectorized form.
 
 use super::{ByRow, ExpressionKind, VectorizedExpression};
 use crate::columns::pipeline::Pipeline;
@@ -83,7 +83,7 @@ fn kind<'a>(
         E::Function { name, arguments } if &**name == "coalesce" => {
             ExpressionKind::Coalesce(VectorizedExpression::compile_all(arguments, setting, context)?)
         }
-        // The row runtime compiles a test for a type to something faster than a call.
+        // The row runtime compiles a type test to something faster than a call.
         E::Function { name, arguments }
             if &**name != "is ::"
                 && let Some(function) = functions::lookup(name)

@@ -1,4 +1,4 @@
-//! Loops over columns: they read properties, compare, and compute.
+//! Column kernels for property access, comparison and arithmetic.
 
 use std::cmp::Ordering;
 

@@ -1,7 +1,7 @@
 //! Evaluates expressions for all rows of a chunk.
 //!
-//! Common expressions have loops over columns (`kernels`). Every other expression is evaluated row by row by
-//! `crate::expression`, and so is every combination of types that has no loop.
+//! Common expressions have vectorized `kernels`. Other expressions and type combinations fall back to
+//! row-by-row evaluation in `crate::expression`.
 
 mod branches;
 mod compile;
@@ -39,7 +39,7 @@ enum ExpressionKind<'a> {
     Slot(u32),
     /// The key is None if the graph does not have the name.
     Property(Operand<'a>, &'a str, Option<KeyId>),
-    /// A test of a slot for one label. Values that are no nodes are tested row by row.
+    /// Tests a slot for one label. Non-node values are tested row by row.
     HasLabel(u32, LabelId, ByRow),
     Compare(Vec<VectorizedExpression<'a>>, &'a [ComparisonOperator]),
     Binary(BinaryOperator, Operand<'a>, Operand<'a>),
@@ -48,19 +48,19 @@ enum ExpressionKind<'a> {
     IsNull(Operand<'a>, bool),
     /// OR if the flag is true, else AND.
     Connective(Vec<VectorizedExpression<'a>>, bool),
-    /// The conditions of a CASE, and its results. A further result is that of ELSE.
+    /// The conditions and results of a CASE. An extra result is the ELSE branch.
     Case(Vec<VectorizedExpression<'a>>, Vec<VectorizedExpression<'a>>),
     Coalesce(Vec<VectorizedExpression<'a>>),
     Function(&'static Function, Vec<VectorizedExpression<'a>>),
     Map(&'a [Arc<str>], Vec<VectorizedExpression<'a>>),
     /// EXISTS or COUNT.
     Subplan(SubplanKind, &'a crate::plan::Expression, Pipeline<'a>),
-    /// An expression that is computed again only if its slots have changed, with its last value.
+    /// A memoized expression, recomputed only when its slots change.
     Once(ByRow, Option<Value>),
     ByRow(ByRow),
 }
 
-/// An expression of the row runtime, and a row for it.
+/// A row-runtime expression and its scratch row.
 struct ByRow {
     expression: Expression,
     slots: usize,
@@ -83,7 +83,7 @@ impl ByRow {
         self.expression.evaluate(&mut self.row, context)
     }
 
-    /// Returns whether the last evaluation had the values of this row.
+    /// Returns whether this row has the same inputs as the last evaluation.
     fn had(&self, chunk: &Chunk<'_>, at: usize, used: SlotSet) -> bool {
         chunk.columns_of(used).all(|(slot, column)| {
             match (&self.row[*slot as usize], &*column.cell(at).as_value()) {
@@ -98,7 +98,7 @@ impl ByRow {
 /// Computes a value for each row.
 ///
 /// # Errors
-/// The values are too large to be kept side by side.
+/// The values are too large to hold in memory together.
 #[inline]
 fn for_rows<'a>(
     rows: usize,
@@ -145,7 +145,7 @@ impl<'a> VectorizedExpression<'a> {
         formulas.iter_mut().map(|formula| Ok(formula.evaluate(chunk, context)?.into_owned())).collect()
     }
 
-    /// Does the same as `evaluate_all` for values that are compared or hashed; see [`ChunkColumn::check_short`].
+    /// Like `evaluate_all` for values that are compared or hashed; see [`ChunkColumn::check_short`].
     pub(super) fn evaluate_short(
         formulas: &mut [Self],
         chunk: &Chunk<'a>,
@@ -168,7 +168,7 @@ impl<'a> VectorizedExpression<'a> {
         }
     }
 
-    /// Evaluates the expression for a selection of the rows, which is not empty.
+    /// Evaluates the expression for a nonempty selection of rows.
     pub(super) fn evaluate_for(
         &mut self,
         chunk: &Chunk<'a>,
@@ -280,7 +280,7 @@ fn maps<'a>(
     rows: usize,
     context: &mut Context<'a>,
 ) -> Result<ChunkColumn<'a>> {
-    // Threads that shared the names of the plan would all write the same reference counts.
+    // Copy the plan's names to avoid contention on their reference counts.
     let keys: Vec<Arc<str>> = keys.iter().map(|key| Arc::from(&**key)).collect();
     for_rows(rows, context, |row, context| {
         let map = Map::from_pairs(keys.iter().cloned().zip(values.iter().map(|column| column.value(row))));

@@ -1,5 +1,4 @@
-//! Aggregate functions. An [`Accumulator`] holds the state of one aggregate for one group, and gets the
-//! group's rows one by one.
+//! Aggregate functions. An [`Accumulator`] holds the state of one aggregate for one group.
 //!
 //! All functions except `count(*)` ignore nulls. DISTINCT compares by equivalence.
 
@@ -116,7 +115,7 @@ impl Accumulator {
         Ok(())
     }
 
-    /// Returns whether a value of a DISTINCT aggregate is new, and remembers it.
+    /// Records a value of a DISTINCT aggregate and returns whether it is new.
     fn is_new(&mut self, value: &Value, context: &mut Context<'_>) -> Result<bool, ExecError> {
         let Some(seen) = &mut self.seen else { return Ok(true) };
         if !seen.insert(Equivalent(value.clone())) {
@@ -187,7 +186,7 @@ fn percentile_of(mut values: Vec<Value>, percentile: Option<f64>, continuous: bo
     };
     values.sort_by(order);
     if !continuous {
-        // Return the smallest value for which at least this share of all values is less or equal.
+        // Nearest-rank percentile.
         let rank = (percentile * values.len() as f64).ceil() as usize;
         return values.swap_remove(rank.saturating_sub(1).min(last));
     }

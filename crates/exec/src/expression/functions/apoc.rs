@@ -1,5 +1,5 @@
-//! Functions of APOC on lists, strings, maps and node degrees. The results are those of APOC 5.26. Where APOC
-//! returns elements in the order of a hash table, these functions keep the order of the first list.
+//! APOC functions for lists, strings, maps and node degrees, compatible with APOC 5.26. Where APOC returns
+//! hash order, these preserve the order of the first list.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -122,7 +122,8 @@ pub(super) static FUNCTIONS: &[Function] = &[
         flatten(&map("apoc.map.flatten", &a[0])?, "", delimiter, &mut pairs, c)?;
         Ok(Map::from_pairs(pairs).into())
     }),
-    // The functions with a space in their names serve those that `python/samyama/_cypher/functions` defines in Cypher.
+    // Names containing a space are helpers for the functions defined in Cypher in
+    // `python/samyama/_cypher/functions`.
     strict("apoc.without keys", 3..=3, |a, _| {
         let keys = sorted(list("apoc.map.removeKeys", &a[1])?);
         Ok(without_keys(&map("apoc.map.removeKeys", &a[0])?, &keys, matches!(a[2], Value::Boolean(true)))
@@ -160,7 +161,7 @@ fn map(function: &str, value: &Value) -> Result<Map, ExecError> {
     }
 }
 
-/// Returns the least or greatest element that is not null. Of two that `<` cannot compare, the first is kept.
+/// Returns the minimum or maximum non-null element. If two are incomparable, the first wins.
 fn extreme(items: &[Value], wanted: Ordering) -> Value {
     let known = items.iter().filter(|item| !item.is_null());
     let best = known
@@ -173,7 +174,7 @@ fn same(one: &Value, other: &Value) -> bool {
     order(one, other).is_eq()
 }
 
-/// Sorts the elements, as [`holds`] needs them.
+/// Sorts the elements for [`holds`].
 fn sorted(items: &[Value]) -> Vec<&Value> {
     let mut sorted: Vec<_> = items.iter().collect();
     sorted.sort_by(|one, other| order(one, other));
@@ -267,7 +268,8 @@ fn flatten(
     Ok(())
 }
 
-/// With `is_recursive`, the keys are also removed from the maps inside, and maps and lists that are then empty are left out.
+/// With `is_recursive`, also removes the keys from nested maps and drops any maps and lists that become
+/// empty.
 fn without_keys(map: &Map, keys: &[&Value], is_recursive: bool) -> Map {
     let inner = |value: &Value| match value {
         Value::Map(map) => {
@@ -286,7 +288,7 @@ fn without_keys(map: &Map, keys: &[&Value], is_recursive: bool) -> Map {
     Map::from_pairs(kept.filter_map(|(key, value)| Some((Arc::clone(key), rest(value)?))))
 }
 
-/// Sorts items by their lists of keys, in which null is the least value. The sort is stable.
+/// Stably sorts items by their key lists, with null as the smallest value.
 fn sorted_by(items: &[Value], keys: &[Value], are_ascending: &[Value]) -> Value {
     let mut rows: Vec<_> = items.iter().zip(keys.iter().map(as_list)).collect();
     rows.sort_by(|(_, one), (_, other)| {
@@ -365,7 +367,7 @@ fn degree(
         for side in sides.iter().filter(|side| wanted.contains(side)) {
             count += relationships(*node, *side, name, context);
         }
-        // A loop is on both sides of its node, and counts once.
+        // A self-loop appears in both directions but counts once.
         let (graph, is_on_both) = (context.graph(), sides.len() == 2 && wanted.len() == 2);
         let kind = name.map(|name| graph.relationship_type(name));
         if is_on_both && kind != Some(None) {

@@ -38,7 +38,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     }),
 ];
 
-/// A pattern such as `$#,##0.00;(#)`, with the separators of a language.
+/// A pattern such as `$#,##0.00;(#)`, with locale-specific separators.
 struct NumberPattern {
     /// The prefix and the suffix of positive numbers, and of negative ones.
     affixes: [(String, String); 2],
@@ -135,7 +135,7 @@ impl NumberPattern {
         out + &fraction + suffix
     }
 
-    /// Reads the number at the start of a text. As in Java, whatever follows the suffix is ignored.
+    /// Parses the number at the start of a string. As in Java, trailing input is ignored.
     fn read(&self, text: &str, is_negative: bool) -> Option<Value> {
         let (prefix, suffix) = &self.affixes[usize::from(is_negative)];
         let mut rest = text.strip_prefix(prefix)?;
@@ -192,7 +192,7 @@ fn parse(function: &str, arguments: &[Value]) -> Result<Value, ExecError> {
         return Ok(Value::Null);
     }
     let text = string_argument(function, &arguments[0])?;
-    // If both forms fit, the one with the longer prefix and suffix is meant.
+    // If both forms match, the one with the longer affixes wins.
     let [positive, negative] = pattern.affixes.each_ref().map(|(prefix, suffix)| prefix.len() + suffix.len());
     let first = negative > positive;
     Ok(pattern.read(text, first).or_else(|| pattern.read(text, !first)).unwrap_or_default())

@@ -1,4 +1,4 @@
-//! Functions of APOC that search a string for a regular expression in Java's syntax.
+//! APOC regular expression functions, using Java syntax.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -33,7 +33,8 @@ fn subject_and_regex<'v>(
     Ok((subject, regex))
 }
 
-/// Yields all matches. Unlike in the crate `regex`, an empty one can directly follow another, as in Java.
+/// Yields all matches. As in Java, but unlike the `regex` crate, an empty match can directly follow another
+/// match.
 fn matches_in<'t>(subject: &'t Subject<'_>, regex: &Regex) -> impl Iterator<Item = Captures<'t>> {
     let mut from = Some(0);
     std::iter::from_fn(move || {
@@ -95,7 +96,8 @@ fn expand(
     context.memory.ensure_string(out.len())
 }
 
-/// Returns the group that the start of a text names, and the length of that name. A number has as many digits as still name a group.
+/// Parses a leading group reference and returns the group and the reference's length. A number takes the
+/// longest prefix that is a valid group.
 fn group_at(text: &str, regex: &Regex) -> Option<(usize, usize)> {
     if let Some((name, _)) = text.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
         return Some((regex.capture_names().position(|own| own == Some(name))?, name.len() + 2));
@@ -105,7 +107,7 @@ fn group_at(text: &str, regex: &Regex) -> Option<(usize, usize)> {
     numbers.take_while(|(group, _)| *group < regex.captures_len()).last()
 }
 
-/// Splits as Java does: a positive limit is the greatest number of parts, and with 0 the empty parts at the end are left out.
+/// Splits as Java does: a positive limit caps the number of parts, and 0 drops trailing empty parts.
 fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
     let (subject, regex) = subject_and_regex("apoc.text.split", arguments, context)?;
     let limit = arguments.get(2).map_or(Ok(0), |limit| integer_argument("apoc.text.split", limit))?;

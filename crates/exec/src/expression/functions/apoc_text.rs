@@ -1,4 +1,5 @@
-//! Functions of APOC that compare, encode, hash and format strings. They count Unicode code points, where Java counts UTF-16 units.
+//! APOC functions that compare, encode, hash and format strings. They count Unicode code points, where Java
+//! counts UTF-16 units.
 
 use base64::Engine;
 use base64::engine::DecodePaddingMode;
@@ -14,7 +15,7 @@ use crate::ExecError;
 use crate::expression::{Context, as_list};
 use crate::limits::{EDIT_DISTANCE_STEPS_MAX, QUICK_EDIT_DISTANCE_STEPS_MAX};
 
-/// What HTML forms escape. They write a space as `+`.
+/// Characters escaped by form encoding, which writes a space as `+`.
 const FORM_ESCAPED: &AsciiSet =
     &NON_ALPHANUMERIC.remove(b'.').remove(b'-').remove(b'*').remove(b'_').remove(b' ');
 
@@ -82,7 +83,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("apoc.util.sha512", 1..=1, |a, _| sha("apoc.util.sha512", &a[0], &digest::SHA512)),
 ];
 
-/// Compares two strings in a time that grows with the product of their lengths. Nothing can interrupt that.
+/// Runs an uninterruptible O(n * m) string comparison.
 fn compared(
     function: &str,
     arguments: &[Value],
@@ -111,7 +112,7 @@ fn decoded(function: &str, text: &Value, alphabet: &base64::alphabet::Alphabet) 
     Ok(String::from_utf8_lossy(&bytes).as_ref().into())
 }
 
-/// Returns a value as Java writes it. A value of which Java writes a name in its memory, or a hash table's order, is refused.
+/// Formats a value as Java does. Rejects values whose Java form depends on object identity or hash order.
 fn java_text(function: &str, value: &Value) -> Result<String, ExecError> {
     match value {
         Value::Null
@@ -140,7 +141,7 @@ fn hex(bytes: &[u8]) -> Value {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>().into()
 }
 
-/// Fills in a format of Java: `%[flags][width][.precision]letter`, with the flags `-`, `0` and `+`.
+/// Applies a Java format string: `%[flags][width][.precision]letter`, with the flags `-`, `0` and `+`.
 fn format(mut rest: &str, values: &[Value], context: &Context<'_>) -> Result<Value, ExecError> {
     let (mut out, mut values) = (String::new(), values.iter());
     while let Some((before, after)) = rest.split_once('%') {

@@ -1,5 +1,4 @@
-//! Conversions between types: `toInteger` and similar functions, with their variants for lists and their
-//! variants that return null instead of an error.
+//! Type conversions such as `toInteger`, with their list and `OrNull` variants.
 
 use std::sync::LazyLock;
 
@@ -64,7 +63,7 @@ fn to_integer(value: &Value) -> Result<Value, ()> {
     Ok(match value {
         Value::Integer(_) => value.clone(),
         Value::Boolean(b) => Value::Integer(i64::from(*b)),
-        // The cast drops the fraction, limits the result to the range of i64, and converts NaN to 0.
+        // The cast truncates, saturates, and converts NaN to 0.
         Value::Float(f) => Value::Integer(*f as i64),
         Value::String(s) => match s.parse::<i64>() {
             Ok(integer) => Value::Integer(integer),
@@ -89,8 +88,8 @@ fn ascii_digit(character: char) -> char {
         .unwrap_or(character)
 }
 
-/// Returns the whole part of a decimal number. It is computed from the digits, because a float cannot
-/// represent every integer, for example 9007199254740993. Returns null if the text is not a number, and an
+/// Returns the integer part of a decimal number. It is computed from the digits, because a float cannot
+/// represent every integer, for example 9007199254740993. Returns null if the string is not a number, and an
 /// error if the result does not fit into 64 bits.
 fn decimal_to_integer(text: &str) -> Result<Value, ()> {
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
@@ -130,8 +129,8 @@ fn to_float(value: &Value) -> Result<Value, ()> {
     })
 }
 
-/// Parses a float as Java does: a letter for the type may follow the number, as in `1.5f`. The texts `inf`
-/// and `infinity`, which Rust accepts, are not valid.
+/// Parses a float as Java does: type suffixes such as `1.5f` are allowed, while Rust's `inf` and `infinity`
+/// are not.
 fn parse_float(text: &str) -> Option<f64> {
     let text = match text.strip_suffix(['d', 'D', 'f', 'F']) {
         Some(number) if number.ends_with(|c: char| c.is_ascii_digit() || c == '.') => number,

@@ -143,7 +143,7 @@ fn make_virtual(arguments: &[Value], context: &mut Context<'_>) -> Result<Value,
     })))
 }
 
-/// Returns the nodes and relationships of a path from another graph, in turn.
+/// Returns the alternating nodes and relationships of a path from another graph.
 fn copied_path(value: &Value) -> Option<&[Arc<Copied>]> {
     match value {
         Value::Copied(copied) => match &**copied {
@@ -154,7 +154,8 @@ fn copied_path(value: &Value) -> Option<&[Arc<Copied>]> {
     }
 }
 
-/// A path of a graph algorithm has copies of this graph's nodes. They must be equal to those nodes, and can be matched and changed.
+/// Paths from graph algorithms contain copies of this graph's nodes, which must compare equal to the
+/// originals and support matching and updates.
 fn stored_or_copied(copy: &Arc<Copied>, context: &mut Context<'_>) -> Value {
     if let Copied::Node(node) = &**copy
         && node.graph == context.caller.resources.database_uuid
@@ -172,7 +173,7 @@ fn every_other(parts: &[Arc<Copied>]) -> Value {
     parts.iter().step_by(2).map(|part| Value::Copied(Arc::clone(part))).collect::<Vec<_>>().into()
 }
 
-/// A copied relationship has only the ids of its nodes. They can be looked up if it is from a path of a graph algorithm.
+/// A copied relationship has only its endpoint ids. They can be resolved if it came from a graph algorithm.
 fn end_of_copy(graph: &Arc<str>, id: i64, context: &mut Context<'_>) -> Result<Value, ExecError> {
     if *graph != context.caller.resources.database_uuid {
         return Err(ExecError::no_graph_here());
@@ -185,7 +186,7 @@ fn path<'v>(function: &str, value: &'v Value) -> Result<&'v Arc<Path>, ExecError
     if let Value::Path(path) = value { Ok(path) } else { Err(wrong_type(function, "a Path", value)) }
 }
 
-/// Returns the type and the end nodes of a relationship, also if this statement deleted the relationship.
+/// Returns a relationship's type and endpoints, even if this statement deleted it.
 fn ends(id: RelationshipId, context: &Context<'_>) -> Result<RelationshipEnds, ExecError> {
     if let Some((start, type_id, end)) = id.as_pattern() {
         return Ok(RelationshipEnds { start: NodeId::of_label(start), end: NodeId::of_label(end), type_id });
@@ -269,7 +270,7 @@ pub fn names_in(value: &Value) -> Result<Vec<Arc<str>>, ExecError> {
     }
 }
 
-/// Yields each id once that a number, an element id, or a list of them may stand for.
+/// Yields the distinct ids denoted by a number, an element id, or a list of them.
 pub(crate) fn ids_in(value: &Value) -> impl Iterator<Item = u64> {
     let ids = crate::expression::as_list(value).iter().filter_map(|item| match item {
         Value::Integer(id) => u64::try_from(*id).ok(),

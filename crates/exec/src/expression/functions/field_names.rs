@@ -13,7 +13,7 @@ pub(super) fn lower_case(name: &str) -> SmallVec<[u8; 24]> {
     name.bytes().map(|byte| byte.to_ascii_lowercase()).collect()
 }
 
-/// Respells the keys that differ from one of `names` only in case.
+/// Normalizes the case of keys that match one of `names`.
 pub(super) fn with_canonical_keys<'m>(map: &'m Map, names: &[&[&str]]) -> Result<Cow<'m, Map>, ExecError> {
     let respelled = |key: &str| {
         let mut names = names.iter().copied().flatten().copied();

@@ -27,7 +27,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     }),
 ];
 
-/// Estimates the memory that parsing a text needs. A small object takes a hundred times as much as its text.
+/// Estimates the memory needed to parse JSON. A small object can take 100 times its encoded size.
 pub fn parsed_bytes(text: &[u8]) -> usize {
     let bytes = |byte: &u8| match byte {
         b'{' => 640,
@@ -85,8 +85,8 @@ pub fn from_json(json: serde_json::Value) -> Result<Value, String> {
     })
 }
 
-/// Returns the text of a scalar as APOC writes it. Unlike `toString`, it leaves out the seconds of a full minute, and writes 3, 6 or
-/// 9 digits of a fraction.
+/// Formats a scalar as APOC does. Unlike `toString`, it omits zero seconds and writes 3, 6 or 9 fractional
+/// digits.
 pub fn scalar_text(value: &Value) -> String {
     let mut text = plain(value);
     if matches!(value, Value::LocalTime(_) | Value::Time(_) | Value::LocalDateTime(_) | Value::DateTime(_)) {

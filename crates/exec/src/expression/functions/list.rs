@@ -55,7 +55,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
     strict("apoc.coll.toset", 1..=1, |a, c| {
         let items = list("apoc.coll.toSet", &a[0])?;
         c.memory.ensure_list(items.len())?;
-        // Of equal elements, keep the first one at its position.
+        // Keep the first occurrence of each element.
         let mut places: Vec<usize> = (0..items.len()).collect();
         places.sort_by(|one, other| order(&items[*one], &items[*other]));
         places.dedup_by(|one, kept| order(&items[*one], &items[*kept]).is_eq());
@@ -107,11 +107,11 @@ fn list<'v>(function: &str, value: &'v Value) -> Result<&'v [Value], ExecError> 
     if let Value::List(items) = value { Ok(items) } else { Err(wrong_type(function, "a List", value)) }
 }
 
-/// The numbers of `range()`. Each one is computed when it is needed.
+/// The lazily computed values of `range()`.
 pub(crate) struct Range {
     next: i64,
     step: i64,
-    /// How many numbers are left. A greater number than fits here is stored as the maximum.
+    /// The remaining count, saturated at `u64::MAX`.
     left: u64,
 }
 

@@ -112,7 +112,7 @@ fn round(x: f64, digits: i64, mode: Option<&str>) -> Result<Value, ExecError> {
     Ok(Value::Float(f64::copysign(rounded, x)))
 }
 
-/// Compares the digits that are dropped with one half of the last place that is kept.
+/// Compares the dropped digits with half a unit in the last place.
 fn compare_to_half(dropped: &str) -> Ordering {
     let Some(first) = dropped.bytes().next() else { return Ordering::Less };
     let rest = dropped.bytes().skip(1).any(|digit| digit != b'0');

@@ -1,4 +1,4 @@
-//! The built-in functions, in one table. Each family of functions has a file.
+//! The table of built-in functions, with one module per family.
 //!
 //! The compiler looks a function up by its lower-case name; the function is later called with evaluated
 //! arguments. Nearly all functions are *strict*: if an argument is null, the result is null and the
@@ -105,7 +105,7 @@ impl Function {
         arguments.iter().try_for_each(|value| {
             context.check_if_long(value).and_then(|()| self.reserve_copies(value, context))
         })?;
-        // These functions go through whole values, in which a shared part can occur any number of times.
+        // These functions traverse entire values, visiting a shared part once per reference.
         if self.name.starts_with("apoc.") && self.copies_arguments {
             context.memory.ensure(arguments.iter().map(value_bytes).sum())?;
         }
@@ -187,12 +187,12 @@ fn integer_argument(function: &str, value: &Value) -> Result<i64, ExecError> {
     }
 }
 
-/// Returns a whole number. A float loses its fraction; floats are accepted because some drivers send every
-/// plain number as a float.
+/// Returns an integer argument. Floats are accepted and truncated, because some drivers send every number as
+/// a float.
 fn whole_argument(function: &str, value: &Value) -> Result<i64, ExecError> {
     match value {
         Value::Integer(integer) => Ok(*integer),
-        // The cast limits the result to the range of i64, and converts NaN to 0.
+        // The cast saturates and converts NaN to 0.
         Value::Float(float) => Ok(*float as i64),
         other => Err(wrong_type(function, "an Integer", other)),
     }

@@ -1,4 +1,4 @@
-//! Functions that belong to no other family: null checks, `timestamp`, maps, types.
+//! Miscellaneous functions: null checks, `timestamp`, maps, types.
 
 use rustc_hash::FxHashSet;
 use samyama_graph::compare::{equals, identical};
@@ -18,7 +18,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         Ok(Value::Integer((c.clock_and_seed.statement_ns / 1_000_000) as i64))
     }),
     // A map projection. The result is null if the first argument is null. Otherwise it is one map with the
-    // entries of all other arguments; for equal keys, the last one counts.
+    // entries of all other arguments; the last duplicate key wins.
     lenient("map projection", 2..=usize::MAX, |a, _| {
         let [subject, maps @ ..] = a else { return Ok(Value::Null) };
         let maps =
@@ -55,7 +55,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         let mut seen = FxHashSet::from_iter([path.start]);
         Ok(Value::Boolean(path.steps.iter().all(|step| seen.insert(step.node))))
     }),
-    // The error of a function with a body. No query can write this name.
+    // Raises errors for functions defined in Cypher. Queries cannot call it directly.
     lenient("fail on argument", 1..=1, |a, _| {
         Err(ExecError::argument_error("InvalidArgumentValue", plain(&a[0])))
     }),
@@ -95,7 +95,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         }
         Ok(Map::from_pairs(entries).into())
     }),
-    // The graphs of a composite database, which the server knows with their properties.
+    // The constituent graphs of a composite database and their properties.
     lenient("graph.names", 0..=0, |_, c| {
         Ok(graphs(c)?.into_iter().map(|(name, _)| name).collect::<Vec<_>>().into())
     }),
@@ -113,7 +113,7 @@ pub(super) static FUNCTIONS: &[Function] = &[
         name.map(Value::String).ok_or_else(|| ExecError::argument_error("InvalidArgumentValue", why()))
     }),
     lenient("valuetype", 1..=1, |a, c| {
-        // Each element of a list gets a string, however often it is shared.
+        // Every list element needs its own string, even if the elements are shared.
         if matches!(a[0], Value::List(_)) {
             c.memory.ensure(value_bytes(&a[0]))?;
         }

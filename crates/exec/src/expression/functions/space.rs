@@ -94,7 +94,7 @@ fn srid(map: &Map, geographic: bool, three_dimensional: bool) -> Result<i64, Exe
     Ok(srid.into())
 }
 
-/// Returns the distance: in metres on the sphere, including the difference in height, or the euclidean
+/// Returns the distance: in meters on the sphere, including the difference in height, or the euclidean
 /// distance. Returns None if the points have different coordinate systems.
 fn distance(a: &Point, b: &Point) -> Option<f64> {
     if a.srid != b.srid {
@@ -121,7 +121,7 @@ fn box_around(centre: &Point, radius: f64) -> [Point; 2] {
     if !centre.is_geographic() {
         return corners([centre.x - radius, centre.x + radius], radius);
     }
-    // The same distance is a wider angle between points that lie deeper.
+    // The same distance spans a wider angle at lower altitude.
     let depth = centre.z.map_or(0.0, |z| radius - z);
     let angle = radius / (EARTH_RADIUS_METRES - depth).max(0.0);
     if centre.y.abs() + angle.to_degrees() >= 89.0 {

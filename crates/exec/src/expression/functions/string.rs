@@ -56,7 +56,7 @@ fn upper_case(text: &str) -> Value {
     with_case(text, str::make_ascii_uppercase, str::to_uppercase)
 }
 
-/// A text in ASCII keeps its length, so it needs only one allocation.
+/// ASCII strings keep their length, so one allocation suffices.
 fn with_case(text: &str, change_ascii: fn(&mut str), convert: fn(&str) -> String) -> Value {
     if !text.is_ascii() {
         return Value::from(convert(text));
@@ -66,7 +66,7 @@ fn with_case(text: &str, change_ascii: fn(&mut str), convert: fn(&str) -> String
     Value::String(copy)
 }
 
-/// Returns the text in a Unicode normal form. The default is NFC.
+/// Applies a Unicode normalization form, NFC by default.
 fn normal(text: &str, form: Option<&Value>, context: &Context<'_>) -> Result<String, ExecError> {
     // The library buffers a whole run of combining marks, and one character can become eighteen.
     context.memory.ensure(text.chars().filter(|c| is_combining_mark(*c)).count() * 48)?;
@@ -96,7 +96,7 @@ fn length(function: &str, value: &Value) -> Result<Value, ExecError> {
     Ok(Value::Integer(string_argument(function, value)?.chars().count() as i64))
 }
 
-/// Returns the byte position of the code point at `position`, or of the end of the text.
+/// Returns the byte offset of the code point at `position`, clamped to the string's length.
 fn byte_at(text: &str, position: usize) -> usize {
     if text.as_bytes().get(..position).is_some_and(<[u8]>::is_ascii) {
         return position;
@@ -127,7 +127,7 @@ fn copy_of(part: &str, context: &Context<'_>) -> Result<Value, ExecError> {
     context.memory.ensure(part.len()).map(|()| Value::from(part))
 }
 
-/// Removes white space, or the characters in the second argument, from the start or the end of a text.
+/// Trims whitespace, or the characters in the second argument, from either end of a string.
 fn trim(function: &str, arguments: &[Value], start: bool, end: bool) -> Result<Value, ExecError> {
     let mut text = string_argument(function, &arguments[0])?;
     let unwanted = arguments.get(1).map(|characters| string_argument(function, characters)).transpose()?;
@@ -154,11 +154,11 @@ fn replace(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, Exec
     Ok(Value::from(text.replacen(search, by, limit)))
 }
 
-/// The parts of a text between the occurrences of one ASCII character.
+/// An iterator that splits a string on one ASCII character.
 pub(crate) struct SplitPieces {
     text: Arc<str>,
     delimiter: u8,
-    /// Where the next part begins. It is behind the end of the text after the last part.
+    /// The start of the next part, or past the end when exhausted.
     start: usize,
 }
 
@@ -187,8 +187,8 @@ impl Iterator for SplitPieces {
     }
 }
 
-/// Splits a text at a delimiter, or at any delimiter in a list. An empty delimiter splits
-/// it into single characters.
+/// Splits a string at a delimiter, or at any delimiter in a list. An empty delimiter splits it into single
+/// characters.
 fn split(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, ExecError> {
     let text = string_argument("split", &arguments[0])?;
     if text.is_empty() {

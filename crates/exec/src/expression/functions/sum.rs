@@ -1,7 +1,7 @@
 //! The state of `sum` and `avg`.
 //!
-//! Integers are added in 128 bits and apart from floats. So their order does not matter, and only the final sum
-//! must fit into 64 bits.
+//! Integers are summed in 128 bits, separately from floats, so order does not matter and only the final sum
+//! must fit in 64 bits.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ pub(crate) struct Sum {
     floats: Option<f64>,
     /// How many integers and floats were added.
     numbers: i64,
-    /// The sum of the durations, and how many they are.
+    /// The sum and count of the durations.
     durations: Option<Box<(Duration, i64)>>,
 }
 
@@ -30,7 +30,7 @@ impl Sum {
         self.numbers += count;
     }
 
-    /// Adds a sum that has had only integers.
+    /// Merges an integer-only partial sum.
     pub(crate) fn add_integers_of(&mut self, other: &Sum) {
         self.add_integers(other.integers, other.numbers);
     }

@@ -1,4 +1,4 @@
-//! Converts values to text, for `toString`, and for values in messages and lists.
+//! String formatting of values, for `toString` and error messages.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use super::temporal;
 
 const EXCERPT_BYTES: usize = 1_000;
 
-/// Returns the text of a scalar as `toString` gives it. For a list or map it is an [`excerpt`], for messages.
+/// Returns the `toString` form of a scalar, or an [`excerpt`] of a list or map.
 pub(crate) fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.to_string(),
@@ -26,7 +26,7 @@ pub fn to_text(value: &Value) -> String {
     out
 }
 
-/// Returns whether a value is this string, or [`to_text`] gives it. Formats little more than the length of `text`.
+/// Returns whether the value or its [`to_text`] form equals `text`. Formatting stops soon after that length.
 pub(crate) fn has_text(value: &Value, text: &str) -> bool {
     if let Value::String(own) = value {
         return **own == *text;
@@ -130,8 +130,7 @@ fn quoted(text: &str, out: &mut String) {
     out.push('\'');
 }
 
-/// Returns the shortest text from which the same float can be read. It always contains a
-/// decimal point or an exponent.
+/// Returns the shortest round-trip representation, always with a decimal point or an exponent.
 pub(crate) fn float(f: f64) -> String {
     if f.is_nan() {
         return "NaN".to_owned();
@@ -150,7 +149,7 @@ pub(crate) fn float(f: f64) -> String {
     format!("{f:?}")
 }
 
-/// Yields the shortest text of each coordinate from which the same coordinate can be read.
+/// Yields the shortest round-trip representation of each coordinate.
 pub fn coordinate_texts(vector: &TypedVector) -> impl Iterator<Item = String> {
     vector.coordinates().map(|coordinate| match coordinate {
         Value::Float(wide) if vector.coordinate_type() == CoordinateType::Float32 => {

@@ -1,4 +1,4 @@
-//! The functions of the type UUID, and `randomUUID`, which returns a string.
+//! UUID functions, including `randomUUID`, which returns a string.
 
 use samyama_graph::Value;
 use uuid::{Builder, Uuid};
@@ -37,10 +37,10 @@ fn construct(arguments: &[Value], context: &mut Context<'_>) -> Result<Value, Ex
     Ok(Value::Uuid(uuid.into_bytes()))
 }
 
-/// Reads a UUID in its usual form, with four hyphens.
+/// Parses a hyphenated UUID.
 ///
 /// # Errors
-/// The text has another form.
+/// The string is not in that format.
 pub fn uuid_of_text(text: &str) -> Result<Value, ExecError> {
     let parsed = text.parse::<uuid::fmt::Hyphenated>().map_err(|_| {
         let example = "550e8400-e29b-41d4-a716-446655440000";

@@ -1,8 +1,8 @@
-//! Functions with which a query can fail on purpose, with its own message.
+//! Assertion functions that fail a query with a custom message.
 //!
 //! `apoc.util.validatePredicate` is a function, `apoc.util.validate` a procedure (see
-//! `crates/procedures/src/utilities.rs`). GraphQL libraries use them to refuse access to data that a user may not
-//! see. So a predicate that is null is an error.
+//! `crates/procedures/src/utilities.rs`). GraphQL libraries use them for access control, so a null predicate
+//! is an error.
 
 use samyama_graph::Value;
 
@@ -10,7 +10,7 @@ use super::text::plain;
 use super::{Function, lenient, string_argument, wrong_type};
 use crate::ExecError;
 
-/// No further placeholders are replaced in a longer message.
+/// Substitution stops once the message reaches this length.
 const FILLED_BYTES_MAX: usize = 64 << 10;
 
 pub(super) static FUNCTIONS: &[Function] = &[lenient("apoc.util.validatepredicate", 3..=3, |a, _| {

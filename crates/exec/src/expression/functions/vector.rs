@@ -1,4 +1,4 @@
-//! The functions of the type VECTOR. Those for the similarity also take lists of numbers.
+//! VECTOR functions. The similarity functions also accept lists of numbers.
 
 use samyama_graph::{CoordinateType, InvalidVector, TypedVector, VECTOR_DIMENSIONS, Value, vector};
 
@@ -70,7 +70,7 @@ fn construct(a: &[Value]) -> Result<Value, ExecError> {
     })
 }
 
-/// Reads a text such as `[1, 2.5e1]`, up to the first number that no vector has room for.
+/// Parses a string such as `[1, 2.5e1]`, stopping once it exceeds the maximum dimension.
 fn numbers_in(text: &str) -> Result<Vec<Value>, ExecError> {
     let wrong = || {
         let message = format!("vector() expected a list of numbers such as '[1, 2.5]', got '{text:.80}'");
@@ -82,7 +82,7 @@ fn numbers_in(text: &str) -> Result<Vec<Value>, ExecError> {
     inside.split(',').take(VECTOR_DIMENSIONS.end() + 1).map(str::trim).map(number).collect()
 }
 
-/// Returns the distance of two vectors, which are given as the pairs of their coordinates.
+/// Returns the distance between two vectors, given as coordinate pairs.
 fn distance(metric: &str, pairs: &[(f64, f64)]) -> Result<Value, ExecError> {
     let sum = |term: fn(f64, f64) -> f64| pairs.iter().map(|(x, y)| term(*x, *y)).sum::<f64>();
     Ok(Value::Float(match metric {

@@ -77,7 +77,7 @@ impl<'p> OperatorBuilder<'p> {
         built
     }
 
-    /// Builds the operators of another plan than the statement's, with parameters of its own.
+    /// Builds the operators of a nested plan with its own parameters.
     pub(crate) fn nested(
         operator: &Plan,
         parameters: &'p Parameters,
@@ -159,7 +159,7 @@ impl<'p> OperatorBuilder<'p> {
         Types::new(types, &mut self.tokens)
     }
 
-    /// Builds an operator with everything below it.
+    /// Builds an operator and its subtree.
     pub(crate) fn build(&mut self, operator: &Plan) -> Result<Source, ExecError> {
         let number = self.number;
         if self.fed.is_some_and(|fed| std::ptr::eq(fed, operator)) {

@@ -12,7 +12,7 @@ const BLOCK_BYTES: usize = 4 << 10;
 
 pub(super) struct DiskTableWriter(Sorter);
 
-/// Each record in a block follows its hash and its length, so that others need not be decoded.
+/// Each record is prefixed with its hash and length, so mismatches can be skipped without decoding.
 pub(super) struct DiskTable {
     file: Box<dyn SpillFile>,
     codec: RecordCodec,
@@ -71,7 +71,7 @@ impl DiskTable {
         self.at = self.block.len();
     }
 
-    /// Returns the next record with the hash of the last `seek`, in the order in which they were added.
+    /// Returns the next record with the hash of the last `seek`, in insertion order.
     pub(super) fn next(&mut self) -> Result<Option<&[Value]>, ExecError> {
         loop {
             if let Some((hash, rest)) = self.block[self.at..].split_first_chunk()

@@ -1,4 +1,4 @@
-//! The records of a join in memory, by the hashes of their keys.
+//! The in-memory hash table of a join.
 
 use rustc_hash::FxHashMap;
 use samyama_graph::Value;
@@ -38,7 +38,7 @@ impl MemoryTable {
         self.cursor = self.chains.get(&hash).map_or(NONE, |(first, _)| *first);
     }
 
-    /// Returns the next record with the hash of the last `seek`, in the order in which they were added.
+    /// Returns the next record with the hash of the last `seek`, in insertion order.
     pub(super) fn next(&mut self) -> Option<&[Value]> {
         let number = self.cursor;
         self.cursor = *self.after.get(number)?;

@@ -1,11 +1,11 @@
-//! Joins two independent sides: all pairs of rows, or the pairs with equal keys. The right side is read once and kept.
+//! Cartesian product and hash join. The right side is materialized once.
 //!
 //! It is read when the input has returned its first row. By then, everything that earlier clauses write has
 //! been written, or the planner has proved that it does not matter. Without an input row, the right side is
 //! not read at all.
 //!
-//! A right side that outgrows the memory goes to disk. Without keys or without a disk, it is read again for each input row. The rows
-//! and their order are always the same.
+//! A right side that exceeds its memory budget spills to disk. Without keys or spill space, it is reevaluated
+//! for each input row. The rows and their order are the same in all cases.
 
 mod disk_table;
 mod memory_table;
@@ -126,7 +126,7 @@ impl Join {
         Join { input, right, left_keys: keys.left, table: None, key: Vec::new(), is_open: false }
     }
 
-    /// Begins to look for the rows that match the current input row. Returns false if there cannot be any.
+    /// Starts probing for the current input row. Returns false if it cannot match.
     fn open(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         let table = match &mut self.table {
             Some(table) => table,
@@ -168,7 +168,7 @@ impl RowOperator for Join {
                 self.is_open = self.open(row, context)?;
                 continue;
             };
-            // Different keys can have one hash.
+            // Hashes can collide.
             if self.key.iter().zip(record).all(|(a, b)| equals(a, b) == Some(true)) {
                 for (slot, value) in self.right.slots.iter().zip(&record[self.key.len()..]) {
                     row[*slot] = value.clone();

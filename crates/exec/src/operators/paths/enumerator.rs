@@ -1,12 +1,10 @@
-//! Finds the longer paths between two nodes, for conditions that only a whole path can fulfil. It returns
-//! every path in which no relationship occurs twice, in the order of their lengths.
+//! Enumerates all trails between two nodes in order of length, for predicates on the whole path.
 //!
-//! First, a search backwards from the end node computes the distance of each node to the end. Then, for one
-//! length after the other, paths are followed from the start node. A path is given up as soon as the end can
-//! no longer be reached within this length.
+//! A backward search first computes each node's distance to the end. Iterative deepening from the start then
+//! prunes any path that cannot reach the end within the current length.
 //!
-//! Some conditions must be fulfilled by at least one relationship of the path. The distances take them into
-//! account: a node is no use if no way from it to the end contains a relationship that is still needed.
+//! Some conditions must hold for at least one relationship of the path. The distances account for them: a
+//! node is pruned if no route from it to the end can satisfy the remaining conditions.
 
 use std::collections::hash_map::Entry;
 
@@ -17,7 +15,7 @@ use crate::ExecError;
 use crate::expression::{Context, Expression};
 use crate::operators::walk::{Hop, TraversalStep, Walk};
 
-/// The set of conditions that are fulfilled, one bit for each.
+/// A bitmask of satisfied conditions.
 type Fulfilled = u8;
 
 /// Maximum number of conditions that the search considers. The filter above this operator checks
@@ -26,9 +24,9 @@ const CONDITIONS_MAX: usize = 3;
 
 /// The conditions on the relationships, besides their types.
 pub(crate) struct HopConditions<'a> {
-    /// A condition that every relationship must fulfil.
+    /// A condition that every relationship must satisfy.
     pub(crate) hop: &'a Option<Hop>,
-    /// Conditions for the whole path: each one must be fulfilled by at least one relationship. The
+    /// Conditions for the whole path: each one must be satisfied by at least one relationship. The
     /// relationship is in the slot of `hop`.
     pub(crate) some: &'a [Expression],
 }
@@ -50,23 +48,21 @@ pub(crate) struct PathEnumerator {
     from: NodeId,
     to: NodeId,
     walk: Walk,
-    /// The length of the paths that are searched now, and the greatest length.
+    /// The current and maximum path length.
     length: u64,
     pub(super) max: u64,
     /// Whether there may be paths that are longer than `length`.
     goes_on: bool,
-    /// The distance from a node to the end, for each set of conditions that the
-    /// relationships on this way fulfil.
+    /// The distance from a node to the end, for each set of conditions satisfied along the route.
     distances: FxHashMap<(NodeId, Fulfilled), u64>,
-    /// The conditions that each relationship fulfils. None if the relationship is not allowed.
+    /// The conditions that each relationship satisfies. None if the relationship is not allowed.
     known: FxHashMap<RelationshipId, Option<Fulfilled>>,
     /// The relationships of the current path.
     trail: Vec<RelationshipId>,
     frames: Vec<Frame>,
 }
 
-/// The steps from one node of the current path. `fulfilled` holds the conditions that the path
-/// fulfils up to this node.
+/// The steps from one node of the current path. `fulfilled` holds the conditions satisfied up to this node.
 struct Frame {
     steps: Vec<TraversalStep>,
     at: usize,
@@ -139,7 +135,7 @@ impl PathEnumerator {
         }
     }
 
-    /// Starts the search for paths that are longer by one. Returns false if there are none.
+    /// Advances to the next length. Returns false if no longer paths exist.
     fn begin_round(&mut self, asked: &HopConditions<'_>, context: &mut Context<'_>) -> bool {
         let Some(nearest) = self.distance(self.from, 0, asked.all()) else { return false };
         self.length = (self.length + 1).max(nearest);
@@ -157,8 +153,7 @@ impl PathEnumerator {
         self.frames.push(Frame { steps, at: 0, fulfilled });
     }
 
-    /// Returns the smallest number of relationships from a node to the end, on a way that fulfils all
-    /// conditions that are still missing.
+    /// Returns the shortest distance from a node to the end that satisfies all remaining conditions.
     fn distance(&self, node: NodeId, fulfilled: Fulfilled, all: Fulfilled) -> Option<u64> {
         (0..=all)
             .filter(|on_the_way| fulfilled | on_the_way == all)
@@ -201,7 +196,7 @@ impl PathEnumerator {
         Ok(())
     }
 
-    /// Returns the conditions that a relationship fulfils, or None if it is not allowed.
+    /// Returns the conditions that a relationship satisfies, or None if it is not allowed.
     fn fulfilled_by(
         &mut self,
         relationship: RelationshipId,

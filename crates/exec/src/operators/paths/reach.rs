@@ -1,15 +1,14 @@
-//! Finds the nodes that can be reached from a node, each one once, by a breadth-first search. It is used
-//! for queries that cannot see the paths: a graph with a million paths between a thousand nodes takes
-//! only about a thousand steps.
+//! Breadth-first reachability, for queries that use only the distinct end nodes. A graph with a million paths
+//! among a thousand nodes takes only about a thousand steps.
 //!
 //! A path must not use a relationship twice. For every node except the start this makes no difference,
 //! because the shortest path to a node never does. The start needs more care:
 //!
-//! With `min` 0 the start is always a result. With `min` 1 a path must lead back to it. If
-//! relationships are followed in both directions, the path must not return over the relationship on
-//! which it left. To decide this, the search remembers for each node the first relationship of its
-//! path; all nodes with the same first relationship form a branch. A path back to the start exists if a
-//! relationship connects two different branches.
+//! With `min` 0 the start is always a result. With `min` 1 a path must lead back to it. If relationships are
+//! followed in both directions, the path must not return over the relationship on which it left. To decide
+//! this, the search records for each node the first relationship of its path; all nodes with the same first
+//! relationship form a branch. A path back to the start exists if a relationship connects two different
+//! branches.
 
 use rustc_hash::FxHashMap;
 use samyama_graph::{NodeId, RelationshipId, Value};
@@ -84,8 +83,8 @@ impl Reach<'_> {
         ways.insert(from, Way { depth: 0, branch: None, last: None });
         let (mut layer, mut next, mut steps) = (vec![from], Vec::new(), Vec::new());
         for depth in 1..=self.max {
-            // The ways serve only to find a path back to the start. Without them, a large search is several times
-            // as fast.
+            // Arrivals are tracked only to find a cycle through the start. A large search is several times
+            // faster without them.
             if !back && layer.len() > 2 {
                 let mut visited = Visited::default();
                 ways.into_keys().for_each(|node| visited.insert(node));
@@ -133,7 +132,7 @@ impl Reach<'_> {
         Ok(ends)
     }
 
-    /// Searches the remaining layers when no path back to the start has to be found any more.
+    /// Searches the remaining layers once cycle detection is no longer needed.
     fn finish(
         &self,
         Rest { mut visited, mut layer, depth, mut ends }: Rest,

@@ -31,7 +31,7 @@ pub(crate) struct Repeat {
 
 #[derive(Default)]
 pub(crate) struct RepeatSearch {
-    /// The repetitions that are still to be taken. The next one is last.
+    /// The stack of pending repetitions.
     waiting: Vec<Repetition>,
     trail: Trail,
     /// The values of the pattern's variables along the current path.
@@ -44,7 +44,7 @@ pub(crate) struct RepeatSearch {
 struct Repetition {
     /// The node at which it ends.
     node: NodeId,
-    /// The number of repetitions with this one. It is 0 for the start node.
+    /// The repetition count including this one, or 0 for the start node.
     rounds: u64,
     /// The length of the path before it.
     after: usize,

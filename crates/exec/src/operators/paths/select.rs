@@ -1,4 +1,5 @@
-//! Keeps the shortest of the paths that fulfil the conditions of an `allShortestPaths`. The input has the shortest paths first.
+//! Keeps the shortest of the paths that satisfy the conditions of an `allShortestPaths`. The input has the
+//! shortest paths first.
 
 use samyama_graph::Value;
 

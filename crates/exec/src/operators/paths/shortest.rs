@@ -1,11 +1,10 @@
-//! Shortest paths between two bound nodes, by a breadth-first search from both.
+//! Shortest paths between two bound nodes, by bidirectional breadth-first search.
 //!
-//! The search always continues on the side whose last layer has fewer relationships. It remembers all
-//! relationships that lead to a node from the layer before. When the two sides meet, the paths are put
-//! together from the meeting nodes to both ends.
+//! The search expands the side whose frontier has fewer relationships, recording all predecessors of each
+//! node. When the sides meet, paths are reconstructed from the meeting nodes.
 //!
-//! If the query has a condition on the whole path, the longer paths follow in the order of their lengths,
-//! until the query has enough (see `enumerator.rs`).
+//! With a predicate on the whole path, longer paths follow on demand in order of length (see
+//! `enumerator.rs`).
 
 use rustc_hash::FxHashMap;
 use samyama_graph::{NodeId, RelationshipId, Value};
@@ -18,7 +17,7 @@ use crate::operators::walk::{Hop, Walk, node_at, relationship_list};
 use crate::operators::{RowOperator, Source};
 use crate::{ExecError, Read};
 
-/// Longer layers are compared by their numbers of nodes.
+/// Larger frontiers are compared by node count.
 const MEASURED_NODES_MAX: usize = 32;
 
 /// Runs [`crate::plan::ShortestPath`].
@@ -34,10 +33,10 @@ pub(crate) struct Shortest {
     pub(crate) hop: Option<Hop>,
     /// Return the longer paths too, after the shortest ones.
     pub(crate) longer: bool,
-    /// Conditions for the whole path: each one must be fulfilled by at least one relationship. They and
+    /// Conditions for the whole path: each one must be satisfied by at least one relationship. They and
     /// `longest` only make the search faster, because the query checks both again on the path.
     pub(crate) some: Vec<Expression>,
-    /// Upper bounds for the length of a path, beside `max`.
+    /// Upper bounds for the length of a path, in addition to `max`.
     pub(crate) longest: Vec<Expression>,
     /// Shortest paths that are still to be returned.
     pub(crate) paths: Option<MeetingPaths>,
@@ -45,7 +44,7 @@ pub(crate) struct Shortest {
     pub(crate) others: Option<PathEnumerator>,
 }
 
-/// For each reached node, the layer and the relationships that lead to it, each with the node before.
+/// Each visited node's depth and its predecessors, as (relationship, node) pairs.
 type Reached = FxHashMap<NodeId, (u64, SmallVec<[(RelationshipId, NodeId); 1]>)>;
 
 impl Shortest {
@@ -95,7 +94,7 @@ impl Shortest {
         context: &mut Context<'_>,
     ) -> Result<Option<Vec<RelationshipId>>, ExecError> {
         let Some(others) = &mut self.others else { return Ok(None) };
-        // The bounds get lower when a path has fulfilled the conditions of the query.
+        // The bounds tighten once a path satisfies the query's conditions.
         others.max = length_max(others.max, &self.longest, row, context)?;
         let found = others.next(&HopConditions { hop: &self.hop, some: &self.some }, row, context)?;
         if found.is_none() {
@@ -110,7 +109,8 @@ pub(crate) struct MeetingPaths {
     sides: [SearchFrontier; 2],
     /// The nodes at which the sides meet. The next path goes through the last one.
     meeting: Vec<NodeId>,
-    /// Which way the next path takes at each step, from the meeting node to the start and then to the end. Later steps take their first.
+    /// The predecessor chosen at each step, from the meeting node to the start and then to the end. Missing
+    /// entries mean the first.
     choices: Vec<usize>,
 }
 
@@ -141,7 +141,7 @@ impl MeetingPaths {
 
 /// What `grow` needs to know besides the two sides.
 struct ShortestSearch<'a> {
-    /// The greatest length of a path.
+    /// The maximum path length.
     bound: u64,
     all: bool,
     hop: &'a Option<Hop>,
@@ -150,8 +150,8 @@ struct ShortestSearch<'a> {
 impl ShortestSearch<'_> {
     /// Extends one side by a layer. Returns the nodes of the new layer that the other side has reached too.
     ///
-    /// If there were a shorter way, the sides would have met before. So these nodes are in the last layer of
-    /// the other side, and every shortest path goes through exactly one of them.
+    /// If there were a shorter path, the sides would have met earlier, so these nodes are in the last layer
+    /// of the other side, and every shortest path goes through exactly one of them.
     fn grow(
         &self,
         near: &mut SearchFrontier,
@@ -160,7 +160,7 @@ impl ShortestSearch<'_> {
         context: &mut Context<'_>,
     ) -> Result<Vec<NodeId>, ExecError> {
         near.depth += 1;
-        // No layer follows the last one, so only its meeting nodes have to be remembered.
+        // The final layer only needs to record meeting nodes.
         let is_last = near.depth + far.depth == self.bound;
         let (mut next, mut meeting, mut steps) = (Vec::new(), Vec::new(), Vec::new());
         for node in std::mem::take(&mut near.layer) {

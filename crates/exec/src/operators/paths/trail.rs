@@ -8,18 +8,18 @@ use samyama_graph::{RelationshipId, Value};
 use crate::expression::{Context, Expression};
 use crate::{ExecError, Read};
 
-/// Among this many relationships, a linear search is faster than a hash.
+/// Up to this many relationships, linear search beats hashing.
 const UNHASHED: usize = 32;
 
 /// A stack whose content can be written to a slot as a list. The list is changed in place unless an operator above has kept it.
 pub(super) struct ListStack<T> {
     items: Vec<T>,
     list: Option<Arc<Vec<Value>>>,
-    /// How many of the first items are in `list`.
+    /// The length of the prefix already copied to `list`.
     written: usize,
 }
 
-/// Relationships, none of which occurs twice.
+/// A sequence of distinct relationships.
 #[derive(Default)]
 pub(super) struct Trail {
     stack: ListStack<RelationshipId>,
@@ -93,7 +93,7 @@ impl Trail {
     }
 }
 
-/// Returns the greatest length that a path may have for this row.
+/// Returns the maximum path length for this row.
 pub(super) fn length_max(
     mut max: u64,
     longest: &[Expression],

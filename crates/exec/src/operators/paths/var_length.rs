@@ -15,7 +15,7 @@ use crate::{ExecError, Read};
 pub(crate) struct VarLength {
     pub(crate) input: Source,
     pub(crate) from: usize,
-    /// The slot for the list of relationships. None if nobody reads it.
+    /// The slot for the list of relationships. None if unused.
     pub(crate) relationships: Option<usize>,
     pub(crate) to: usize,
     pub(crate) walk: Walk,
@@ -32,13 +32,13 @@ pub(crate) struct VarLength {
 /// The state of the search for one input row.
 #[derive(Default)]
 pub(crate) struct VarLengthSearch {
-    /// The steps that are still to be taken. The next one is the last.
+    /// The stack of pending steps.
     steps: Vec<TraversalStep>,
     /// For each depth, where its steps begin in `steps`.
     frames: Vec<usize>,
     /// The relationships of the current path.
     trail: Trail,
-    /// The greatest length, from `max` and `longest`.
+    /// The maximum length, from `max` and `longest`.
     max: u64,
     /// The start node, if it still has to be returned as a path without relationships (`min` is 0).
     start: Option<NodeId>,

@@ -1,4 +1,4 @@
-//! Returns a count that the store keeps, without a scan.
+//! Reads a count from the count store, without a scan.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Chooses an index or a label for a node whose labels are values, as in `MERGE (n:$($label) {id: 7})`.
+//! Chooses an index or a label for a node with dynamic labels, as in `MERGE (n:$($label) {id: 7})`.
 
 use std::sync::Arc;
 

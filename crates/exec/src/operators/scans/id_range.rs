@@ -13,7 +13,7 @@ pub(crate) struct IdBounds {
     pub(crate) upper: Option<Expression>,
 }
 
-/// Both ends are included.
+/// An inclusive range.
 #[derive(Clone, Copy)]
 pub(crate) struct IdRange {
     pub(crate) first: u64,
@@ -21,7 +21,7 @@ pub(crate) struct IdRange {
 }
 
 impl IdBounds {
-    /// Returns a range that has at least the ids within the bounds.
+    /// Returns a superset of the ids within the bounds.
     pub(crate) fn range(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<IdRange, ExecError> {
         let mut end = |bound: &Option<Expression>, open: u64| -> Result<u64, ExecError> {
             Ok(match bound.as_ref().map(|bound| bound.evaluate(row, context)).transpose()? {
@@ -38,7 +38,8 @@ impl IdBounds {
 impl IdRange {
     pub(crate) const ALL: Self = Self { first: 0, last: u64::MAX };
 
-    /// Drops the ids beyond the range from an ascending list. Returns `next`, the id at which the scan would go on, if that is in the range.
+    /// Truncates an ascending id list to the range. Returns `next`, the scan's resume position, if it is in
+    /// range.
     pub(crate) fn cut<T: Copy>(self, ids: &mut Vec<T>, next: Option<T>, number: fn(T) -> u64) -> Option<T> {
         ids.truncate(ids.partition_point(|id| number(*id) <= self.last));
         next.filter(|id| number(*id) <= self.last)

@@ -1,5 +1,4 @@
-//! Reads the entities in ranges of an index, but not many more than are asked for. So `LIMIT` and `EXISTS` cost little, however
-//! many entities match.
+//! Reads index ranges incrementally, so `LIMIT` and `EXISTS` are cheap no matter how many entities match.
 //!
 //! If the index was dropped after the plan was made, or is populating in this version of the graph,
 //! the cursor scans the label or the type and applies the same predicates. For the index of a constraint it does so only once, and
@@ -16,9 +15,9 @@ use crate::expression::Context;
 use crate::interruptible::sort_interruptibly;
 use crate::reads::conditions::fulfils;
 
-/// The index is asked for this many entities at first. `PROFILE` counts one hit for each such number of entries.
+/// The initial fetch size. `PROFILE` counts one hit per this many entries.
 const FIRST_COUNT: usize = 64;
-/// Each further time, the index is read from the beginning for this many times as many entities.
+/// Each refill rereads the range from the start with a limit this many times larger.
 const GROWTH: usize = 16;
 
 pub(super) type IndexRanges = SmallVec<[IndexRange; 1]>;
@@ -41,7 +40,7 @@ pub(crate) struct IndexCursor {
     /// The ids that were read. `at` is the next one to return.
     found: Vec<u64>,
     at: usize,
-    /// If there may be more entities: the graph as it was at `open`, because the statement may change the index meanwhile.
+    /// If more entities may remain, a snapshot from `open`, because the statement may modify the index.
     rest: Option<Box<(IndexId, Graph, IndexRanges)>>,
 }
 
@@ -51,7 +50,8 @@ impl IndexCursor {
         (self.at, self.rest) = (0, None);
     }
 
-    /// Begins to read. `resolve` returns the ids of the label or type and of the keys, or None if the graph lacks one of the names.
+    /// Opens the cursor. `resolve` returns the ids of the label or type and of the keys, or None if the graph
+    /// lacks one of the names.
     pub(super) fn open(
         &mut self,
         ranges: IndexRanges,
@@ -103,7 +103,8 @@ impl IndexCursor {
 }
 
 impl Target {
-    /// Fills the empty `out` with the first entities, at least `count` of them if there are as many. Returns whether those are all.
+    /// Fills the empty `out` with at least the first `count` entities, if available. Returns whether the
+    /// ranges are exhausted.
     fn read(
         &self,
         index: IndexId,

@@ -1,10 +1,9 @@
 //! Prefetches what the next elements of an UNWIND will need. It changes no result and counts no database hits.
 //!
-//! Data is mostly loaded by statements such as
-//! `UNWIND $rows AS row MATCH (a:Person {id: row.a}), (b:Person {id: row.b}) CREATE (a)-[:KNOWS]->(b)`. In a large
-//! graph, each row waits for memory at the index, at both nodes, and at their lists of relationships. The rows run
-//! one after the other, because each may see what the one before has written. But their keys are known in advance,
-//! so the store can load the memory for many rows at once.
+//! Data is mostly loaded by statements such as `UNWIND $rows AS row MATCH (a:Person {id: row.a}), (b:Person
+//! {id: row.b}) CREATE (a)-[:KNOWS]->(b)`. In a large graph, each row incurs cache misses on the index, both
+//! nodes and their adjacency lists. The rows run sequentially, because each may see earlier writes. But their
+//! keys are known in advance, so the store can prefetch for many rows at once.
 
 use std::sync::Arc;
 
@@ -13,7 +12,7 @@ use samyama_graph::{Direction, EntityKind, Graph, IndexId, TypeId, Value};
 use super::index_cursor::ordered_index;
 use crate::plan::{Expression, NodeIndexSeek, Operator};
 
-/// The number of elements for which memory is loaded at once. What they need must fit into the processor's cache.
+/// Elements prefetched at a time. Their working set must fit in the CPU cache.
 pub(crate) const WINDOW: usize = 32;
 /// A smaller index is in the cache anyway.
 const INDEX_ENTRIES_MIN: u64 = 8_192;
@@ -23,7 +22,7 @@ pub(crate) struct Lookahead(Vec<Seek>);
 
 struct Seek {
     index: IndexId,
-    /// The entry of the element that is the key. None if the element itself is the key.
+    /// The map entry that holds the key, or None if the element itself is the key.
     entry: Option<Arc<str>>,
     /// The relationships that the plan creates at the node that is found.
     links: Vec<(Direction, TypeId)>,

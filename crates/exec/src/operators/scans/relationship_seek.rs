@@ -24,7 +24,7 @@ pub(crate) struct RelationshipIndexSeek {
     pub(crate) keys: Arc<[Arc<str>]>,
     pub(crate) predicates: Predicates,
     pub(crate) cursor: IndexCursor,
-    /// The last relationship, if it has yet to be returned with its end nodes exchanged.
+    /// The last relationship, if it has yet to be returned with its endpoints swapped.
     pub(crate) reversed: Option<RelationshipId>,
 }
 
@@ -46,7 +46,7 @@ impl RelationshipIndexSeek {
         })
     }
 
-    /// Returns the next relationship, and whether to exchange its end nodes.
+    /// Returns the next relationship, and whether to swap its endpoints.
     fn next_found(&mut self, context: &mut Context<'_>) -> Option<(RelationshipId, bool)> {
         if let Some(id) = self.reversed.take() {
             return Some((id, true));

@@ -1,5 +1,5 @@
-//! Finds the index or constraint that a command from before Neo4j 5 means. `DROP INDEX ON :Person(name)`, for
-//! example, names the label and the keys, but not the index.
+//! Resolves indexes and constraints for pre-Neo4j 5 commands such as `DROP INDEX ON :Person(name)`, which
+//! identify them by label and keys.
 
 use std::sync::Arc;
 

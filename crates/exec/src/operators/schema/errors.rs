@@ -1,6 +1,5 @@
-//! Errors about indexes and constraints, with the messages of Neo4j 5.26, because libraries search
-//! these messages for certain words (`tests/long/libraries/words.toml` lists them by library). Our own
-//! additions come after those words.
+//! Index and constraint errors. They use Neo4j 5.26's wording because libraries match on it (see
+//! `tests/long/libraries/words.toml`). Extra detail is appended.
 
 use std::sync::Arc;
 
@@ -46,7 +45,7 @@ fn constraint_pattern(graph: &Graph, constraint: &ConstraintDefinition) -> Strin
     described(graph, std::iter::once(constraint.entity), &constraint.keys)
 }
 
-/// Returns a text such as `Constraint( name='u', type='UNIQUENESS', schema=(:Customer {email}) )`.
+/// Returns a string such as `Constraint( name='u', type='UNIQUENESS', schema=(:Customer {email}) )`.
 fn constraint_text(graph: &Graph, constraint: &ConstraintDefinition) -> String {
     let kind = constraint_kind(constraint).replace('_', " ");
     let pattern = constraint_pattern(graph, constraint);
@@ -165,8 +164,8 @@ fn entity_words(graph: &Graph, entity: EntityKind) -> (&'static str, &'static st
     }
 }
 
-/// Returns whether the user may know that the entity exists and has values for the keys of the constraint.
-/// Messages say nothing about other entities, although their values count for the constraint.
+/// Returns whether the user may see the entity and its constrained properties. Hidden entities are subject to
+/// the constraint but never appear in messages.
 fn is_shown(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> bool {
     constraint.keys.iter().all(|key| !graph.entity_property(constraint.entity, id, *key).is_null())
 }
@@ -180,7 +179,7 @@ fn shown(value: &Value) -> String {
     }
 }
 
-/// Returns a text such as ``property `a` = 1`` or ``properties `a` = 1, `b` = 'x'``.
+/// Returns a string such as ``property `a` = 1`` or ``properties `a` = 1, `b` = 'x'``.
 fn values_of(graph: &Graph, constraint: &ConstraintDefinition, id: u64) -> String {
     let pairs: Vec<_> = constraint
         .keys
@@ -217,7 +216,7 @@ fn rule_text(graph: &Graph, constraint: &ConstraintDefinition, violation: &Viola
     }
 }
 
-/// Existing data violate a new constraint. `why` describes the first violation.
+/// Existing data violates a new constraint. `why` describes the first violation.
 fn not_created(graph: &Graph, constraint: &ConstraintDefinition, why: &str) -> ExecError {
     let message = format!(
         "Unable to create {}:\n{}. Note that only the first found violation is shown.",
@@ -236,7 +235,7 @@ pub(crate) fn rule_violated(graph: &Graph, violation: &Violation) -> ExecError {
     )
 }
 
-/// Converts the error with which the graph refused an effect.
+/// Converts the error for an effect that the graph rejected.
 pub(crate) fn refused(graph: &Graph, effect: &Effect, error: ApplyError) -> ExecError {
     let created = match effect {
         Effect::CreateConstraint { constraint, .. } => Some(constraint),

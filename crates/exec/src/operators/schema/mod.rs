@@ -95,7 +95,7 @@ fn conflict_of_index(graph: &Graph, new: &IndexDefinition) -> Option<ExecError> 
     })
 }
 
-/// Lets the client of IF NOT EXISTS wait for an existing index, as its creator does.
+/// Makes IF NOT EXISTS wait for an existing index's build, as the original CREATE does.
 fn join_build(context: &mut Context<'_>, is_meant: impl Fn(&IndexDefinition) -> bool) {
     let builds = context.access.graph().populations().map(|(_, build)| build);
     context.statement.builds.extend(builds.filter(|build| build.index().is_some_and(&is_meant)).cloned());
@@ -318,7 +318,8 @@ impl RowOperator for Schema {
     }
 }
 
-/// Returns the kind of an index. `settings` is null, or the map that `samyama._engine.admin.schema` has made of the command's OPTIONS.
+/// Returns the kind of an index. `settings` is null, or the map that `samyama._engine.admin.schema` built
+/// from the command's OPTIONS.
 fn index_kind(asked: IndexType, others: Vec<EntityKind>, settings: &Value) -> Result<IndexKind, ExecError> {
     let setting = |name| if let Value::Map(map) = settings { map.get(name) } else { None };
     Ok(match asked {

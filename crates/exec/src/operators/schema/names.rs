@@ -1,4 +1,4 @@
-//! The names under which Neo4j shows the kinds of indexes and constraints.
+//! Neo4j's display names for index and constraint kinds.
 
 use samyama_graph::{ConstraintDefinition, ConstraintKind, EntityKind, IndexKind};
 

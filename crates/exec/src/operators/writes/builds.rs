@@ -1,4 +1,4 @@
-//! The builds that a statement starts or has to wait for.
+//! Index and constraint builds that a statement starts or waits for.
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
@@ -14,14 +14,15 @@ use crate::operators::schema::errors;
 use crate::{Access, ExecError, Growth, Reservation, SharedMemory};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
-/// Writes do not pay for a populating index, so they can outrun its build. After this many rounds, bulk writes wait for it.
+/// Writes do not maintain a populating index, so they can outrun its build. After this many rounds, bulk
+/// writes wait for it.
 const UNTHROTTLED_ROUNDS: usize = 2;
 const BULK_EFFECTS_MIN: usize = 32;
 
-/// Checks and reserves the index memory of an effect again, on a newer graph than that of its statement.
+/// Rechecks and reserves an effect's index memory against a newer graph than its statement saw.
 ///
 /// # Errors
-/// That much is not left.
+/// Not enough memory is available.
 pub fn recheck_index_memory(
     graph: &Graph,
     effect: &Effect,
@@ -58,13 +59,14 @@ fn reserve_for_builds(
     effect: &Effect,
     memory: &Arc<dyn SharedMemory>,
 ) -> Result<(), ExecError> {
-    // The estimate covers all indexes, so it stays with one that is large and slow to build.
+    // The estimate covers all indexes, so attach it to a large, slow build.
     let slowest = fed.iter().max_by_key(|build| build.index().is_some_and(|index| index.kind.has_terms()));
     slowest.map_or(Ok(()), |build| reserve(build, net_growth_bytes(graph, effect), memory))
 }
 
 impl Context<'_> {
-    /// Validates a new constraint. An index is only built after the commit, so it takes the statement's memory for it along.
+    /// Validates a new constraint. An index is built after the commit, so its build inherits the statement's
+    /// reservation.
     pub(super) fn start_build(&mut self, build: Arc<SchemaBuild>, effect: &Effect) -> Result<(), ExecError> {
         if build.is_validation() {
             self.await_content(&build, |error| errors::refused(self.graph(), effect, error))?;
@@ -75,7 +77,7 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// Comes before an effect that may add entries to populating indexes.
+    /// Called before an effect that may add entries to populating indexes.
     pub(super) fn feed_builds(&self, effect: &Effect) -> Result<(), ExecError> {
         let is_due = || self.statement.effects.len() >= BULK_EFFECTS_MIN || effect.stores_large_value();
         let fed = self.graph().populations_fed_by(effect);
@@ -108,7 +110,8 @@ impl Context<'_> {
         Ok(Cow::Owned(Graph::clone(graph)))
     }
 
-    /// Comes before each effect. The draft takes over the indexes that the statement has read, and maintains them from then on.
+    /// Called before each effect. The draft adopts the indexes that the statement has read, and maintains
+    /// them from then on.
     pub(super) fn adopt_indexes(&mut self) {
         if let (Some(indexed), Access::Write(draft)) =
             (self.statement.indexed_graph.get_mut().take(), &mut self.access)
@@ -117,13 +120,13 @@ impl Context<'_> {
         }
     }
 
-    /// Waits until installing an index in the statement's graph is a short step.
+    /// Waits until the index can be installed cheaply in the statement's graph.
     fn await_index(&self, build: &SchemaBuild) -> Result<(), ExecError> {
         self.move_to_pool_if(|| true)?;
         self.await_content(build, |error| ExecError::internal(error.to_string()))
     }
 
-    /// Brings a build close to the statement's graph, unless another thread does.
+    /// Catches a build up to near the statement's graph, unless another thread is doing so.
     fn await_content(
         &self,
         build: &SchemaBuild,

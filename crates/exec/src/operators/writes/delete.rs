@@ -1,8 +1,7 @@
 //! DELETE: reads its whole input, then removes the relationships, then the nodes.
 //!
-//! If a deleted node still has relationships, they leave the graph together with it, so that
-//! later clauses find neither. The statement fails at its end unless it has deleted these
-//! relationships as well ([`Dangling`]).
+//! A deleted node's remaining relationships are removed with it, so later clauses see neither. The statement
+//! fails at the end unless it also deletes them explicitly ([`Dangling`]).
 
 use rustc_hash::FxHashSet;
 use samyama_base::allocator::measured;
@@ -69,10 +68,10 @@ impl PendingDeletes {
                 left.filter(|(_, one)| nodes.contains(&one.ends.start) || nodes.contains(&one.ends.end));
             self.relationships.extend(left.map(|(id, _)| *id));
         }
-        // In the order of their ids, the records and properties of relationships lie next to each other.
+        // Deleting in id order improves locality.
         self.relationships.sort_unstable();
         self.relationships.dedup();
-        // These are changes of the transaction, which have a limit of their own.
+        // These count as transaction changes, which have their own limit.
         let ((), reserved_bytes) = measured(|| {
             context.statement.deleted_relationships.reserve(self.relationships.len());
             context.statement.effects.reserve(self.relationships.len());

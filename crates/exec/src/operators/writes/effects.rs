@@ -13,10 +13,10 @@ use crate::limits::{NAME_BYTES_MAX, QUICK_EFFECT_BYTES_MAX};
 use crate::operators::schema::errors;
 use crate::{Access, Entity, ExecError};
 
-/// A value of this size does not go to the log if its statement overwrites it.
+/// Values of at least this size are not logged if the same statement overwrites them.
 const LARGE_VALUE_BYTES: usize = 512;
 
-/// Returns at most how much memory passes from a statement to its transaction with an effect.
+/// Returns an upper bound on the memory that an effect transfers from the statement to its transaction.
 fn owned_bytes(effect: &Effect) -> usize {
     // Each string may be rounded up by 7 bytes, and each date may have the name of a time zone.
     let of_item = |value: &Value| match value_bytes(value) - size_of::<Value>() {
@@ -42,8 +42,8 @@ fn owned_bytes(effect: &Effect) -> usize {
 }
 
 impl Context<'_> {
-    /// Returns an error if the effect makes the graph grow while it may not. Values that count as growth no longer count as
-    /// memory of the statement.
+    /// Fails if the effect would grow the graph beyond its limit. Values counted as growth are no longer
+    /// charged to the statement.
     fn check_growth(&self, effect: &Effect, growth: usize) -> Result<(), ExecError> {
         if growth == 0 {
             return Ok(());
@@ -58,7 +58,7 @@ impl Context<'_> {
             add_to_balance(-owned_bytes(effect).cast_signed());
             return Ok(());
         };
-        // A value that takes the place of one of the same size does not count as growth.
+        // Overwriting a value with one of the same size is not growth.
         let Some(undo) = overwritten_by(effect, self.graph()) else { return Err(refusal) };
         let fits = growth <= growth_of(&undo)
             && index_growth <= self.graph().index_growth_bytes(&undo)
@@ -66,7 +66,7 @@ impl Context<'_> {
         if fits { Ok(()) } else { Err(refusal) }
     }
 
-    /// Changes the graph and keeps the effect.
+    /// Applies and records an effect.
     pub(crate) fn apply(&mut self, mut effect: Effect) -> Result<(), ExecError> {
         check_name(&effect)?;
         self.adopt_indexes();
@@ -112,8 +112,8 @@ impl Context<'_> {
         Ok(())
     }
 
-    /// If the last effect overwrites a large value that this statement has written, lets the earlier effect remove the property
-    /// instead. Otherwise `SET n.list = n.list + x` for each row would keep every version of the list.
+    /// If the last effect overwrites a large value that this statement wrote, turns the earlier effect into a
+    /// removal. Otherwise `SET n.list = n.list + x` for each row would keep every version of the list.
     ///
     /// The earlier effect has to stay, because another entity may have taken the old value of a unique property in between.
     fn drop_overwritten_value(&mut self) {
@@ -199,7 +199,8 @@ impl Context<'_> {
         Ok(KeyId(id))
     }
 
-    /// Creates a name. One with U+0000 is refused as in Neo4j. No statement can spell it, so no backup could restore it.
+    /// Creates a token. As in Neo4j, names containing U+0000 are rejected: no statement can express them, so
+    /// a backup could not restore them.
     fn create_token(&mut self, kind: TokenKind, id: u32, name: &Arc<str>) -> Result<(), ExecError> {
         if name.contains('\0') {
             let message = "A name cannot contain the character U+0000";

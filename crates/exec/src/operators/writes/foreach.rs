@@ -1,4 +1,4 @@
-//! FOREACH: runs the body to its end for each element of a list, and returns the input row once.
+//! FOREACH: runs the body to completion for each element of a list, and returns the input row once.
 
 use samyama_graph::Value;
 

@@ -1,7 +1,7 @@
 //! SET and REMOVE: applies the items of a clause to each row, from left to right.
 //!
-//! As in Neo4j, neighbouring items `n.key = value` for the same entity count as one item. All their values
-//! are evaluated before the first property changes, so `SET n.a = n.b, n.b = n.a` exchanges two properties.
+//! As in Neo4j, consecutive `n.key = value` items for the same entity count as one item. All their values are
+//! evaluated before the first property changes, so `SET n.a = n.b, n.b = n.a` swaps two properties.
 
 use std::sync::Arc;
 
@@ -43,7 +43,7 @@ pub(crate) enum Item {
     },
 }
 
-/// Returns the entity that an expression gives. Returns None for null, because SET then does nothing.
+/// Evaluates the target entity. Returns None for null, which makes SET a no-op.
 fn entity_of(
     expression: &Expression,
     row: &mut [Value],
@@ -64,8 +64,8 @@ pub(crate) fn entity_in(value: Value, context: &mut Context<'_>) -> Result<Optio
             context.lock(Entity::Relationship(id));
             Ok(Some(Entity::Relationship(id)))
         }
-        // DELETE has removed one of its end nodes, so the relationship must be deleted before the statement
-        // ends. Nobody could see what is set on it.
+        // An endpoint was deleted, so the relationship must be deleted too and updates to it are
+        // unobservable.
         Value::Relationship(id) if context.statement.dangling.contains_key(&id) => Ok(None),
         Value::Relationship(id) => Err(deleted_relationship(id)),
         other => Err(ExecError::type_error(
@@ -108,7 +108,7 @@ fn set_property(
         Some(key) => entity.property(context.graph(), key),
     };
     context.statement.counters.properties_set += u64::from(!(is_removal && before.is_null()));
-    // If the value stays the same, there is no effect for the log. But null may stand for a value that the user may not read.
+    // An unchanged value needs no effect, but null may mask a value that the user cannot read.
     if identical(&before, &value) && !(is_removal && context.graph().is_restricted()) {
         return Ok(());
     }
@@ -159,7 +159,7 @@ impl Item {
     pub(crate) fn apply(&self, row: &mut [Value], context: &mut Context<'_>) -> Result<(), ExecError> {
         match self {
             Item::Property { entity, keys, values } => {
-                // A map in the place of the entity is an error, too: only a copy of it could be changed.
+                // A map is not a valid target either, because only a copy would change.
                 let Some(entity) = entity_of(entity, row, context)? else { return Ok(()) };
                 let mut found: SmallVec<[Value; 4]> = SmallVec::with_capacity(values.len());
                 for value in values {

@@ -1,7 +1,8 @@
-//! Gives each value that is written its own memory.
+//! Deep-copies written values.
 //!
-//! A statement can store one list in a million nodes without copying it. But a follower, or this node after a restart, decodes
-//! a million lists. Only the leader refuses writes, and it does so by the memory that it measures, so it must need as much as they do.
+//! A statement can store one list in a million nodes without copying it, but a follower or a restarted node
+//! decodes a million lists. Only the leader rejects writes, based on its measured memory, so its usage must
+//! match theirs.
 
 use std::sync::Arc;
 

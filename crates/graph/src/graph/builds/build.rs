@@ -8,10 +8,10 @@ use super::content::{BuildTarget, BuiltContent};
 use crate::graph::size::property_bytes;
 use crate::{ApplyError, Graph, IndexDefinition, IndexId};
 
-/// A build has caught up when it lacks this many changed entities for each round so far. The allowance grows, so that a stream
-/// of large transactions cannot starve it.
+/// The lag allowed per completed round for a build to count as caught up. The allowance grows so that a
+/// stream of large transactions cannot starve the build.
 const LAG_ENTITIES_PER_ROUND: usize = 512;
-/// An entity counts once more for each this many bytes of its old and new values.
+/// This many bytes of old and new values count as one additional entity.
 const LAG_BYTES_PER_ENTITY: u64 = 128;
 /// Updating an entity takes about as long as indexing this many in a scan.
 const SCANS_PER_UPDATE: usize = 8;
@@ -26,7 +26,7 @@ pub struct SchemaBuild {
     private: ContentSlot,
     rounds: AtomicUsize,
     percent: AtomicU8,
-    /// The transaction number at which it had caught up.
+    /// The transaction number at which it caught up.
     pub(super) ready_at: OnceLock<u64>,
     is_scheduled: AtomicBool,
     reservations: Mutex<Reservations>,
@@ -36,7 +36,7 @@ pub struct SchemaBuild {
 /// The memory for entries that no round has allocated yet.
 #[derive(Default)]
 struct Reservations {
-    /// For those that the running round allocates.
+    /// Reservations for the running round.
     current: Vec<Box<dyn Send>>,
     later: Vec<Box<dyn Send>>,
 }
@@ -62,7 +62,7 @@ impl ContentSlot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BuildRound {
     Done,
-    /// Another thread is running one.
+    /// Another thread is running a round.
     Busy,
     Interrupted,
 }
@@ -103,10 +103,10 @@ impl SchemaBuild {
         self.target.constraint.is_some()
     }
 
-    /// Brings the content to a version of the graph. The first round scans; later ones only read what has changed, if that is little.
+    /// Catches up to a graph version. The first round scans; later rounds apply the diff if it is small.
     ///
     /// # Errors
-    /// That version violates the constraint. The content stays as it was.
+    /// That version violates the constraint. The content is unchanged.
     pub fn run_round(&self, graph: &Graph, proceed: &dyn Fn() -> bool) -> Result<BuildRound, ApplyError> {
         let _worker = lock(&self.shared.worker);
         let source = self.target.source_in(graph);
@@ -114,7 +114,7 @@ impl SchemaBuild {
             .content()
             .is_some_and(|old| old.source.changed_in(&source).len() * SCANS_PER_UPDATE > source.len())
         {
-            // Freed first, so that the new scan has their memory.
+            // Free these first so that the new scan can reuse their memory.
             drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
         }
         self.run_in(&self.shared, graph, proceed)
@@ -166,7 +166,7 @@ impl SchemaBuild {
         self.rounds.load(Ordering::Relaxed)
     }
 
-    /// Returns whether bringing the content to this version is a short step.
+    /// Returns whether catching up to this version is cheap.
     pub fn is_close_to(&self, graph: &Graph) -> bool {
         self.nearest(graph).is_some_and(|(lag, _)| lag <= LAG_ENTITIES_PER_ROUND * self.rounds())
     }
@@ -213,7 +213,8 @@ impl SchemaBuild {
         self.is_scheduled.store(is_scheduled, Ordering::Release);
     }
 
-    /// Reserves memory until a round has allocated it or the index is dropped. Small amounts add up before `take` is called.
+    /// Reserves memory until a round has allocated it or the index is dropped. Small amounts accumulate
+    /// before `take` is called.
     pub fn reserve<R: Send + 'static, E>(
         &self,
         bytes: usize,
@@ -237,7 +238,7 @@ impl SchemaBuild {
         f64::from(self.percent.load(Ordering::Relaxed)) / 100.0
     }
 
-    /// Returns whether a thread is in a round that is not private.
+    /// Returns whether a shared round is running.
     pub fn is_running(&self) -> bool {
         matches!(self.shared.worker.try_lock(), Err(TryLockError::WouldBlock))
     }

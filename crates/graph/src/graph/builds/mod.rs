@@ -23,13 +23,14 @@ use crate::{
     NodeId, RelationshipId,
 };
 
-/// Up to both limits, a build costs no more than a small transaction, and its effect runs it.
+/// Within both limits, a build costs no more than a small transaction and runs inline.
 const INLINE_ENTITIES_MAX: usize = 128;
 const INLINE_BYTES_MAX: u64 = 32 << 10;
 
 #[derive(Clone, Default)]
 pub(crate) struct SchemaBuilds {
-    /// The builds of all versions, so that applying an effect again finds the work that is done. None if effects run all builds.
+    /// Builds across all versions, so that reapplying an effect reuses completed work. None if all builds run
+    /// inline.
     pub(super) registry: Option<Arc<Mutex<Vec<Weak<SchemaBuild>>>>>,
     /// The populating indexes of this version, by id.
     pub(super) populating: OrdMap<u32, Arc<SchemaBuild>>,
@@ -91,7 +92,7 @@ impl Graph {
         hnsw_progress().unwrap_or(1.0)
     }
 
-    /// Returns the build for the index or constraint that an effect creates, unless the effect runs it.
+    /// Returns the build for the index or constraint that an effect creates, unless it is built inline.
     pub fn build_for(&self, effect: &Effect) -> Option<Arc<SchemaBuild>> {
         let target = match effect {
             Effect::CreateIndex(index) => BuildTarget::new(Some(index), None),
@@ -126,7 +127,7 @@ impl Graph {
             .filter(|id| other.index(*id).is_some() && !other.is_populating(*id))
     }
 
-    /// Returns this graph with a populating index installed. That takes long unless its build is close to it.
+    /// Returns this graph with a populating index installed. Slow unless the build has nearly caught up.
     pub fn with_index(&self, index: IndexId) -> Graph {
         let mut graph = self.clone();
         graph.finish_population(index);

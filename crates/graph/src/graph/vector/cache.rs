@@ -1,5 +1,6 @@
-//! The HNSW graph of an index as a cache that all versions of the index share, and the builder that keeps it up
-//! to date. The cache is not replicated state: it is in no log, snapshot or fingerprint, and may be of any age.
+//! The HNSW graph of an index as a cache that all versions of the index share, and the builder that keeps it
+//! up to date. The cache is not replicated state: it is in no log, snapshot or fingerprint, and may be
+//! arbitrarily stale.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 
@@ -13,15 +14,15 @@ use super::{APPROXIMATE_MIN, Vector};
 use crate::IndexId;
 use crate::schema::Similarity;
 
-/// The vectors of one length in an index, by the id of their entity.
+/// An index's vectors of one dimension, by entity id.
 pub(super) type Vectors = OrdMap<u64, Vector>;
 
-/// A step takes at least this many changes, if there are so many. A step copies much of the HNSW graph's links,
-/// so large indexes take larger steps.
+/// The minimum batch size of a step. A step copies much of the HNSW graph's links, so large indexes take
+/// larger steps.
 const STEP_CHANGES_MIN: usize = 1_024;
 const STEPS_PER_BUILD_MAX: usize = 64;
 
-/// A complete graph is saved again when this fraction of it has changed, and one that is being built at the second fraction.
+/// The changed fraction that triggers a save, for a complete graph and for one still being built.
 const UNSAVED_DIVISORS: (usize, usize) = (50, 4);
 
 /// An HNSW graph together with the vectors that it contains.
@@ -29,7 +30,7 @@ const UNSAVED_DIVISORS: (usize, usize) = (50, 4);
 pub(super) struct Built {
     pub(super) hnsw: Hnsw,
     pub(super) vectors: Vectors,
-    /// How many changes it has taken over, with those of the graphs that it has replaced.
+    /// The number of changes applied, including to the graphs it replaced.
     changes: usize,
 }
 
@@ -38,7 +39,7 @@ impl Built {
         Built { hnsw: Hnsw::new(similarity), vectors: Vectors::new(), changes: 0 }
     }
 
-    /// Takes over some of the changes that lead to `wanted`. Returns true if these were all.
+    /// Applies a batch of the changes leading to `wanted`. Returns true if none remain.
     fn advance(&mut self, wanted: &Vectors) -> bool {
         let before = self.vectors.clone();
         let mut changes = before.diff(wanted);
@@ -78,7 +79,7 @@ struct CacheState {
     saved_changes: usize,
 }
 
-/// Its lock is only held to copy or exchange pointers.
+/// Its lock is only held to copy or swap pointers.
 #[derive(Default)]
 pub(super) struct Cache(Mutex<CacheState>);
 
@@ -91,7 +92,7 @@ impl Cache {
         self.lock().built.clone()
     }
 
-    /// Notes the newest committed vectors. Returns a builder if there is work and no builder yet.
+    /// Records the newest committed vectors. Returns a builder if there is work and no builder yet.
     pub(super) fn request(
         self: &Arc<Self>,
         vectors: &Vectors,
@@ -101,8 +102,7 @@ impl Cache {
     ) -> Option<HnswBuilder> {
         let mut state = self.lock();
         state.wanted_at = transaction;
-        // An HNSW graph is kept down to half of the size at which it is built, so that an index of about that
-        // size is not built again and again.
+        // Hysteresis: keep the HNSW graph down to half the build threshold to avoid repeated rebuilds.
         let len_min = if state.wanted.is_empty() { APPROXIMATE_MIN } else { APPROXIMATE_MIN / 2 };
         let wanted = if vectors.len() < len_min { Vectors::new() } else { vectors.clone() };
         if wanted.ptr_eq(&state.wanted) || (wanted.is_empty() && state.wanted.is_empty()) {
@@ -134,21 +134,21 @@ impl Cache {
     }
 }
 
-/// What a step of a [`HnswBuilder`] has reached.
+/// The outcome of a [`HnswBuilder`] step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BuildProgress {
     /// More work is waiting.
     Behind,
-    /// The work that was known at the beginning of the step is done. New work may have come.
+    /// All work known at the start of the step is done. More may have arrived.
     CaughtUp,
     /// There was no work, or the index no longer exists. New work gets a new builder.
     Finished,
 }
 
-/// Brings one HNSW graph up to date. Its owner calls [`HnswBuilder::step`] on a thread that nobody waits for.
+/// Brings one HNSW graph up to date. Its owner calls [`HnswBuilder::step`] on a background thread.
 pub struct HnswBuilder {
     cache: Weak<Cache>,
-    /// The index, and the length of the vectors.
+    /// The index and the vector dimension.
     pub space: (IndexId, usize),
     similarity: Similarity,
     /// A new HNSW graph, which replaces one with many vacant points when it is complete.
@@ -163,10 +163,10 @@ impl HnswBuilder {
         state.built.is_none().then_some(state.wanted_at)
     }
 
-    /// Goes on from an HNSW graph that [`HnswBuilder::save`] has encoded at any time.
+    /// Resumes from any earlier output of [`HnswBuilder::save`].
     ///
     /// # Errors
-    /// The bytes are damaged, or most vectors are others by now.
+    /// The data is corrupt, or most vectors have since changed.
     pub fn load(&mut self, bytes: &[u8]) -> Result<(), FormatError> {
         let Some(cache) = self.cache.upgrade() else { return Ok(()) };
         let wanted = cache.lock().wanted.clone();
@@ -176,7 +176,8 @@ impl HnswBuilder {
         Ok(())
     }
 
-    /// Encodes the HNSW graph if enough of it has changed since the last time. Also returns a transaction number that none of its vectors is newer than.
+    /// Encodes the HNSW graph if enough has changed since the last save. Also returns an upper bound on its
+    /// vectors' transaction numbers.
     pub fn save(&mut self) -> Option<(u64, Vec<u8>)> {
         let cache = self.cache.upgrade()?;
         let mut state = cache.lock();
@@ -192,7 +193,7 @@ impl HnswBuilder {
         Some((transaction, bytes))
     }
 
-    /// Does a part of the work, and makes the result available to searches.
+    /// Processes one batch and publishes the result to searches.
     pub fn step(&mut self) -> BuildProgress {
         let Some(cache) = self.cache.upgrade() else { return BuildProgress::Finished };
         let mut state = cache.lock();
@@ -226,8 +227,8 @@ impl HnswBuilder {
         if built.hnsw.needs_rebuild() {
             let mut replacement = replacement.unwrap_or_else(empty);
             let is_ready = replacement.advance(wanted);
-            // If writes never let the builder catch up, the replacement is never complete. It is taken
-            // nevertheless when it has many vacant points itself, so that the memory stays bounded.
+            // Under sustained writes the replacement may never complete. Adopt it anyway once it has many
+            // vacant points itself, to bound memory.
             if is_ready || replacement.hnsw.needs_rebuild() {
                 replacement.changes += built.changes;
                 return (replacement, is_ready);

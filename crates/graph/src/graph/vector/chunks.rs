@@ -7,7 +7,7 @@ const CHUNK_LEN: usize = 64;
 
 #[derive(Clone)]
 pub(super) struct ChunkedVec<T> {
-    /// The unused places of the last chunk hold clones of the item with which it began.
+    /// The last chunk is padded with clones of its first item.
     chunks: Vec<Arc<[T; CHUNK_LEN]>>,
     len: usize,
 }

@@ -14,7 +14,7 @@ use crate::{
     Effect, EntityKind, Graph, IndexDefinition, IndexId, IndexKind, KeyId, NodeId, RelationshipId, ValueRef,
 };
 
-/// The vectors of one length. An index that does not name its dimensions can have vectors of several lengths.
+/// The vectors of one dimension. An index without declared dimensions can have several spaces.
 #[derive(Clone, Default)]
 pub(super) struct Space {
     pub(super) vectors: Vectors,
@@ -36,11 +36,11 @@ pub(crate) struct VectorIndex {
     pub(super) key: KeyId,
     dimensions: Option<u32>,
     pub(super) similarity: Similarity,
-    /// The spaces by the length of their vectors. None of them is empty.
+    /// Nonempty spaces by dimension.
     pub(super) spaces: OrdMap<usize, Space>,
 }
 
-/// All vector indexes of a graph. None stands for an empty list, which makes a clone of most graphs cheaper.
+/// All vector indexes of a graph. None if empty, which makes most graphs cheaper to clone.
 #[derive(Clone, Default)]
 pub(crate) struct VectorIndexes(Option<Arc<Vec<VectorIndex>>>);
 
@@ -83,7 +83,7 @@ impl VectorIndex {
         Some(index)
     }
 
-    /// Takes over these entities from a version of the source.
+    /// Updates these entities from a version of the source.
     pub(crate) fn update(&mut self, source: &IndexSource, ids: impl Iterator<Item = u64>) {
         for id in ids {
             let value = source.values(id).next().filter(|_| source.contains(id));
@@ -91,7 +91,8 @@ impl VectorIndex {
         }
     }
 
-    /// Returns the share of the vectors that the HNSW graphs have, or 1 once these have reached `transaction`.
+    /// Returns the fraction of the vectors that the HNSW graphs have, or 1 once these have reached
+    /// `transaction`.
     pub(crate) fn hnsw_progress(&self, transaction: u64) -> f64 {
         let missing: usize = self.spaces.values().map(|space| space.cache.missing(transaction)).sum();
         let all: usize = self.spaces.values().map(|space| space.vectors.len()).sum();
@@ -188,8 +189,8 @@ impl Graph {
         if is_same { Ok(()) } else { Err("the vector indexes differ from a scan".into()) }
     }
 
-    /// Makes the HNSW graphs of the vector indexes follow this version, which should be the newest committed one.
-    /// Returns the builders that the caller has to run. If nobody runs them, searches compare all vectors.
+    /// Makes the HNSW graphs of the vector indexes follow this version, which should be the newest committed
+    /// one. Returns the builders that the caller has to run. Without them, searches use a full scan.
     pub fn request_vector_builds(&self) -> Vec<HnswBuilder> {
         let mut builders = Vec::new();
         for index in self.vectors.all() {

@@ -1,9 +1,9 @@
-//! Vectors, their similarity on Neo4j's scale of 0 to 1, and the search for the nearest ones.
+//! Vector similarity, on Neo4j's scale of 0 to 1, and nearest neighbor search.
 //!
-//! A vector index has two parts. Its vectors (`entries.rs`) belong to a version of the graph, like the entries of
-//! every other index. Its HNSW graph (`hnsw.rs`) takes long to build, so it is a cache that follows the committed
-//! vectors in the background (`cache.rs`). A search (`nearest.rs`) asks the HNSW graph, and corrects the answer by
-//! the difference between the two parts.
+//! A vector index has two parts. Its vectors (`entries.rs`) belong to a version of the graph, like the
+//! entries of every other index. Its HNSW graph (`hnsw/`) is slow to build, so it is a cache that follows the
+//! committed vectors in the background (`cache.rs`). A search (`nearest.rs`) queries the HNSW graph and
+//! corrects the result for the difference between the two parts.
 
 mod cache;
 mod chunks;
@@ -22,7 +22,7 @@ pub use crate::schema::Similarity;
 
 use crate::Value;
 
-/// A search among fewer vectors than this compares all of them, and is exact.
+/// Smaller indexes use exact search.
 pub const APPROXIMATE_MIN: usize = 4_096;
 
 /// Returns the numbers of a list or VECTOR. Returns None if the value is neither, if the list is empty, or if it

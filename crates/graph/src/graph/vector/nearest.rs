@@ -1,8 +1,7 @@
 //! Finds the nearest vectors in one version of an index.
 //!
-//! The HNSW graph may be older or newer than that version. Its entities whose vectors the version does not have
-//! are ignored, and the vectors that it lacks are compared one by one. So its age decides how long a search takes,
-//! but every result is an entity of the version, with its exact score.
+//! The HNSW graph may be older or newer than that version. Stale entries are ignored and missing vectors are
+//! scanned, so staleness affects speed, but every result belongs to the version and has its exact score.
 
 use std::collections::BinaryHeap;
 
@@ -15,12 +14,12 @@ use crate::schema::Similarity;
 use crate::store::prefetch::prefetch;
 use crate::{Graph, IndexId};
 
-/// By default, a search in the HNSW graph keeps twice as many candidates as were asked for, and this many more.
+/// The default candidate count is twice the requested count plus this.
 const EXTRA_CANDIDATES: usize = 12;
-/// A search in the HNSW graph gives way to the scan once it has compared one of so many vectors. That happens
-/// if a filter accepts few entities, and then the scan has few vectors to compare.
+/// HNSW search falls back to a scan after visiting one in this many vectors. That happens with selective
+/// filters, which also make the scan cheap.
 const VECTORS_PER_VISIT_MIN: usize = 8;
-/// It may compare this many points for each candidate in any case.
+/// The minimum visit budget per candidate.
 const VISITS_PER_CANDIDATE: usize = 40;
 const VECTORS_PER_CHECK: usize = 1_024;
 
@@ -29,13 +28,13 @@ const VECTORS_PER_CHECK: usize = 1_024;
 pub struct VectorSearch<'a> {
     pub query: &'a Vector,
     pub count: usize,
-    /// Whether all vectors are compared, however many they are.
+    /// Forces an exhaustive search.
     pub is_exact: bool,
-    /// How many candidates an approximate search keeps. With more, it takes longer and misses less.
+    /// The candidate count of an approximate search. Higher values trade speed for recall.
     pub candidates: Option<usize>,
-    /// Only these entities are found. They are in ascending order, without repetitions.
+    /// Restricts the search to these sorted, distinct entities.
     pub among: Option<&'a [u64]>,
-    /// Only entities that this accepts are found.
+    /// Results must pass this filter.
     pub filter: &'a dyn Fn(u64) -> bool,
 }
 
@@ -73,8 +72,8 @@ impl Nearest<'_> {
         Ok(())
     }
 
-    /// Offers what the HNSW graph finds, and returns the entities whose vectors it lacks. Offers nothing and
-    /// returns None if all vectors have to be compared.
+    /// Adds the HNSW results as candidates and returns the entities missing from the HNSW graph. Adds nothing
+    /// and returns None if a full scan is needed.
     fn approximate(&mut self, space: &Space) -> Option<Vec<u64>> {
         let VectorSearch { query, count, is_exact, candidates, among, filter } = self.search;
         let len = among.map_or(usize::MAX, <[u64]>::len).min(space.vectors.len());
@@ -100,7 +99,7 @@ impl Nearest<'_> {
         let visits_max = (len / VECTORS_PER_VISIT_MIN).max(width * VISITS_PER_CANDIDATE);
         let beam = Beam { width, visits_max, accepts: Some(&accepts) };
         let mut points = built.hnsw.search(query, &beam).filter(|points| points.len() == width)?;
-        // The points are ordered by rounded distances, so more of them than needed are compared exactly.
+        // The points are ordered by quantized distance, so oversample before exact reranking.
         points.truncate(count + (width - count).div_ceil(4));
         points.iter().for_each(|(vector, _)| prefetch(vector.numbers()));
         for (vector, entities) in points {
@@ -111,11 +110,11 @@ impl Nearest<'_> {
 }
 
 impl Graph {
-    /// Returns the nearest entities of a vector index with their scores, the nearest first. They are as many as
-    /// were asked for, if the reader may see so many that pass the filter.
+    /// Returns the nearest entities and their scores, nearest first. The requested count is always returned
+    /// if enough visible entities pass the filter.
     ///
     /// # Errors
-    /// The error of `check`, which a scan calls from time to time.
+    /// The error of `check`, which a scan calls periodically.
     pub fn nearest_vectors<E>(
         &self,
         index: IndexId,

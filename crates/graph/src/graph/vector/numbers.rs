@@ -1,7 +1,7 @@
-//! Vectors of 32-bit floats, their rounded form of one byte for each number, and the distances between them.
+//! f32 vectors, their 8-bit quantized form, and distance functions.
 //!
-//! The distance is the square of the Euclidean distance. For the cosine similarity, both vectors are first
-//! scaled to the length 1. Sums are added in a fixed order, so every processor computes the same result.
+//! Distances are squared Euclidean. For cosine similarity, vectors are normalized first. The summation order
+//! is fixed, so results are identical on every CPU.
 
 use std::sync::Arc;
 
@@ -9,20 +9,20 @@ use crate::Value;
 use crate::schema::Similarity;
 use crate::store::prefetch::prefetch;
 
-/// A distance between rounded vectors is used if it is this many times as large as its largest possible error.
+/// A quantized distance is used if it is at least this many times its error bound.
 const DISTANCE_PER_ERROR_MIN: f64 = 8.0;
 /// Up to this many products of two bytes can be added in 32 bits.
 const PRODUCTS_MAX: usize = 1 << 16;
-/// The number of sums that are kept side by side, so that the compiler uses SIMD instructions.
+/// The number of independent accumulators, which enables autovectorization.
 const LANES: usize = 16;
-/// Adding this rounds a small float to an integer, which is then in the lowest bits. Unlike a cast, that has SIMD instructions.
+/// Adding this rounds a small float to an integer in the low bits. Unlike a cast, it vectorizes.
 const ROUNDING: f64 = (3_u64 << 51) as f64;
 
-/// At least one number, all of them finite.
+/// A nonempty vector of finite numbers.
 #[derive(Clone, Debug)]
 pub struct Vector {
     numbers: Arc<[f32]>,
-    /// The square of the length.
+    /// The squared norm.
     square: f64,
 }
 
@@ -73,15 +73,15 @@ impl Vector {
     }
 }
 
-/// A vector together with a copy that is rounded to bytes. Comparing the copies reads a quarter of the memory.
+/// A vector and its 8-bit quantized copy, which needs a quarter of the memory bandwidth.
 #[derive(Clone)]
 #[repr(align(64))]
 pub(super) struct Quantized {
     pub(super) vector: Vector,
     bytes: Arc<[i8]>,
-    /// The number for which a byte with the value 1 stands.
+    /// The quantization step.
     unit: f64,
-    /// The square of the length of the copy.
+    /// The squared norm of the quantized copy.
     square: f64,
     /// The Euclidean distance between the vector and the copy.
     error: f64,
@@ -106,7 +106,8 @@ impl Quantized {
         Quantized { vector: vector.clone(), bytes, unit, square, error }
     }
 
-    /// Returns about the distance. It is exact for vectors that are too close for bytes to tell them apart.
+    /// Returns the approximate distance, or the exact one if the vectors are too close to resolve when
+    /// quantized.
     #[inline]
     pub(super) fn distance(&self, other: &Quantized, similarity: Similarity) -> f64 {
         let product = self.unit * other.unit * byte_product(&self.bytes, &other.bytes);
@@ -124,7 +125,7 @@ impl Quantized {
     }
 }
 
-/// Adds `term` over all pairs of numbers. It computes with 64 bits, in which finite numbers cannot overflow.
+/// Sums `term` over all coordinate pairs in f64, where finite inputs cannot overflow.
 fn sum(a: &[f32], b: &[f32], term: impl Fn(f64, f64) -> f64) -> f64 {
     with_simd(
         #[inline(always)]
@@ -159,7 +160,7 @@ fn byte_product_portable(a: &[i8], b: &[i8]) -> f64 {
     a.chunks(PRODUCTS_MAX).zip(b.chunks(PRODUCTS_MAX)).map(|(a, b)| f64::from(part(a, b))).sum()
 }
 
-/// Multiplies 32 bytes at a time, where the compiler's own code multiplies 8.
+/// Multiplies 32 bytes at a time, versus 8 with autovectorization.
 #[cfg(target_arch = "x86_64")]
 #[target_feature(enable = "avx2")]
 fn byte_product_avx2(a: &[i8], b: &[i8]) -> f64 {

@@ -1,4 +1,4 @@
-//! Compares searches with a plain computation on the properties, for HNSW graphs of every age.
+//! Compares searches with brute force, for HNSW graphs of varying staleness.
 
 use std::cell::Cell;
 
@@ -54,7 +54,7 @@ fn build(graph: &Graph) {
     }
 }
 
-/// Checks the scores and the recall of searches, and returns at how many entities they looked on average.
+/// Checks scores and recall, and returns the average number of entities visited.
 fn check(graph: &Graph, offset: f32, accepts: fn(u64) -> bool) -> u64 {
     const QUERIES: u64 = 20;
     let similarity = graph.vectors.get(INDEX).expect("the index exists").similarity;

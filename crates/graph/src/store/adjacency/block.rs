@@ -1,7 +1,7 @@
 //! The relationships of one type and one direction at the 32 nodes of a page.
 //!
-//! The entries of all these nodes lie in one array, node after node (compressed sparse rows). A node with more
-//! than `INLINE_MAX` entries has a [`Group`] of its own instead, which limits what a change has to copy.
+//! The entries of all these nodes are stored in one array (compressed sparse rows). A node with more than
+//! `INLINE_MAX` entries has a [`Group`] of its own instead, which limits what a change has to copy.
 
 use triomphe::{Arc, HeaderSlice};
 
@@ -12,7 +12,7 @@ use crate::{Adjacent, TypeId};
 
 /// The number of nodes in a page.
 pub(super) const SLOTS: usize = 32;
-/// The most entries that one node has in the common array.
+/// Maximum entries per node in the common array.
 const INLINE_MAX: usize = 32;
 
 #[derive(Clone)]
@@ -23,7 +23,7 @@ pub(super) struct Block {
     content: Arc<Content>,
 }
 
-/// The header and the common array in one allocation. The end of the array is room for more entries.
+/// The header and the common array in one allocation. The array ends with spare capacity.
 type Content = HeaderSlice<Header, [Adjacent]>;
 
 #[derive(Clone)]
@@ -59,8 +59,8 @@ impl Header {
     }
 }
 
-/// Returns the length of an array for at least `len` entries. Allocators round a size up to one of four steps
-/// between two powers of two, so the array gets the room that would be wasted otherwise.
+/// Returns a capacity of at least `len` that fills an allocator size class. There are four classes per power
+/// of two.
 fn capacity_for(len: usize) -> usize {
     let fixed_bytes = size_of::<usize>() + size_of::<Header>();
     let bytes = fixed_bytes + len * size_of::<Adjacent>();
@@ -77,7 +77,7 @@ fn allocate(header: Header, entries: &[Adjacent], capacity: usize) -> Arc<Conten
     Arc::from_header_and_slice(header, &padded)
 }
 
-/// Moves the entries from the position `from` on, so that the node in `slot` has `change` entries more.
+/// Shifts the entries starting at `from` to resize the node in `slot` by `change`.
 fn shift(content: &mut Content, slot: usize, from: usize, change: i16) {
     content.slice.copy_within(from..content.header.len(), from.wrapping_add_signed(change.into()));
     for start in &mut content.header.starts[slot + 1..] {
@@ -114,13 +114,13 @@ impl Block {
         Block { type_id, present, content: allocate(header, &entries, capacity_for(entries.len())) }
     }
 
-    /// Returns the common array from the entries of a node on.
+    /// Returns the common array starting at a node's entries.
     #[inline]
     pub(super) fn entries_from(&self, slot: usize) -> &[Adjacent] {
         &self.content.slice[self.content.header.range(slot).start..]
     }
 
-    /// Starts to load everything that a change has to copy.
+    /// Prefetches everything that an update must copy.
     #[inline]
     pub(super) fn prefetch(&self) {
         prefetch(&*self.content);
@@ -152,7 +152,8 @@ impl Block {
         }
     }
 
-    /// Returns the content for writing, with room for `more` entries. Content that is shared or mostly unused is copied first.
+    /// Returns the content for writing, with capacity for `more` entries. Content that is shared or mostly
+    /// unused is copied first.
     fn own(&mut self, more: usize) -> &mut Content {
         let Content { header, slice } = &*self.content;
         let needed = header.len() + more;
@@ -179,7 +180,7 @@ impl Block {
         content.slice[at] = entry;
     }
 
-    /// Removes an entry. Returns false if it was not there.
+    /// Removes an entry. Returns false if it was not present.
     pub(super) fn remove(&mut self, slot: usize, entry: Adjacent) -> bool {
         let content = self.own(0);
         let header = &mut content.header;

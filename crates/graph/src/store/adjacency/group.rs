@@ -1,4 +1,4 @@
-//! The relationships of one type and one direction at a node that has many of them.
+//! The relationships of one type and direction at a high-degree node.
 //!
 //! A group is one shared slice of exact size. With more than `SMALL_MAX` entries it becomes a persistent
 //! B+-tree of chunks, so that an insert at a node with a million relationships copies only one chunk and the
@@ -176,7 +176,7 @@ fn insert_below(branches: &mut Vec<Branch>, entry: Adjacent) {
             chunk.insert(place, entry);
             (chunk.len() > CHUNK_MAX).then(|| {
                 let right = chunk.split_off(cut);
-                *chunk = chunk.to_vec(); // This frees the unused room.
+                *chunk = chunk.to_vec(); // Frees the spare capacity.
                 Branch { first: right[0], below: Below::Chunk(Arc::new(right)) }
             })
         }

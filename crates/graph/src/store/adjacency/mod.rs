@@ -98,7 +98,7 @@ fn node_and_neighbour(ends: RelationshipEnds, direction: Direction) -> (NodeId, 
 struct EntryBucket {
     /// The entries are counted first, because a vector that grew as it was filled would need twice the memory.
     count: usize,
-    /// The number beside an entry has the page within the bucket in its highest byte, then the type, then the slot.
+    /// The sort key packs the page within the bucket (top byte), the type and the slot.
     entries: Vec<(u32, Adjacent)>,
 }
 
@@ -154,7 +154,7 @@ impl Adjacency {
         *page = AdjacencyPage::new([before, &[block], after].concat());
     }
 
-    /// Removes an entry. Returns false if it was not there.
+    /// Removes an entry. Returns false if it was not present.
     pub(crate) fn remove(&mut self, node: NodeId, type_id: TypeId, entry: Adjacent) -> bool {
         let page = self.pages.get_mut(node.0 / SLOTS as u64);
         let Some(block) = page.block_mut(type_id) else { return false };
@@ -184,8 +184,7 @@ impl Adjacency {
         self.blocks(node, type_id).iter().map(|block| block.degree(slot(node))).sum()
     }
 
-    /// Reads the way to the entries of many nodes, one level at a time. The loads of one level do not depend on
-    /// each other, so the processor waits for many cache misses at once.
+    /// Walks to the entries of many nodes one level at a time, so that independent cache misses overlap.
     pub(crate) fn prefetch(&self, ids: &[u64], type_id: Option<TypeId>) {
         let nodes = ids.iter().map(|id| NodeId(*id));
         let pages: Vec<_> = nodes.clone().map(|node| self.blocks(node, None)).collect();
@@ -199,7 +198,7 @@ impl Adjacency {
         black_box(starts.iter().filter_map(|entries| Some(entries.first()?.neighbour())).max());
     }
 
-    /// Does the same as `prefetch` for nodes that will get a relationship, which copies their whole blocks.
+    /// Like `prefetch`, for inserts, which copy whole blocks.
     pub(crate) fn prefetch_for_insert(&self, nodes: &[NodeId], type_id: TypeId) {
         let pages: Vec<_> = nodes.iter().filter_map(|node| self.pages.get(node.0 / SLOTS as u64)).collect();
         pages.iter().for_each(|page| prefetch(*page));

@@ -1,4 +1,4 @@
-//! Exports as CSV. Each row of the procedure has the text of one batch, and the first one also has the header.
+//! CSV export. Each result row holds one batch, and the first includes the header.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::iter::repeat_n;
@@ -25,7 +25,7 @@ enum Quoting {
 const QUOTINGS: &[(&str, Quoting)] =
     &[("always", Quoting::Always), ("ifNeeded", Quoting::IfNeeded), ("none", Quoting::Never)];
 
-/// The text of a field. None is written as nothing, also where an empty string has quotes.
+/// None is written as an empty field, even when empty strings are quoted.
 type CsvCell = Option<String>;
 
 enum CsvRecords {
@@ -47,7 +47,7 @@ struct CsvExport {
     delimiter: char,
     quoting: Quoting,
     differentiates_nulls: bool,
-    /// Within quotes, LOAD CSV takes a backslash for an escape, and other programs do not.
+    /// Within quotes, LOAD CSV treats a backslash as an escape, and other programs do not.
     escapes_backslashes: bool,
     progress: Progress,
 }

@@ -1,7 +1,7 @@
-//! Exports as a Cypher script. Each row of the procedure has the statements of one batch.
+//! Cypher script export. Each result row holds one batch of statements.
 //!
-//! A relationship finds its nodes by a key that a constraint makes unique. A node without one gets a temporary label and its id as
-//! a property, which the end of the script removes. They have APOC's names, with a number if the graph uses these.
+//! Relationships look up their endpoints by unique key. Nodes without one get a temporary label and id
+//! property, removed at the end of the script. These use APOC's names, with a numeric suffix on collision.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,7 +58,7 @@ struct CypherExport {
     unique_keys: Vec<UniqueKey>,
     /// The number of nodes that get the temporary label.
     temporary_nodes: usize,
-    /// [`TEMPORARY_NAMES`], changed so that the exported graph has none of them.
+    /// [`TEMPORARY_NAMES`], adjusted to avoid collisions with the exported graph.
     temporary_names: [String; 3],
     /// The relationships that were written, if they are merged.
     merged: FxHashSet<(NodeId, Arc<str>, NodeId)>,
@@ -187,13 +187,13 @@ impl CypherExport {
     }
 
     fn key_of(&self, node: &ExportedNode) -> Option<&UniqueKey> {
-        // MERGE refuses NaN, and no comparison would find it.
+        // MERGE rejects NaN, and no comparison would find it.
         let has = |key: &Arc<str>| node.properties.get(key).is_some_and(|value| !has_nan(value));
         self.unique_keys.iter().find(|key| node.labels.contains(&key.label) && key.properties.iter().all(has))
     }
 
-    /// Takes the label and the properties out of a node by which the script finds it. Returns the pattern that matches them in
-    /// the map `row`, and these properties.
+    /// Extracts a node's identifying label and properties. Returns a pattern that matches them against `row`,
+    /// and the properties.
     fn take_key(&self, id: NodeId, node: &mut ExportedNode, row: &str) -> (String, Map) {
         let Some(UniqueKey { label, properties }) = self.key_of(node) else {
             let [label, key, _] = &self.temporary_names;
@@ -252,7 +252,7 @@ impl CypherExport {
         Ok((clauses, format!("{row}properties:{}}}", literal(&one.properties, context)?)))
     }
 
-    /// Writes a transaction with the next entities of one kind, and counts them off `room`.
+    /// Writes a transaction with the next entities of one kind, and subtracts their count from `room`.
     fn write_entities(
         &mut self,
         part: ScriptPart,

@@ -1,4 +1,4 @@
-//! Collects the nodes and relationships of an export, and reads them as the caller's user may see them.
+//! Collects and reads the entities of an export, subject to the user's privileges.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use samyama_graph::{Map, NodeId, RelationshipId, Value};
 
 use crate::native::failed;
 
-/// Each entity once, in the order of the ids.
+/// Distinct entities in id order.
 #[derive(Default)]
 pub struct Subgraph {
-    /// The first word of the column `source`.
+    /// The first word of the `source` column.
     pub origin: &'static str,
     pub nodes: BTreeSet<NodeId>,
     pub relationships: BTreeSet<RelationshipId>,
@@ -89,7 +89,7 @@ impl ExportedNode {
         Ok(Self { labels, properties: Map::from_pairs(named) })
     }
 
-    /// Returns the labels as CSV and GraphML have them: `:A:B`.
+    /// Formats labels for CSV and GraphML: `:A:B`.
     pub fn joined_labels(&self) -> String {
         self.labels.iter().flat_map(|label| [":", label]).collect()
     }

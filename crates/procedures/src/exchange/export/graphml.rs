@@ -1,4 +1,4 @@
-//! Exports as GraphML. The whole text is one row, as in APOC.
+//! GraphML export. As in APOC, the whole document is one row.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ type KeyType = (&'static str, Option<&'static str>);
 
 const STRING: KeyType = ("string", None);
 
-/// The keys of nodes, or those of edges.
+/// Key declarations for nodes or edges.
 struct GraphmlKeys {
     element: &'static str,
     /// The key that holds the labels or the type.
@@ -83,7 +83,7 @@ pub fn export(
     context: &mut dyn ProcedureContext,
 ) -> Opened {
     let has_types = options.flag("useTypes", false)?;
-    // Labels are always written. Applications pass this key of the import because APOC's manual does.
+    // Labels are always written. Applications pass this import option because APOC's manual does.
     options.always_true("readLabels")?;
     let subgraph = selection.subgraph(options, context)?;
     let mut progress = Progress::new("graphml", subgraph.source());
@@ -147,8 +147,8 @@ impl GraphmlWriter<'_> {
         Ok(())
     }
 
-    /// Writes a node or an edge. `names` are its labels or its type. They are the first data, so that a reader can tell them from
-    /// a property that has the name of the reserved key.
+    /// Writes a node or edge. Its labels or type (`names`) come first, so a reader can distinguish them from
+    /// a property named like the reserved key.
     fn element(
         &mut self,
         keys: &GraphmlKeys,

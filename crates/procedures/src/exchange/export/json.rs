@@ -1,4 +1,4 @@
-//! Exports as JSON. The whole text is one row, as in APOC.
+//! JSON export. As in APOC, the whole document is one row.
 
 use std::slice;
 
@@ -35,7 +35,7 @@ pub fn export(
     context: &mut dyn ProcedureContext,
 ) -> Opened {
     let layout = options.choice("jsonFormat", LAYOUTS)?;
-    // JSON always shows the types that it has. Applications pass this key because APOC's manual does.
+    // JSON values are always typed. Applications pass this key because APOC's manual does.
     options.always_true("useTypes")?;
     let has_node_properties = options.flag("writeNodeProperties", true)?;
     let has_relationship_properties = options.flag("writeRelationshipProperties", has_node_properties)?;
@@ -67,7 +67,7 @@ pub fn text_of(value: &Value, context: &mut dyn ProcedureContext) -> Result<Stri
 
 pub struct JsonWriter<'a> {
     pub out: String,
-    /// Whether entities have the form for a cell of CSV, with numbers as ids and only the ids of a relationship's nodes.
+    /// Whether to use the CSV cell format, with numeric ids and endpoints reduced to their ids.
     pub is_cell: bool,
     has_node_properties: bool,
     has_relationship_properties: bool,
@@ -200,7 +200,7 @@ impl<'a> JsonWriter<'a> {
         Ok(())
     }
 
-    /// Writes a node behind the beginning of its object, and returns the number of its properties.
+    /// Writes the rest of an already opened node object, and returns its property count.
     fn node_object(&mut self, beginning: &str, id: NodeId) -> Result<usize, ExecError> {
         let ExportedNode { labels, properties } = ExportedNode::read(id, self.context)?;
         let (count, quote) = (properties.len(), if self.is_cell { "" } else { "\"" });

@@ -1,4 +1,4 @@
-//! Declares `apoc.export.FORMAT.WHAT`, and reads the arguments that all formats have.
+//! Declares `apoc.export.FORMAT.WHAT` and parses the common arguments.
 
 mod csv;
 mod cypher;
@@ -126,7 +126,7 @@ fn export(
 }
 
 impl Selection<'_> {
-    /// Compiles the query, if the selection is one.
+    /// Compiles the selection's query, if any.
     fn query(
         self,
         options: &mut OptionMap,
@@ -143,7 +143,7 @@ impl Selection<'_> {
         }
     }
 
-    /// Finds the nodes and relationships. It reads the last options, and refuses those that are left before it does the work.
+    /// Reads the remaining options, rejects unknown ones, and then collects the entities.
     fn subgraph(
         self,
         mut options: OptionMap,
@@ -187,7 +187,7 @@ impl Selection<'_> {
     }
 }
 
-/// Fails if the statement must end, or if the text may not grow any more. It is called after each piece of a text.
+/// Checks cancellation and the output size limits. Called after each append.
 fn check_growth(text: &str, context: &mut dyn ProcedureContext) -> Result<(), ExecError> {
     context.step()?;
     if text.len() > STRING_BYTES_MAX {
@@ -200,7 +200,7 @@ fn check_growth(text: &str, context: &mut dyn ProcedureContext) -> Result<(), Ex
     context.ensure_memory(text.len())
 }
 
-/// Returns a property as CSV and GraphML have it: a scalar as its text, and a list or a point as JSON.
+/// Formats a property for CSV and GraphML: scalars as plain text, lists and points as JSON.
 fn property_text(value: &Value, context: &mut dyn ProcedureContext) -> Result<String, ExecError> {
     match value {
         Value::List(_) | Value::Point(_) | Value::Vector(_) => json::text_of(value, context),

@@ -15,7 +15,7 @@ use crate::exchange::Progress;
 use crate::native::{Opened, failed, rows};
 use crate::option_map::{OptionMap, strings_of};
 
-/// What an item of a list takes beside its text, with its copies.
+/// Memory overhead per list item, including copies.
 const ITEM_BYTES: usize = 96;
 
 static FIELD: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
@@ -40,7 +40,7 @@ struct HeaderField {
     role: FieldRole,
     space: Arc<str>,
     is_list: bool,
-    /// The time zone or the coordinate system of values that name none.
+    /// The default time zone or coordinate system.
     default: Option<String>,
 }
 
@@ -83,7 +83,7 @@ impl HeaderField {
 /// An ID space, and the text of an id in it.
 type CsvKey = (Arc<str>, String);
 
-/// What the fields of one record mean.
+/// A parsed record.
 #[derive(Default)]
 struct CsvEntity {
     /// The labels, or the type.
@@ -229,7 +229,7 @@ impl CsvImport {
                 value_of_text(text.as_bytes(), kind, field.default.as_deref())
                     .map_err(|why| format!("{}: {why}", field.name))
             };
-            // Java drops the empty items at the end.
+            // Java drops trailing empty items.
             let items = text.trim_end_matches(self.array_delimiter).split(self.array_delimiter);
             let value = match field.role {
                 FieldRole::Id | FieldRole::StartId | FieldRole::EndId if text.is_empty() => {
@@ -263,7 +263,7 @@ impl CsvImport {
         Ok(entity)
     }
 
-    /// The inner error is a fault of the record.
+    /// The inner error means that the record is invalid.
     fn add_node(
         &mut self,
         entity: CsvEntity,
@@ -283,7 +283,7 @@ impl CsvImport {
         Ok(Ok(()))
     }
 
-    /// The inner error is a fault of the record.
+    /// The inner error means that the record is invalid.
     fn add_relationship(
         &mut self,
         entity: CsvEntity,

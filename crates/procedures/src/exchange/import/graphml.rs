@@ -1,4 +1,4 @@
-//! Imports GraphML. The parser resolves no DTD, and no entities but those of XML itself.
+//! GraphML import. The parser ignores DTDs and resolves only predefined XML entities.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,14 +17,14 @@ use crate::exchange::Progress;
 use crate::native::{Opened, failed, rows};
 use crate::option_map::string_of;
 
-/// An element that has begun, and not ended yet.
+/// An open element.
 #[derive(Default)]
 struct XmlElement {
     name: String,
     attributes: HashMap<String, String>,
     text: String,
     has_children: bool,
-    /// The key and the text of each child `data`, or the text of the child `default` under an empty key.
+    /// The key and text of each `data` child. A `default` child has an empty key.
     data: Vec<(String, String)>,
 }
 
@@ -45,7 +45,7 @@ impl XmlElement {
     }
 }
 
-/// The element `key`, which declares a property.
+/// A `key` element, which declares a property.
 #[derive(Clone)]
 struct DeclaredKey {
     name: Arc<str>,
@@ -76,7 +76,7 @@ impl DeclaredKey {
     }
 }
 
-/// The keys of nodes, or those of edges.
+/// Key declarations for nodes or edges.
 #[derive(Default)]
 struct DeclaredKeys {
     by_id: HashMap<String, DeclaredKey>,
@@ -108,7 +108,7 @@ struct GraphmlImport<'a> {
     node_keys: DeclaredKeys,
     edge_keys: DeclaredKeys,
     nodes: HashMap<String, NodeId>,
-    /// The edges that came before one of their nodes.
+    /// Edges that appeared before one of their endpoints.
     early_edges: Vec<XmlElement>,
     progress: Progress,
     context: &'a mut dyn ProcedureContext,
@@ -116,7 +116,7 @@ struct GraphmlImport<'a> {
 
 pub fn import(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let mut options = options_of(&arguments[1], context)?;
-    // The types that a file declares are always used. Applications pass this key of the export.
+    // Declared types are always used. Applications pass this export option on import too.
     options.always_true("useTypes")?;
     let mut import = GraphmlImport {
         reads_labels: options.flag("readLabels", false)?,
@@ -148,7 +148,7 @@ impl GraphmlImport<'_> {
     fn read(&mut self, text: &str) -> Result<(), ExecError> {
         let mut reader = Reader::from_str(text);
         reader.config_mut().expand_empty_elements = true;
-        // The first element stands for the document.
+        // The first element represents the document.
         let mut open = vec![XmlElement::default()];
         loop {
             self.context.step()?;
@@ -198,7 +198,7 @@ impl GraphmlImport<'_> {
         let texts = element.data.iter().map(|(_, text)| text).filter(|text| text.starts_with('['));
         self.context.ensure_memory(texts.map(|text| parsed_bytes(text.as_bytes())).sum())?;
         match element.name.as_str() {
-            // Data with elements in it is no value. yEd keeps the shapes of a drawing there.
+            // Data with child elements is not a value. yEd stores shapes there.
             "data" | "default" if !element.has_children => {
                 parent.data.push((element.attribute("key").unwrap_or("").to_owned(), element.text));
                 Ok(())

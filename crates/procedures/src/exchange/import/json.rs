@@ -1,4 +1,4 @@
-//! Imports the documents of `apoc.export.json`, one after the other or in a list.
+//! Imports `apoc.export.json` documents, concatenated or in a list.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::native::{Opened, failed, rows};
 use crate::option_map::{OptionMap, string_of, strings_of};
 use crate::queries::quoted_name;
 
-/// The names of types in a mapping, each with the function of Cypher that makes such a value.
+/// Mapping type names and their Cypher constructor functions.
 const MAPPED_TYPES: [(&str, &str); 7] = [
     ("point", "point"),
     ("localdate", "date"),
@@ -27,11 +27,11 @@ const MAPPED_TYPES: [(&str, &str); 7] = [
     ("duration", "duration"),
 ];
 
-/// What becomes of the properties of nodes, or of relationships. The keys are a label or type, and the key of a property.
+/// Conversion and filter rules, keyed by label or type and then by property.
 #[derive(Default)]
 struct PropertyRules {
     constructors: FxHashMap<(Arc<str>, Arc<str>), &'static str>,
-    /// The label or type `_all` stands for each one that has no entry.
+    /// The `_all` entry is the default for unlisted labels and types.
     left_out: FxHashMap<Arc<str>, FxHashSet<Arc<str>>>,
 }
 
@@ -67,7 +67,7 @@ impl PropertyRules {
         Ok(rules)
     }
 
-    /// Returns the value that a property of an entity with these labels, or this type, gets. Returns None if it is left out.
+    /// Converts a property of an entity with these labels or this type. Returns None if it is filtered out.
     fn apply(&self, key: &Arc<str>, value: &Value, names: &[Arc<str>]) -> Result<Option<Value>, String> {
         let mut filters = names.iter().filter_map(|name| self.left_out.get(name)).peekable();
         let for_all = self.left_out.get("_all").filter(|_| filters.peek().is_none());
@@ -223,7 +223,8 @@ impl JsonImport {
         let mut properties = self.properties(&self.node_rules, document, &labels, context)?;
         self.progress.count_node(properties.len());
         if self.keeps_ids {
-            // Either value would be wrong: one is data, and by the other a later import finds the node.
+            // Neither value can be dropped: one is user data, and later imports need the other to find the
+            // node.
             if properties.get(&self.id_key).is_some_and(|own| own != id) {
                 let why = format!(
                     "the node has a property `{}`. Choose another `importIdName`, or `cleanup: true`",
@@ -255,7 +256,7 @@ impl JsonImport {
         context.create_relationship(start, &type_name, end, &properties).map(drop)
     }
 
-    /// Finds a node of this file, or else one that an earlier import has made.
+    /// Finds a node from this file or, failing that, from an earlier import.
     fn find(
         &mut self,
         node: Option<&Value>,

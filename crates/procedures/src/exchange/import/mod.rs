@@ -38,7 +38,7 @@ pub const PROCEDURES: &[Native] = &[
 
 type OpenedFile = Result<Box<dyn Read + Send>, ExecError>;
 
-/// Opens an address that LOAD CSV may read, or the bytes of a parameter.
+/// Opens a URL that LOAD CSV may read, or the bytes of a parameter.
 fn open(file: &Value, context: &dyn ProcedureContext) -> OpenedFile {
     match file {
         Value::String(url) => context.open_file(url),
@@ -51,7 +51,7 @@ fn open(file: &Value, context: &dyn ProcedureContext) -> OpenedFile {
 pub fn read_all(file: OpenedFile, context: &dyn ProcedureContext) -> Result<Vec<u8>, ExecError> {
     const PIECE_BYTES: u64 = 1 << 16;
     let wait_limits = context.wait_limits();
-    // An error after a timeout is only its consequence.
+    // Report the timeout rather than the error it caused.
     let ended = |error: ExecError| wait_limits.check().err().unwrap_or(error);
     let (mut file, mut bytes) = (file.map_err(ended)?, Vec::new());
     loop {
@@ -65,7 +65,7 @@ pub fn read_all(file: OpenedFile, context: &dyn ProcedureContext) -> Result<Vec<
     }
 }
 
-/// Reads the options that all formats have.
+/// Parses the options common to all formats.
 fn options_of(config: &Value, context: &dyn ProcedureContext) -> Result<OptionMap, ExecError> {
     const BATCH_KEYS: [&str; 3] = ["batchSize", "txBatchSize", "unwindBatchSize"];
     if let Value::Map(map) = config

@@ -1,7 +1,7 @@
-//! Finds the terms within an edit distance of a given one. Exchanging two neighbours is one edit.
+//! Finds terms within an edit distance of a query term. A transposition counts as one edit.
 //!
-//! The terms are sorted, so neighbours share the first rows of their tables of distances. When a prefix is too far away already, the
-//! search jumps to the next prefix that is not.
+//! Terms are sorted, so adjacent ones share the leading rows of the distance matrix. When a prefix is already
+//! too distant, the search skips to the next viable one.
 
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
@@ -13,7 +13,7 @@ const EXPANSIONS_MAX: usize = 50;
 const TERMS_PER_CHECK: usize = 1_024;
 const TOO_FAR: u8 = EDITS_MAX as u8 + 1;
 
-/// The distances of a prefix from those prefixes of the wanted term whose lengths differ from its own by at most `EDITS_MAX`.
+/// One row of the distance matrix, limited to `EDITS_MAX` on either side of the diagonal.
 type Band = [u8; 2 * EDITS_MAX + 1];
 
 struct EditDistances {
@@ -24,7 +24,7 @@ struct EditDistances {
     rows: Vec<Band>,
 }
 
-/// Returns the most similar terms. The similarity is 1 minus the edits for each character of the shorter term.
+/// Returns the most similar terms, where similarity is `1 - edits / shorter length`.
 pub(super) fn most_similar<'a>(
     mut terms: TermCursor<'a>,
     wanted: &str,
@@ -75,7 +75,7 @@ impl EditDistances {
         self.rows[self.prefix.len()].get(at).copied().filter(|distance| *distance <= self.edits)
     }
 
-    /// Extends the prefix, unless no term that begins like that can match.
+    /// Extends the prefix if it can still lead to a match.
     fn push(&mut self, character: char) -> bool {
         let (length, mut row): (_, Band) = (self.prefix.len(), [TOO_FAR; _]);
         let (above, mut left) = (self.rows[length], TOO_FAR);
@@ -102,12 +102,13 @@ impl EditDistances {
         can_match
     }
 
-    /// Moves to the next prefix that can match: one that goes on with a greater character than `last`, or else a later one. Returns false if there is none.
+    /// Moves to the next prefix that can match: one that continues with a greater character than `last`, or
+    /// else a later one. Returns false if there is none.
     fn move_past(&mut self, mut last: Option<char>) -> bool {
         loop {
             let length = self.prefix.len();
             let mut next = last.map_or(Some('\0'), |last| (last..=char::MAX).nth(1));
-            // If the very next character does not fit, only those of the wanted term can.
+            // If the immediate successor fails, only characters of the query term can succeed.
             while let Some(character) = next {
                 if self.push(character) {
                     return true;

@@ -1,4 +1,4 @@
-//! Combines lists of hits, and returns hits in the order of their scores.
+//! Merges and ranks hit lists.
 
 use std::collections::BinaryHeap;
 
@@ -9,14 +9,14 @@ use crate::search::ranked_row;
 
 /// An entity with its score, which is not negative.
 pub(super) type Hit = (u64, f32);
-/// In ascending order of the entities, each of them once.
+/// Sorted by entity, without duplicates.
 pub(super) type Hits = Vec<Hit>;
 
-/// The best hits are found without sorting the others, because most queries want no more than these.
+/// The top hits are selected without a full sort, because most queries need no more.
 const FIRST_ROWS: usize = 32;
 const BATCH_ROWS: usize = 256;
 
-/// Unites any number of lists. It merges lists of similar lengths, so that no hit is copied more than a logarithmic number of times.
+/// A union of hit lists. Merging lists of similar length copies each hit O(log n) times.
 #[derive(Default)]
 pub(super) struct HitUnion(Vec<Hits>);
 
@@ -33,7 +33,7 @@ impl HitUnion {
     }
 }
 
-/// Returns the hits that both lists have, with the sums of their scores. The constants say whether those stay that only one list has.
+/// Merges two hit lists, summing scores. `LEFT` and `RIGHT` keep the hits found on only that side.
 pub(super) fn merge<const LEFT: bool, const RIGHT: bool>(left: Hits, right: Hits) -> Hits {
     if right.is_empty() && LEFT {
         return left;
@@ -43,7 +43,7 @@ pub(super) fn merge<const LEFT: bool, const RIGHT: bool>(left: Hits, right: Hits
     }
     let mut merged = vec![(0, 0.0); left.len() + if RIGHT { right.len() } else { 0 }];
     let (mut i, mut j, mut len) = (0, 0, 0);
-    // The loop has no branch that depends on the data, because the processor could not predict it.
+    // The loop is branchless, because the comparisons are unpredictable.
     while let (Some(a), Some(b)) = (left.get(i), right.get(j)) {
         let (in_left, in_right) = (a.0 <= b.0, b.0 <= a.0);
         let score = |hit: &Hit, counts: bool| f32::from_bits(hit.1.to_bits() * u32::from(counts));
@@ -66,7 +66,7 @@ pub(super) struct BestFirst {
     nodes: bool,
 }
 
-/// Returns a number that is smaller for a better hit. The bits of floats that are not negative sort like their values.
+/// Returns a key that sorts better hits first. Nonnegative floats sort like their bit patterns.
 #[inline]
 fn rank_key(hit: &Hit) -> u128 {
     u128::from(!hit.1.to_bits()) << 64 | u128::from(hit.0)

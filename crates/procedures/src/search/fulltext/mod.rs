@@ -77,7 +77,7 @@ fn analyzers() -> Vec<Vec<Value>> {
     Analyzer::all().iter().map(row).collect()
 }
 
-/// Returns the analyzer that the options name for the words of the query.
+/// Returns the query analyzer named in the options.
 fn query_analyzer(options: &Value) -> Result<Option<&'static Analyzer>, ExecError> {
     let Value::Map(options) = options else { return Ok(None) };
     match options.get("analyzer") {

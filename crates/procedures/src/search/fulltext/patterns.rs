@@ -1,4 +1,4 @@
-//! Translates Lucene's wildcards and regular expressions into the syntax of the crate `regex`.
+//! Translates Lucene's wildcards and regular expressions into the syntax of the `regex` crate.
 
 use regex::{Regex, RegexBuilder};
 use samyama_exec::ExecError;
@@ -13,7 +13,7 @@ const SYNTAX_TREE_FACTOR: usize = 512;
 /// A set of terms.
 #[derive(Debug)]
 pub(crate) struct TermPattern {
-    /// All of them begin with this.
+    /// The common prefix of all matches.
     pub(super) prefix: String,
     /// None if the prefix is enough.
     regex: Option<String>,

@@ -1,22 +1,22 @@
 //! Finds a phrase by the positions of its terms.
 //!
-//! Each occurrence of a term implies a position at which the phrase begins. A match is an occurrence of each term such that these
-//! positions lie at most `slop` apart. It counts 1 / (1 + their distance).
+//! Each term occurrence implies a start position for the phrase. A match has one occurrence per term, with
+//! starts at most `slop` apart, and contributes 1 / (1 + distance).
 
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::fulltext::Posting;
 use samyama_graph::{FieldReader, PostingList};
 
-/// The time and the memory of the statement are checked after about this many comparisons.
+/// Statement limits are checked after about this many comparisons.
 const WORK_PER_CHECK: usize = 1 << 14;
 
-/// One term of the phrase in one text.
+/// The positions of one phrase term in one document.
 struct TermPositions {
     /// Equal terms have the same number.
     term: usize,
     offset: i64,
-    /// The implied beginnings of the phrase, and the current one.
+    /// The implied start positions, and the current one.
     starts: Vec<i64>,
     at: usize,
 }
@@ -28,7 +28,7 @@ struct PhraseMatcher<'a> {
     context: &'a dyn ProcedureContext,
 }
 
-/// Calls `visit` for each entity with the phrase, with the sum of what its matches count. `lists` has the postings of `terms`.
+/// Calls `visit` with each matching entity and its phrase frequency. `lists` holds the postings of `terms`.
 pub(super) fn for_each_match(
     field: FieldReader<'_>,
     terms: &[(String, u32)],
@@ -102,7 +102,8 @@ impl PhraseMatcher<'_> {
         Ok(self.terms[0].starts.iter().filter(is_match).count() as f32)
     }
 
-    /// Moves a window over the text. The term that lags behind advances until it passes another one, and the narrowest window on its way counts.
+    /// Slides a window over the document. The trailing term advances until it passes another, and the
+    /// narrowest window seen is scored.
     fn sloppy_frequency(&mut self) -> Result<f32, ExecError> {
         for at in 0..self.terms.len() {
             self.terms[at].at =
@@ -130,7 +131,8 @@ impl PhraseMatcher<'_> {
         Ok(frequency)
     }
 
-    /// Moves a term to its next occurrence, and pushes on an equal term that is there. Returns false at the end of the text.
+    /// Advances a term to its next occurrence, displacing any repeated term at that position. Returns false
+    /// when exhausted.
     fn advance(&mut self, first: usize) -> Result<bool, ExecError> {
         let mut moving = Some(first);
         while let Some(own) = moving {

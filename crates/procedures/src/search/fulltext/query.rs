@@ -20,7 +20,7 @@ const RANGE_FORM: &str = "a range is written [a TO b] or {a TO b}";
 const AND: [&str; 2] = ["AND", "&&"];
 const OR: [&str; 2] = ["OR", "||"];
 
-/// None stands for all fields.
+/// None means all fields.
 type FieldName = Option<Arc<str>>;
 
 #[derive(Debug)]
@@ -61,7 +61,7 @@ pub(crate) struct Clause {
     pub(crate) boost: f32,
 }
 
-/// `rest` never begins with a blank.
+/// `rest` never starts with whitespace.
 #[derive(Clone, Copy)]
 struct Parser<'a> {
     rest: &'a str,
@@ -89,7 +89,7 @@ fn ends_word(character: char) -> bool {
     is_blank(character) || "!():^[]\"{}~/".contains(character)
 }
 
-/// Returns the position of the first character without a backslash before it for which `is_wanted` is true.
+/// Returns the position of the first unescaped character that satisfies `is_wanted`.
 fn find_unescaped(text: &str, is_wanted: impl Fn(char) -> bool) -> Option<usize> {
     let mut is_escaped = false;
     text.find(|character| {
@@ -130,7 +130,7 @@ fn edits_of(given: &str, word: &str) -> Result<u8, ExecError> {
     Ok(edits.min(EDITS_MAX) as u8)
 }
 
-/// Returns None if there are no clauses, for example because the analyzer has left nothing of their words.
+/// Returns None if there are no clauses, for example because the analyzer removed all their terms.
 fn boolean(clauses: Vec<Clause>) -> Option<Query> {
     (!clauses.is_empty()).then_some(Query::Boolean(clauses))
 }
@@ -155,7 +155,8 @@ impl<'a> Parser<'a> {
         self.rest.starts_with(signs).then(|| self.take(1))
     }
 
-    /// Returns the word or keyword that comes next. A sign with a blank behind it is a word too, as in `Alien - Resurrection`.
+    /// Returns the word or keyword that comes next. A sign followed by a space is a word too, as in `Alien -
+    /// Resurrection`.
     fn peek(&self) -> &'a str {
         match self.rest.strip_prefix(['+', '-', '!']) {
             Some(behind) => &self.rest[..usize::from(behind.starts_with(is_blank))],
@@ -181,7 +182,7 @@ impl<'a> Parser<'a> {
         (!has_operator).then(|| self.take(word.len()))
     }
 
-    /// Reads what stands between two quotes or slashes, if one comes next.
+    /// Reads a section delimited by quotes or slashes, if one comes next.
     fn enclosed(&mut self, delimiter: char) -> Result<Option<&'a str>, ExecError> {
         let Some(inside) = self.rest.strip_prefix(delimiter) else { return Ok(None) };
         let end = find_unescaped(inside, |character| character == delimiter).ok_or_else(|| {
@@ -198,7 +199,7 @@ impl<'a> Parser<'a> {
         let (mut clauses, mut is_first) = (Vec::<Clause>::new(), true);
         while is_first || !(self.rest.is_empty() || self.rest.starts_with(')')) {
             let may_join = !std::mem::take(&mut is_first);
-            // Consecutive words are analyzed together, so that the analyzer `keyword` finds `New York`.
+            // Consecutive words are analyzed together, so that the `keyword` analyzer finds `New York`.
             let words: Vec<_> = std::iter::from_fn(|| self.plain_word()).collect();
             if !words.is_empty() {
                 let terms = self.terms(field, &words.join(" "))?;
@@ -289,7 +290,7 @@ impl<'a> Parser<'a> {
         Ok(terms)
     }
 
-    /// Returns an optional clause for each term of a text. So `wi-fi` finds `wi` or `fi`.
+    /// Returns an optional clause per term, so `wi-fi` matches `wi` or `fi`.
     fn terms(&self, field: &FieldName, text: &str) -> Result<Vec<Clause>, ExecError> {
         let clause = |(term, _)| Clause {
             occur: Occur::Should,

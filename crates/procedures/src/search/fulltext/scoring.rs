@@ -1,4 +1,4 @@
-//! Finds the hits of a query, and scores them by BM25 with the statistics of the texts that the user may read.
+//! Evaluates a query with BM25 scoring, using statistics from only the documents visible to the user.
 
 use std::ops::{Bound, RangeBounds};
 
@@ -12,7 +12,7 @@ use super::hits::{Hit, HitUnion, Hits, merge};
 use super::query::{Clause, FieldQuery, Occur, Query};
 use super::{fuzzy, phrase};
 
-/// The usual constants of BM25.
+/// The standard BM25 parameters.
 const K1: f32 = 1.2;
 const B: f32 = 0.75;
 /// Memory is checked after this many terms, and not only at each tick.
@@ -68,7 +68,7 @@ impl<'a> Searcher<'a> {
     /// An entity must match every `Must` and no `MustNot`. If there is no `Must`, it has to match a `Should`.
     fn boolean(&self, clauses: &[Clause]) -> Result<Hits, ExecError> {
         let (mut required, mut optional, mut excluded) = (None, HitUnion::default(), HitUnion::default());
-        // The rarest required term comes first, so that the other lists are only asked about its entities.
+        // Start with the rarest required term, so the other lists are probed only for its matches.
         let rarity = |clause: &Clause| match (&clause.occur, &clause.query) {
             (Occur::Must, Query::Field(_, FieldQuery::Term(term))) => {
                 self.fields.iter().map(|field| field.reader.postings(term).count()).sum()
@@ -100,7 +100,8 @@ impl<'a> Searcher<'a> {
     }
 }
 
-/// Returns the entities of all lists, each with the score 1. A None stands for a term that was looked at and does not match.
+/// Returns the union of the lists with a constant score of 1. None marks a term that was examined but did not
+/// match.
 fn constant<'a>(
     lists: impl Iterator<Item = Option<PostingList<'a>>>,
     context: &dyn ProcedureContext,
@@ -158,7 +159,8 @@ impl<'a> FieldScorer<'a> {
             FieldQuery::Fuzzy { term, edits } => {
                 let similar = fuzzy::most_similar(self.reader.terms(), term, *edits, self.context)?;
                 let lists: Vec<_> = similar.iter().map(|(term, _)| self.reader.postings(term)).collect();
-                // All terms count as the most frequent one, or a rare misspelling would beat the term itself.
+                // Use the most frequent term's IDF for all, or a rare misspelling would outrank the exact
+                // term.
                 let (idf, mut union) =
                     (self.idf(lists.iter().map(PostingList::count).max().unwrap_or(0)), HitUnion::default());
                 lists.iter().zip(similar).for_each(|(list, (_, similarity))| {
@@ -204,7 +206,7 @@ impl<'a> FieldScorer<'a> {
         })
     }
 
-    /// Returns the inverse document frequency of a term that so many entities contain.
+    /// Computes the IDF from a term's document frequency.
     fn idf(&self, count: usize) -> f32 {
         ((self.entities - count as f64 + 0.5) / (count as f64 + 0.5)).ln_1p() as f32
     }

@@ -54,8 +54,8 @@ fn mismatch(operator: BinaryOperator, a: &Value, b: &Value) -> ExecError {
     )
 }
 
-/// Adds a duration to an instant: first the months (the day becomes the last of the month if necessary), then
-/// the days, then the seconds. Returns None if `instant` is not an instant.
+/// Adds a duration to an instant: first the months (clamping the day), then the days, then the seconds.
+/// Returns None if `instant` is not an instant.
 fn moved(instant: &Value, by: &Duration) -> Result<Option<Value>, ExecError> {
     let kind = match instant {
         Value::Date(_) => TemporalKind::Date,
@@ -171,7 +171,7 @@ impl LocalInstant {
         Ok(LocalInstant { days, nanoseconds, instant_ns })
     }
 
-    /// Returns the value moved by months and days, with the same local time.
+    /// Adds months and days, preserving the local time.
     fn later(&self, months: i64, days: i64, zone: &ZoneName) -> Result<LocalInstant, ExecError> {
         if months == 0 && days == 0 {
             return Ok(LocalInstant { ..*self });
@@ -187,8 +187,8 @@ impl LocalInstant {
     }
 }
 
-/// Returns the last day up to which whole days fit between the two values. This is the day of `b`. If the
-/// time of day of `b` has not reached that of `a`, it is the neighbouring day towards `a`.
+/// Returns the day on which the last whole day from `a` to `b` ends: the day of `b`, or one day closer to `a`
+/// if the final day is incomplete.
 fn reached_day(a: &LocalInstant, b: &LocalInstant) -> i64 {
     let is_short = |is_forward: bool| {
         if is_forward { b.nanoseconds < a.nanoseconds } else { b.nanoseconds > a.nanoseconds }

@@ -1,4 +1,4 @@
-//! Constructors of temporal values: from a map, a text, another value or the clock.
+//! Constructors of temporal values: from a map, a string, another value or the clock.
 
 use samyama_graph::{Map, Value};
 
@@ -113,7 +113,7 @@ fn from_text(kind: TemporalKind, text: &str, now_ns: i128) -> Result<Value, Exec
     from_text_in(kind, text, now_ns, ZoneName::Offset(0))
 }
 
-/// `zone` applies if the text names none.
+/// `zone` is the default time zone.
 pub(super) fn from_text_in(
     kind: TemporalKind,
     text: &str,
@@ -125,8 +125,8 @@ pub(super) fn from_text_in(
     let nanoseconds = parsed.nanoseconds.unwrap_or(0);
     let today = split((now_ns / i128::from(NS_PER_SECOND)) as i64, 0).0;
     if let (Some(offset), Some(days), TemporalKind::DateTime) = (parsed.offset, parsed.days, kind) {
-        // The text has an offset and a named zone. The offset gives the instant, and the zone
-        // must have this offset then.
+        // With both an offset and a named zone, the offset determines the instant and must be valid for the
+        // zone.
         let local = days * 86_400 + (nanoseconds / NS_PER_SECOND) as i64;
         let utc = local - i64::from(offset);
         let shown = zone::at_instant(&zone, utc)?;
@@ -144,8 +144,7 @@ const TIME_KEYS: [&str; 7] = ["time", "hour", "minute", "second", "millisecond",
 pub(super) const KEYS: [&[&str]; 3] =
     [&DATE_KEYS, &TIME_KEYS, &["datetime", "epochSeconds", "epochMillis", "timezone"]];
 
-/// Checks that every key belongs to the type. Ignoring a key would silently give another
-/// value than the user meant.
+/// Rejects keys that do not apply to the type. Ignoring one would silently produce the wrong value.
 pub(super) fn check_keys(kind: TemporalKind, map: &Map) -> Result<(), ExecError> {
     for (key, _) in map.iter() {
         let key = &**key;
@@ -293,9 +292,8 @@ pub(super) fn from_epoch_seconds(seconds: i64, nanoseconds: i64) -> Result<Value
 /// Returns the day that the components in a map describe. Components that are missing come from `base`. A
 /// date can be given by month, week, quarter or day of the year; the keys in the map decide which.
 ///
-/// The greater component is applied first. If the new month or year does not have the day, the day
-/// becomes the last one of the month: 31 January in quarter 2 is 30 April. A day that the map
-/// itself names must exist.
+/// Larger components are applied first. An inherited day is clamped to the end of the month: 31 January in
+/// quarter 2 is 30 April. An explicit day must be valid.
 pub(super) fn date_of(map: &Map, base: Option<i64>) -> Result<i64, ExecError> {
     let get = |key: &str| map.get(key).map(|value| integer_argument(key, value)).transpose();
     let year = get("year")?;
@@ -362,12 +360,12 @@ fn in_month(days: i64, year: i64, month: i64) -> Result<i64, ExecError> {
     of_civil(year, month, civil_of(days).day.min(last)).ok_or_else(no_such_date)
 }
 
-/// The components of a fraction of a second, with their nanoseconds.
+/// Subsecond components and their sizes in nanoseconds.
 pub(super) const FRACTIONS: [(&str, u64); 3] =
     [("millisecond", 1_000_000), ("microsecond", 1_000), ("nanosecond", 1)];
 
-/// Adds up the components of a fraction of a second in a map. Each component must be less than the next
-/// greater one that is given, and the first one less than `whole_ns`. Returns None if there is none.
+/// Sums a map's subsecond components, if any. Each must be less than the next larger unit given, and the
+/// first less than `whole_ns`.
 pub(super) fn fraction(map: &Map, parts: &[(&str, u64)], whole_ns: u64) -> Result<Option<u64>, ExecError> {
     let (mut total, mut greater) = (None, whole_ns);
     for (key, factor) in parts {

@@ -1,12 +1,12 @@
 //! The proleptic Gregorian calendar for the years -999,999,999 to +999,999,999, with ISO weeks and quarters.
 //! A date is a number of days since 1970-01-01.
 
-/// The greatest year. The smallest one is its negative.
+/// Years range from `-YEAR_MAX` to `YEAR_MAX`.
 pub(super) const YEAR_MAX: i64 = 999_999_999;
 pub(super) const NS_PER_SECOND: u64 = 1_000_000_000;
 pub(super) const NS_PER_DAY: u64 = 86_400 * NS_PER_SECOND;
 
-/// An existing date as year, month and day.
+/// A valid calendar date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Civil {
     pub year: i64,
@@ -31,7 +31,7 @@ pub(super) fn days_in_month(year: i64, month: i64) -> i64 {
     }
 }
 
-/// Returns the days since 1970-01-01. The computation lets years begin in March, so that the leap day is the
+/// Returns the days since 1970-01-01. Years are treated as starting in March, so that the leap day is the
 /// last day of a year. 400 years have 146,097 days, and 719,468 days lie between 0000-03-01 and 1970-01-01.
 pub(super) fn days_of(civil: Civil) -> i64 {
     let year = if civil.month <= 2 { civil.year - 1 } else { civil.year };
@@ -92,8 +92,8 @@ pub(super) fn first_of_quarter(year: i64, quarter: i64) -> i64 {
     days_of(Civil { year, month: (quarter - 1) * 3 + 1, day: 1 })
 }
 
-/// Adds a number of months, which may be negative. If the new month does not have the day, it becomes the
-/// month's last day. Returns None if the year is out of range.
+/// Adds a number of months, which may be negative. The day is clamped to the end of the month. Returns None
+/// if the year is out of range.
 pub(super) fn add_months(days: i64, months: i64) -> Option<i64> {
     let civil = civil_of(days);
     let month0 = (civil.year * 12 + civil.month - 1).checked_add(months)?;

@@ -1,8 +1,8 @@
-//! `apoc.date.convertFormat`: converts a temporal text from one named ISO 8601 format to another.
+//! `apoc.date.convertFormat`: converts a temporal string from one named ISO 8601 format to another.
 //!
 //! The formats have the names and rules of Java's formatters, such as `iso_offset_date_time`. Seconds are
-//! always written, and a fraction has no zeros at its end (only `iso_instant` writes 3, 6 or 9 digits).
-//! Patterns such as `dd.MM.yyyy` are refused.
+//! always written, and a fraction has no trailing zeros (only `iso_instant` writes 3, 6 or 9 digits).
+//! Patterns such as `dd.MM.yyyy` are rejected.
 
 use samyama_graph::{Value, Zone};
 
@@ -46,7 +46,7 @@ fn find(name: &str) -> Result<&'static Format, ExecError> {
     })
 }
 
-/// Converts the text. Returns None if it is empty.
+/// Returns None for an empty string.
 pub(super) fn convert_format(
     text: &str,
     from: &str,

@@ -126,8 +126,7 @@ impl Amounts {
         let days = self.days.real() + (months - months.trunc()) * MONTH_NS / DAY_NS;
         let seconds = self.seconds.real() + (days - days.trunc()) * DAY_NS / 1e9;
         let nanoseconds = self.nanoseconds.real() + (seconds - seconds.trunc()) * 1e9;
-        // The casts limit the numbers to the range of i128, which `checked` then
-        // refuses, and convert NaN to 0.
+        // The casts convert NaN to 0 and saturate on overflow, which `checked` then rejects.
         checked(
             months as i128,
             days as i128,

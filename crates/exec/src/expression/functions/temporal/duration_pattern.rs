@@ -1,7 +1,8 @@
 //! The patterns of `format(duration, pattern)` and `duration(text, pattern)`.
 //!
-//! Months, days and seconds are not converted into each other. Within each of the three, a unit gets what the larger units of the
-//! pattern have left: 90 minutes are `1:30` by the pattern `h:m`, and `90` by `m`.
+//! Months, days and seconds are not converted into each other. Within each of the three, a unit gets the
+//! remainder after the pattern's larger units: 90 minutes is `1:30` with the pattern `h:m`, and `90` with
+//! `m`.
 
 use samyama_graph::{Duration, Value};
 
@@ -41,7 +42,7 @@ pub(super) fn format(duration: &Duration, pattern: &str) -> Result<String, ExecE
             .iter()
             .any(|token| matches!(token, PatternToken::Field(letter, _) if letters.contains(*letter)))
         {
-            // The fraction is never negative, so -1.5 seconds are -2 seconds and a half.
+            // The fraction is never negative: -1.5 seconds is -2 + 0.5.
             let fraction = if size >= SECOND_NS { i128::from(duration.nanoseconds) } else { 0 };
             amounts[at] = (left[group] - fraction) / size;
             left[group] -= amounts[at] * size;
@@ -74,7 +75,7 @@ fn read(mut text: &str, tokens: &[PatternToken]) -> Option<Duration> {
         };
         let unit = unit_of(letter).map(|at| UNITS[at]);
         let sign = usize::from(unit.is_some() && text.starts_with('-'));
-        // A number that another one follows directly has as many digits as the pattern has letters.
+        // A number directly followed by another has a fixed width of one digit per pattern letter.
         let most = if matches!(tokens.get(at + 1), Some(PatternToken::Field(..))) { count } else { 19 };
         let digits = text[sign..].bytes().take(most).take_while(u8::is_ascii_digit).count();
         let number: i128 = text[..sign + digits].parse().ok()?;

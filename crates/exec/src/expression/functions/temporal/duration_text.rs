@@ -9,7 +9,7 @@ use super::duration::{Amount, Amounts, value};
 use super::{invalid, pattern, unreadable};
 use crate::ExecError;
 
-/// Numbers with the letters of their units, the largest unit first.
+/// Numbers with unit designators, largest unit first.
 static BY_UNITS: LazyLock<Regex> = LazyLock::new(|| {
     let number = "([-+]?[0-9]+(?:[.,][0-9]+)?)";
     let date = ["Y", "M", "W", "D"].map(|unit| format!("(?:{number}{unit})?")).concat();
@@ -19,7 +19,7 @@ static BY_UNITS: LazyLock<Regex> = LazyLock::new(|| {
     pattern(&format!("(?i)([-+]?)P{date}(?:T{time}{seconds})?"))
 });
 
-/// The form of a date and a time, in which each part is an amount.
+/// The alternative format, written like a date and time.
 static BY_DATE: LazyLock<Regex> = LazyLock::new(|| {
     let date = "(?:([0-9]{4})-([0-9]{2})-([0-9]{2})|([0-9]{4})([0-9]{2})([0-9]{2}))";
     let time = "([0-9]{2})(?::?([0-9]{2})(?::?([0-9]{2}(?:[.,][0-9]{1,9})?))?)?";

@@ -1,4 +1,4 @@
-//! Writes temporal values as text in ISO 8601.
+//! ISO 8601 formatting of temporal values.
 
 use samyama_graph::{Duration, Value, Zone};
 
@@ -6,7 +6,7 @@ use super::civil::{NS_PER_SECOND, civil_of};
 use super::parts::TemporalFields;
 use super::zone::{offset_seconds, offset_text};
 
-/// Returns the text that `toString` gives. It is empty if the value is not temporal.
+/// Returns the `toString` form, or an empty string for a non-temporal value.
 pub(crate) fn format(value: &Value) -> String {
     if let Value::Duration(duration) = value {
         return duration_text(duration);
@@ -41,7 +41,7 @@ pub(super) fn date_text(days: i64) -> String {
     format!("{year}-{:02}-{:02}", civil.month, civil.day)
 }
 
-/// Returns the time of day. It always has seconds, and the fraction has no zeros at its end.
+/// Formats a time of day, always with seconds and without trailing zeros.
 fn time_text(nanoseconds: u64) -> String {
     let (second, fraction) = (nanoseconds / NS_PER_SECOND, nanoseconds % NS_PER_SECOND);
     let mut text = format!("{:02}:{:02}:{:02}", second / 3600, second / 60 % 60, second % 60);
@@ -52,7 +52,7 @@ fn time_text(nanoseconds: u64) -> String {
     text
 }
 
-/// Returns the text of a duration. Each part has its own sign, and hours are not converted to days.
+/// Formats a duration. Each part has its own sign, and hours are not converted to days.
 fn duration_text(duration: &Duration) -> String {
     let mut text = "P".to_owned();
     for (count, unit) in [(duration.months / 12, 'Y'), (duration.months % 12, 'M'), (duration.days, 'D')] {

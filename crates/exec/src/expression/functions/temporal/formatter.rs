@@ -1,5 +1,5 @@
-//! The patterns of `format(value, pattern)` and of calls such as `date(text, pattern)`. They follow Java's class
-//! DateTimeFormatter in English. Letters whose meaning depends on a country, such as the number of the week, are refused.
+//! The patterns of `format(value, pattern)` and of calls such as `date(text, pattern)`. They follow Java's
+//! `DateTimeFormatter` in English. Locale-dependent fields, such as the week number, are rejected.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::expression::Context;
 
 const LETTERS: &str = "yuQqMLdDEaHhkKmsSnNAVXxZ";
 
-/// Splits a pattern, and refuses a letter that is repeated more often than is supported.
+/// Tokenizes a pattern, rejecting unsupported letter counts.
 fn tokens(pattern: &str) -> Result<Vec<PatternToken>, ExecError> {
     let tokens = pieces(pattern, LETTERS)?;
     for token in &tokens {
@@ -82,14 +82,14 @@ fn field(fields: &TemporalFields, letter: char, count: usize) -> Option<String> 
     })
 }
 
-/// What has been read from a text, by the letter of the pattern.
+/// Parsed fields, keyed by pattern letter.
 #[derive(Default)]
 struct ReadFields {
     numbers: BTreeMap<char, i64>,
     zone: Option<ZoneName>,
 }
 
-/// Reads a value. The whole text must match the pattern.
+/// Parses a value. The entire input must match the pattern.
 pub(super) fn parse(
     kind: TemporalKind,
     text: &str,
@@ -104,7 +104,7 @@ pub(super) fn parse(
     let nanoseconds = nanoseconds.or(kind.has_date().then_some(0)).ok_or_else(wrong)?;
     let offset = read.numbers.get(&'X').map(|seconds| ZoneName::Offset(*seconds as i32));
     match (offset, read.zone) {
-        // The offset says which instant is meant, also in the hour that a zone has twice.
+        // The offset identifies the instant, even during a DST overlap.
         (Some(offset), Some(zone)) if kind == TemporalKind::DateTime => {
             let at_offset =
                 TemporalFields::of(&assemble(kind, days, nanoseconds, &offset)?).unwrap_or_default();
@@ -114,7 +114,7 @@ pub(super) fn parse(
     }
 }
 
-/// Returns the least and the greatest number of digits of a field, or None if it is no number.
+/// Returns a field's minimum and maximum digit counts, or None if it is not numeric.
 fn digits(token: &PatternToken) -> Option<(usize, usize)> {
     let PatternToken::Field(letter, count) = *token else { return None };
     match (letter, count) {
@@ -134,7 +134,7 @@ impl ReadFields {
                 (PatternToken::Text(fixed), _) => text.strip_prefix(fixed.as_str())?,
                 (&PatternToken::Field(letter, count), None) => read.take_word(letter, count, text)?,
                 (&PatternToken::Field(letter, count), Some((least, most))) => {
-                    // Numbers that follow without a separator keep their digits.
+                    // Reserve digits for adjacent numeric fields.
                     let reserved: usize =
                         tokens[at + 1..].iter().map_while(digits).map(|(least, _)| least).sum();
                     let available = text.bytes().take(most + reserved).take_while(u8::is_ascii_digit).count();
@@ -147,7 +147,7 @@ impl ReadFields {
         text.is_empty().then_some(read)
     }
 
-    /// Returns None if the field has been read before with another value.
+    /// Returns None if the field already has a different value.
     fn note(&mut self, letter: char, number: i64) -> Option<()> {
         (*self.numbers.entry(letter).or_insert(number) == number).then_some(())
     }
@@ -210,7 +210,7 @@ impl ReadFields {
         self.numbers.get(&letter).copied()
     }
 
-    /// Returns the date, if the text has a whole one. The outer None means that its parts contradict each other.
+    /// Returns the date if it is complete. The outer None means that its fields conflict.
     fn days(&self) -> Option<Option<i64>> {
         let days = match (self.get('u'), self.get('M'), self.get('d'), self.get('D')) {
             (Some(year), _, _, Some(day)) => {

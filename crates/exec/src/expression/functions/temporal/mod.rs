@@ -42,24 +42,24 @@ fn invalid(message: impl Into<String>) -> ExecError {
     ExecError::argument_error("InvalidArgumentValue", message)
 }
 
-/// The text is not a value of this type. The message shows `example` as a valid one.
+/// A parse error. The message includes `example` as valid input.
 fn unreadable(text: &str, type_name: &str, example: &str) -> ExecError {
     let message =
         format!("Text cannot be parsed to a {type_name}: '{text}'. Write it in ISO 8601, such as {example}");
     ExecError::syntax_error("InvalidArgumentValue", message)
 }
 
-/// Compiles a regular expression of this module, which must match a whole text.
+/// Compiles a regular expression anchored at both ends.
 fn pattern(text: &str) -> Regex {
     let whole = format!(r"\A(?:{text})\z");
     Regex::new(&whole).unwrap_or_else(|error| panic!("invalid built-in pattern: {error}"))
 }
 
-/// Reads a text as the Cypher function with the name `type_name` does. `zone` applies if the text names none. A time
-/// of day in a named zone gets the offset of 1 January 1970.
+/// Parses a string like the Cypher function `type_name`, with `zone` as the default time zone. A time of day
+/// in a named zone gets the offset of 1 January 1970.
 ///
 /// # Errors
-/// The text is no such value.
+/// The string is not a valid value of that type.
 pub fn temporal_of_text(type_name: &str, text: &str, zone: Option<&str>) -> Result<Value, ExecError> {
     let kind = match type_name {
         "date" => TemporalKind::Date,

@@ -10,7 +10,6 @@ use super::zone::{self, ZoneName};
 use super::{invalid, pattern, unreadable};
 use crate::ExecError;
 
-/// The parts that a text contains.
 #[derive(Default)]
 pub(super) struct Parsed {
     pub days: Option<i64>,
@@ -47,8 +46,8 @@ fn number(found: &Captures<'_>, groups: &[&str]) -> Option<i64> {
     groups.iter().find_map(|group| found.name(group)).and_then(|digits| digits.as_str().parse().ok())
 }
 
-/// Parses a text such as `2015-07-21T21:40:32.142+01:00[Europe/London]`, or the part of it that the type has.
-/// The time may be missing after a date.
+/// Parses a string such as `2015-07-21T21:40:32.142+01:00[Europe/London]`, or the part of it that the type
+/// has. The time may be missing after a date.
 pub(super) fn parse(text: &str, kind: TemporalKind) -> Result<Parsed, ExecError> {
     let wrong = || unreadable(text, kind.name(), kind.example());
     let (date, clock) = match (kind.has_date(), kind.has_time()) {

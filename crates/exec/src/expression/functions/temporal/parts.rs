@@ -89,8 +89,7 @@ impl TemporalFields {
     pub(super) fn instant(&self) -> Result<i64, ExecError> {
         let second = (self.nanoseconds.unwrap_or(0) / NS_PER_SECOND) as i64;
         let days = self.days.unwrap_or(0);
-        // Use the offset that the value has. In the hour that occurs twice when clocks are set back, the
-        // local time alone would be ambiguous.
+        // Use the value's own offset, because local time is ambiguous during a DST overlap.
         let offset = self.zone.as_ref().map_or(0, zone::offset_seconds);
         Ok(days * 86_400 + second - i64::from(offset))
     }

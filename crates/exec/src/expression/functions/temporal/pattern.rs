@@ -1,5 +1,5 @@
-//! `apoc.date.format` and `apoc.date.parse`: write and read instants by a pattern with Java's letters, such
-//! as `yyyy-MM-dd HH:mm:ss`. An instant is a number since 1970.
+//! `apoc.date.format` and `apoc.date.parse`: convert Unix timestamps using Java patterns such as `yyyy-MM-dd
+//! HH:mm:ss`.
 
 use samyama_graph::{Value, Zone};
 
@@ -12,10 +12,10 @@ use super::zone::{ZoneName, abbreviation, instants_of, offset_seconds, offset_te
 use crate::ExecError;
 use crate::limits::DATE_PATTERN_BYTES_MAX;
 
-/// The pattern that applies if none is given.
+/// The default pattern.
 pub(super) const DEFAULT: &str = "yyyy-MM-dd HH:mm:ss";
 
-/// How often a letter may be repeated. No number has more digits, and Java has the same limit.
+/// Maximum repetitions of a pattern letter, as in Java. No number has more digits.
 const LETTERS_MAX: usize = 19;
 
 pub(super) const MONTHS: [&str; 12] = [
@@ -35,16 +35,16 @@ pub(super) const MONTHS: [&str; 12] = [
 pub(super) const DAYS: [&str; 7] =
     ["Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday"];
 
-/// A piece of a pattern: fixed text, or a letter and how often it is repeated.
+/// Literal text, or a pattern letter with its repeat count.
 pub(super) enum PatternToken {
     Text(String),
     Field(char, usize),
 }
 
-/// The letters of APOC's functions.
+/// The pattern letters supported by the APOC functions.
 const LETTERS: &str = "yuMLdDHhkKmsSaEzZXxV";
 
-/// Splits a pattern into its pieces. Fails if it has another letter than one of `letters`.
+/// Tokenizes a pattern. Fails on any letter not in `letters`.
 pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, ExecError> {
     if pattern.len() > DATE_PATTERN_BYTES_MAX {
         return Err(invalid(format!("A date pattern is limited to {DATE_PATTERN_BYTES_MAX} bytes")));
@@ -54,7 +54,7 @@ pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, 
     while let Some(c) = characters.next() {
         if c == '\'' {
             let mut text = String::new();
-            // Two quotes stand for one.
+            // A doubled quote is a literal quote.
             if characters.next_if_eq(&'\'').is_some() {
                 text.push('\'');
             } else {
@@ -89,7 +89,7 @@ pub(super) fn pieces(pattern: &str, letters: &str) -> Result<Vec<PatternToken>, 
     Ok(pieces)
 }
 
-/// Returns the number of milliseconds of a unit. The names of units are those of APOC.
+/// Returns the length of an APOC time unit in milliseconds.
 pub(super) fn unit_ms(unit: &str) -> Result<i64, ExecError> {
     Ok(match unit.to_lowercase().as_str() {
         "ms" | "milli" | "millis" | "milliseconds" => 1,
@@ -123,7 +123,7 @@ pub(super) fn offset(letter: char, count: usize, seconds: i32) -> String {
 /// Writes an instant, given in milliseconds since 1970.
 ///
 /// # Errors
-/// The pattern contains a letter without a meaning, or the instant is out of range.
+/// The pattern contains an unknown letter, or the instant is out of range.
 pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, ExecError> {
     check_gregorian(ms)?;
     let value = parts::at_instant(ms.div_euclid(1_000), ms.rem_euclid(1_000) as u32 * 1_000_000, zone)?;
@@ -133,13 +133,13 @@ pub(crate) fn format(ms: i64, pattern: &str, zone: &ZoneName) -> Result<String, 
 /// Writes a date, a time, or both.
 ///
 /// # Errors
-/// The pattern contains a letter without a meaning, or one for a part that the value does not have.
+/// The pattern contains an unknown letter or refers to a field that the value lacks.
 pub(super) fn format_value(value: &Value, pattern: &str) -> Result<String, ExecError> {
     write(value, pattern, false)
 }
 
-/// `apoc.date.*` has the letters of Java's older class SimpleDateFormat. There `u` is the day of the week and not the
-/// year, and `S` is the number of milliseconds and not a fraction.
+/// `apoc.date.*` follows Java's older `SimpleDateFormat`, where `u` is the day of the week rather than the
+/// year, and `S` is milliseconds rather than a fraction.
 fn write(value: &Value, pattern: &str, is_simple_date_format: bool) -> Result<String, ExecError> {
     let fields = TemporalFields::of(value).unwrap_or_default();
     let mut text = String::new();
@@ -237,7 +237,6 @@ fn check_gregorian(ms: i64) -> Result<i64, ExecError> {
     Ok(ms)
 }
 
-/// The values that have been read from a text so far.
 struct ParsedFields {
     civil: Civil,
     hour: i64,
@@ -252,14 +251,13 @@ struct ParsedFields {
     offset: Option<i32>,
 }
 
-/// Reads a number of at most `width` digits from the start of a text. Returns it with the rest of the text.
+/// Parses a leading number of at most `width` digits. Returns it and the remaining input.
 fn number(text: &str, width: usize) -> Option<(i64, &str)> {
     let digits = text.bytes().take(width).take_while(u8::is_ascii_digit).count();
     Some((text[..digits].parse().ok()?, &text[digits..]))
 }
 
-/// Reads a name from the start of a text, in full or as its first three letters. Returns its position in
-/// `names`, counted from 1, with the rest of the text.
+/// Parses a leading full or three-letter name. Returns its 1-based index in `names` and the remaining input.
 fn named<'t>(text: &'t str, names: &[&str]) -> Option<(i64, &'t str)> {
     let begins = |name: &str| text.get(..name.len()).is_some_and(|start| start.eq_ignore_ascii_case(name));
     names.iter().enumerate().find_map(|(place, name)| {
@@ -268,7 +266,7 @@ fn named<'t>(text: &'t str, names: &[&str]) -> Option<(i64, &'t str)> {
     })
 }
 
-/// Reads an offset from UTC from the start of a text.
+/// Parses a leading UTC offset.
 fn offset_of(text: &str) -> Option<(i32, &str)> {
     let text = text.strip_prefix("GMT").filter(|rest| rest.starts_with(['+', '-'])).unwrap_or(text);
     if let Some(rest) =
@@ -281,8 +279,8 @@ fn offset_of(text: &str) -> Option<(i32, &str)> {
 }
 
 impl ParsedFields {
-    /// Reads a field from the start of the text and returns the rest. `is_tight` says that another field
-    /// follows directly, so that a number has only as many digits as the pattern has letters.
+    /// Parses one field and returns the remaining input. If `is_tight`, another field follows directly, so a
+    /// number takes one digit per pattern letter.
     fn take<'t>(&mut self, (letter, count): (char, usize), is_tight: bool, text: &'t str) -> Option<&'t str> {
         let width = if is_tight { count } else { 18 };
         if letter == 'E' {
@@ -327,7 +325,7 @@ impl ParsedFields {
         Some(rest)
     }
 
-    /// Returns whether the date and the time exist.
+    /// Returns whether the date and the time are valid.
     fn is_possible(&self) -> bool {
         let Civil { year, month, day } = self.civil;
         year <= YEAR_MAX
@@ -338,7 +336,7 @@ impl ParsedFields {
             && self.second < 60
     }
 
-    /// Moves a year of two digits into the century that began 80 years ago.
+    /// Moves a two-digit year into the century that began 80 years ago.
     fn choose_century(&mut self, now_ms: i64) {
         let (today, second) =
             (civil_of(now_ms.div_euclid(86_400_000)), now_ms.rem_euclid(86_400_000) / 1_000);
@@ -352,7 +350,7 @@ impl ParsedFields {
     }
 }
 
-/// Reads a text and returns milliseconds since 1970. Ignores text after the end of the pattern.
+/// Parses a string to Unix milliseconds, ignoring trailing input.
 ///
 /// # Errors
 /// The text does not match the pattern.

@@ -46,7 +46,7 @@ pub(super) fn truncate(
         }
         if let Some(name) = map.get("timezone") {
             zone = zone::parse(string_argument("timezone", name)?)?;
-            // A Time has no date, so the offset of a named zone is the one of today.
+            // A Time has no date, so a named zone uses today's offset.
             days = if kind == TemporalKind::Time { today } else { days };
         }
     }

@@ -15,7 +15,7 @@ use crate::ExecError;
 static BUNDLED: LazyLock<TimeZoneDatabase> = LazyLock::new(TimeZoneDatabase::bundled);
 
 pub(super) const UTC: Zone = Zone::Offset(0);
-/// The greatest offset from UTC.
+/// The maximum UTC offset.
 const OFFSET_SECONDS_MAX: i32 = 18 * 3600;
 
 /// A time zone as a user names it. The offset of a named zone is not known yet, because
@@ -84,9 +84,8 @@ pub(super) fn at_instant(zone: &ZoneName, utc_seconds: i64) -> Result<Zone, Exec
     }
 }
 
-/// Returns the instant of a local date and time, in seconds since the Unix epoch. If clocks were set
-/// forward and skipped this time, it is moved forward by the length of the gap. If the time occurred
-/// twice, the first one is used.
+/// Converts a local date and time to Unix seconds. A time in a DST gap moves forward by the length of the
+/// gap; an ambiguous time resolves to the earlier instant.
 pub(super) fn instant_of(zone: &ZoneName, days: i64, second_of_day: i64) -> Result<i64, ExecError> {
     instants_of(zone, days, second_of_day).map(|[first, _]| first)
 }

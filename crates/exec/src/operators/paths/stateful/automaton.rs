@@ -36,8 +36,8 @@ pub(crate) struct Automaton {
     reversed: bool,
 }
 
-/// A segment, and how many relationships of it a path has. Without an upper bound, the last required repetition stands for all later
-/// ones. The state behind the last segment accepts.
+/// A segment and the number of relationships matched in it. Without an upper bound, the last required
+/// repetition represents all later ones. The state after the last segment is accepting.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(super) struct AutomatonState {
     pub(super) segment: usize,

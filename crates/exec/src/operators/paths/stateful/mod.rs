@@ -44,7 +44,7 @@ pub(crate) struct SelectorSearch {
     targets: Vec<PathTarget>,
     at: usize,
     paths: Option<RankedPaths>,
-    /// Shorter paths than this were listed at an earlier horizon.
+    /// Shorter paths were emitted at an earlier horizon.
     length_min: u64,
 }
 
@@ -55,7 +55,7 @@ struct PathTarget {
     last_length: Option<u64>,
 }
 
-/// Evaluates a predicate. An absent one holds.
+/// Evaluates a predicate, or returns true if there is none.
 fn holds(
     predicate: &Option<Expression>,
     row: &mut [Value],
@@ -119,7 +119,7 @@ impl StatefulShortest {
         Ok(None)
     }
 
-    /// Moves the horizon. Returns false if no more paths are needed or possible.
+    /// Extends the horizon. Returns false if no more paths are needed or possible.
     fn widen(&mut self, row: &mut [Value], context: &mut Context<'_>) -> Result<bool, ExecError> {
         let Some(search) = &mut self.search else { return Ok(false) };
         search.targets.retain(|target| target.missing > 0);

@@ -17,7 +17,7 @@ const FORWARD: usize = 0;
 const BACKWARD: usize = 1;
 /// The vertex at which all paths begin.
 pub(super) const SOURCE: usize = 0;
-/// The end of a list of edges. The limit on memory keeps their number below this.
+/// Terminates an edge list. The memory limit keeps edge indexes below this.
 const NONE: u32 = u32::MAX;
 
 struct Vertex {

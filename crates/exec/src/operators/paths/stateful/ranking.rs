@@ -1,4 +1,5 @@
-//! Lists the paths to one vertex of a product graph by their length, with the algorithm of Yen (1971) and Lawler (1972).
+//! Enumerates the paths to one vertex of a product graph in order of length, with the algorithm of Yen (1971)
+//! and Lawler (1972).
 //!
 //! A path is a list of edges from its end back to the source. Every later path follows an earlier one for a while and then deviates.
 //! A deviation is completed by the shortest walk that repeats none of its relationships, and is dropped if there is none. So the
@@ -29,7 +30,7 @@ enum PathCandidate {
     Branches { edges: Edges, positions: std::ops::Range<usize> },
 }
 
-/// The candidates by a lower bound of their lengths. The newest one of a length is taken first, which keeps them few.
+/// Candidates keyed by a lower bound on their length. Ties are popped LIFO, which keeps the queue small.
 pub(super) struct RankedPaths(BTreeMap<u64, Vec<PathCandidate>>);
 
 impl RankedPaths {
@@ -69,7 +70,8 @@ impl RankedPaths {
                     }
                 }
                 Some(PathCandidate::Walk { edges, fixed }) => {
-                    // A walk can pass one relationship in two states of the automaton. It is no result, but paths may deviate before that.
+                    // A walk can use one relationship in two automaton states. It is not a result, but valid
+                    // paths may deviate before the repeat.
                     let repeated = trail_of(&edges, graph).err();
                     let positions = fixed..repeated.map_or(edges.len(), |at| at + 1);
                     self.push(length, PathCandidate::Branches { edges: Rc::clone(&edges), positions });

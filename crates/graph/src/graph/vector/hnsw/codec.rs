@@ -30,7 +30,8 @@ impl Hnsw {
         }
     }
 
-    /// Decodes a graph of any age, and keeps the entities whose vectors are still the same. The other points become vacant.
+    /// Decodes a possibly stale graph and keeps the entities whose vectors are still the same. The other
+    /// points become vacant.
     pub(in crate::graph::vector) fn decode(
         mut bytes: &[u8],
         similarity: Similarity,
@@ -65,7 +66,7 @@ impl Hnsw {
             return malformed("most vectors have changed");
         };
         for (point, vector) in (0..).zip(&known) {
-            // A vacant point only leads to others, so it can take the place of a neighbour.
+            // A vacant point is only used for routing, so it can borrow a neighbor's position.
             let near = || hnsw.bottom.get(point).as_slice().iter().find_map(|link| known[*link as usize]);
             hnsw.points.push(Quantized::new(vector.or_else(near).unwrap_or(any), similarity));
         }

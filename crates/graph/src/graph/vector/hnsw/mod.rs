@@ -19,16 +19,16 @@ use super::numbers::{Quantized, Vector};
 use crate::schema::Similarity;
 use crate::store::prefetch::prefetch;
 
-/// The most links of a point in one layer. With their number they fill two cache lines.
+/// Maximum links per point and layer. Together with the count, they fill two cache lines.
 const LINKS_MAX: usize = 31;
-/// The most links that a new point chooses. Later points add others.
+/// Maximum links selected on insertion. Later insertions add more.
 const NEW_LINKS_MAX: usize = 20;
-/// The number of near points among which a new point chooses.
+/// The candidate list size on insertion (`efConstruction`).
 const INSERT_CANDIDATES: usize = 100;
 /// The number of points that a search takes from one layer to the next. With a single one, it can end in the
 /// wrong cluster.
 const DESCENT_CANDIDATES: usize = 4;
-/// The number of points from which a search estimates the share that its filter accepts.
+/// The sample size for estimating filter selectivity.
 const SAMPLE_POINTS: usize = 256;
 /// A search without a filter compares at least this many points for each one that it finds.
 const VISITS_PER_FIND_MIN: usize = 8;
@@ -51,20 +51,20 @@ impl Links {
     }
 }
 
-/// A point and its distance from a query. The bits of floats that are not negative sort like their values.
+/// A point and its distance from a query. Nonnegative floats sort like their bit patterns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Near {
     distance_bits: u64,
     point: u32,
 }
 
-/// What a search in one layer looks for.
+/// Parameters for searching one layer.
 pub(super) struct Beam<'a> {
     /// The number of points to find.
     pub(super) width: usize,
-    /// The search gives up when it has compared this many points.
+    /// The search aborts after visiting this many points.
     pub(super) visits_max: usize,
-    /// Only points with an entity that this accepts are found. With None, all points are, also vacant ones.
+    /// Filters results by entity. None accepts all points, including vacant ones.
     pub(super) accepts: Option<&'a dyn Fn(u64) -> bool>,
 }
 
@@ -144,8 +144,8 @@ impl Hnsw {
         }
     }
 
-    /// Returns the vectors and entities of points near the query, about the nearest first. Returns None if the
-    /// search gave up.
+    /// Returns the vectors and entities of points near the query, roughly nearest first. Returns None if the
+    /// search was aborted.
     pub(super) fn search(&self, query: &Vector, beam: &Beam<'_>) -> Option<Vec<(&Vector, &[u64])>> {
         if !self.accepts_enough(beam) {
             return None;
@@ -156,7 +156,7 @@ impl Hnsw {
         Some(found.iter().map(content).collect())
     }
 
-    /// Returns false if a sample shows that so few points are accepted that the search would give up later anyway.
+    /// Returns false if sampling shows that the filter is too selective for the search to finish.
     fn accepts_enough(&self, beam: &Beam<'_>) -> bool {
         let (Some(accepts), len @ 1..) = (beam.accepts, self.points.len() as u64) else { return true };
         let needed = (SAMPLE_POINTS * beam.width * VISITS_PER_FIND_MIN) / beam.visits_max;
@@ -235,8 +235,8 @@ impl Hnsw {
         }
     }
 
-    /// Chooses links in different directions from sorted candidates: a candidate is left out if it is nearer to
-    /// a chosen one than to the point itself.
+    /// Selects diverse neighbors from sorted candidates, skipping any that is closer to a selected neighbor
+    /// than to the point itself.
     fn choose(&self, candidates: &[Near], count_max: usize) -> Links {
         let mut chosen = Links::default();
         for candidate in candidates {
@@ -266,7 +266,7 @@ impl Hnsw {
     }
 }
 
-/// Returns a hash of a number, which takes the place of a random number.
+/// A deterministic substitute for a random number.
 fn hash(number: u32) -> u64 {
     const MULTIPLIER: u64 = 0x9E37_79B9_7F4A_7C15;
     let hash = (u64::from(number) + 1).wrapping_mul(MULTIPLIER);
