@@ -33,7 +33,7 @@ pub use compare::Equivalent;
 
 pub use effect::{ApplyError, Effect};
 pub use fingerprint::Digest;
-pub use graph::builds::{BuildRound, SchemaBuild};
+pub use graph::builds::{BuildReservation, BuildRound, SchemaBuild};
 pub use graph::diff::Difference;
 pub use graph::draft::{Draft, View};
 pub use graph::fulltext_reader::{FieldReader, PostingList, TermCursor};

@@ -2,6 +2,9 @@
 
 #![allow(clippy::unwrap_used)]
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use proptest::collection::vec;
 use proptest::prelude::*;
 use samyama_graph::*;
@@ -180,4 +183,56 @@ fn a_new_leader_enforces_a_constraint_whose_index_is_populating() {
         let refused = follower.clone().apply_uncommitted(&duplicate);
         assert!(matches!(refused, Err(ApplyError::UniquenessViolated { existing: 7, .. })), "{refused:?}");
     }
+}
+
+struct HeldFlag(Arc<AtomicBool>);
+
+impl BuildReservation for HeldFlag {
+    fn suspend(&mut self) {
+        self.0.store(false, Ordering::Relaxed);
+    }
+
+    fn renew(&mut self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+}
+
+#[test]
+fn memory_is_reserved_during_each_full_scan() {
+    let (mut draft, is_held) = (populating(Some(IndexKind::Range)), Arc::new(AtomicBool::new(true)));
+    let build = Arc::clone(draft.population(INDEX).unwrap());
+    build.reserve(1 << 20, |_| Ok::<_, ()>(HeldFlag(Arc::clone(&is_held)))).unwrap();
+    for scan in 1..3 {
+        assert_eq!(build.run_round(&draft, &|| is_held.load(Ordering::Relaxed)).unwrap(), BuildRound::Done);
+        assert!(!is_held.load(Ordering::Relaxed));
+        (scan * NODES..(scan + 1) * NODES).for_each(|id| draft.apply(&create(id, id)).unwrap());
+    }
+}
+
+#[test]
+fn a_draft_is_rebased_over_tokens_and_does_not_undo_them() {
+    let mut base = populating(Some(IndexKind::Range));
+    base.keep_undo_log(usize::MAX, samyama_graph::encode_effect);
+    let first = base.token_counts().2;
+    let tokens = [0, 1, 2, 3].map(|n| Effect::CreateToken {
+        kind: TokenKind::PropertyKey,
+        id: first + n,
+        name: format!("new{n}").into(),
+    });
+    let nodes = [0, 1, 2].map(|n| create(NODES + n, NODES + n));
+    let (mut draft, mut head) = (base.clone(), base.clone());
+    for effect in [&nodes[0], &tokens[0], &nodes[1], &tokens[1], &nodes[2]] {
+        draft.apply(effect).unwrap();
+    }
+    // Two tokens are its own, one is adopted, and one is created later.
+    tokens[..3].iter().for_each(|token| head.apply(token).unwrap());
+    base.adopt_tokens(&head);
+    draft.adopt_tokens(&head);
+    head.apply(&tokens[3]).unwrap();
+    head.finish_transaction(head.transaction_number() + 1);
+
+    let merged = draft.rebased(&base, &head, tokens.iter()).unwrap();
+    nodes.iter().for_each(|node| head.apply(node).unwrap());
+    assert_eq!((merged.fingerprint(), merged.schema_epoch()), (head.fingerprint(), head.schema_epoch()));
+    assert_eq!(merged.undo_log(), head.undo_log());
 }

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
-use samyama_graph::{Graph, Map, Value};
+use samyama_graph::{BuildReservation, Graph, Map, Value};
 
 use super::WaitLimits;
 use super::procedure::ProcedureRegistry;
@@ -201,19 +201,34 @@ pub struct Growth<'g> {
 pub struct Reservation {
     memory: Arc<dyn SharedMemory>,
     bytes: usize,
+    is_held: bool,
 }
 
 impl Reservation {
     /// # Errors
     /// Not enough memory is available.
     pub fn new(memory: Arc<dyn SharedMemory>, bytes: usize) -> Result<Self, ExecError> {
-        if memory.take(bytes) { Ok(Self { memory, bytes }) } else { Err(memory.refusal()) }
+        if memory.take(bytes) { Ok(Self { memory, bytes, is_held: true }) } else { Err(memory.refusal()) }
+    }
+}
+
+impl BuildReservation for Reservation {
+    fn suspend(&mut self) {
+        if std::mem::replace(&mut self.is_held, false) {
+            self.memory.give_back(self.bytes);
+        }
+    }
+
+    fn renew(&mut self) {
+        if !std::mem::replace(&mut self.is_held, true) {
+            self.memory.overdraw(self.bytes);
+        }
     }
 }
 
 impl Drop for Reservation {
     fn drop(&mut self) {
-        self.memory.give_back(self.bytes);
+        self.suspend();
     }
 }
 
@@ -221,6 +236,8 @@ impl Drop for Reservation {
 pub trait SharedMemory: Send + Sync {
     /// Reserves `bytes`. Returns false and reserves nothing if they are not available.
     fn take(&self, bytes: usize) -> bool;
+    /// Takes `bytes` even if that exceeds the limit.
+    fn overdraw(&self, bytes: usize);
     fn give_back(&self, bytes: usize);
     /// # Errors
     /// The graph may not grow by that much.

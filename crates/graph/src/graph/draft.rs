@@ -164,9 +164,23 @@ impl Draft {
         missing.into_iter().for_each(|index| self.graph.finish_population(index));
     }
 
-    /// Rebases a validated transaction from `base` onto `head` by applying the intervening effects instead of
-    /// replaying its own. Returns None if the result, or the success of any effect, could depend on the
-    /// order.
+    /// Adds the tokens that only `head` has. The draft's own tokens must be committed there already, so they leave its undo log.
+    ///
+    /// # Panics
+    /// If its tokens are not a prefix of the head's.
+    pub fn adopt_tokens(&mut self, head: &Graph) {
+        for kind in [TokenKind::Label, TokenKind::RelationshipType, TokenKind::PropertyKey] {
+            let missing = self.tokens.of(kind).len()..;
+            for (id, name) in missing.map_while(|id| Some((id, head.tokens.of(kind).name(id)?))) {
+                let created = self.graph.create_token(kind, id, name);
+                assert!(created.is_ok(), "a draft has a token that the head lacks: {created:?}");
+            }
+        }
+        self.undo_log.iter_mut().for_each(UndoLog::remove_tokens);
+    }
+
+    /// Moves a validated transaction from `base` to `head` by applying the effects between those, rather than its own again.
+    /// Returns None if the result, or the success of any effect, could depend on that order.
     ///
     /// Followers apply the log order, so each reason for which an effect can fail must be excluded. Validation excludes those that
     /// concern its entities and their relationships, a token collision fails here, and the rest are schema changes and unique keys.
@@ -174,7 +188,7 @@ impl Draft {
         mut self,
         base: &Graph,
         head: &Graph,
-        mut between: impl Iterator<Item = &'e Effect>,
+        between: impl Iterator<Item = &'e Effect>,
     ) -> Option<Draft> {
         // Counts schema changes, including ones that cancel out.
         let schema = |graph: &Graph| {
@@ -188,7 +202,8 @@ impl Draft {
         let expected = self.fingerprint.wrapping_add(head.fingerprint).wrapping_sub(base.fingerprint);
         // A key that this transaction has inserted and removed again would collide only in log order.
         self.graph.reserved_keys = take(&mut self.graph.removed_keys);
-        between.try_for_each(|effect| self.graph.change(effect)).ok()?;
+        let is_adopted = |effect: &Effect| matches!(effect, Effect::CreateToken { kind, id, .. } if *id < base.tokens.of(*kind).len());
+        between.filter(|effect| !is_adopted(effect)).try_for_each(|effect| self.graph.change(effect)).ok()?;
         self.graph.removed_keys = take(&mut self.graph.reserved_keys);
         self.graph.transaction_number = head.transaction_number;
         (self.fingerprint == expected).then_some(self)

@@ -169,6 +169,17 @@ impl Graph {
 }
 
 impl Effect {
+    /// Returns whether it creates or drops an index or constraint.
+    pub fn changes_schema(&self) -> bool {
+        matches!(
+            self,
+            Self::CreateIndex(_)
+                | Self::DropIndex { .. }
+                | Self::CreateConstraint { .. }
+                | Self::DropConstraint { .. }
+        )
+    }
+
     /// Returns whether the effect stores a value after which [`Graph::has_cheap_effects`] is false.
     pub fn stores_large_value(&self) -> bool {
         let is_large = |value| property_bytes(value) > SMALL_VALUE_BYTES_MAX;

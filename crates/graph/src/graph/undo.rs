@@ -3,6 +3,8 @@
 //! Applying them in reverse revisits the transaction's intermediate states, so no constraint can reject one.
 //! No effect deletes a token, so `CreateToken` is logged as its own inverse.
 
+use std::ops::Range;
+
 use crate::store::id_set::IdSet;
 use crate::{ApplyError, Effect, Graph, TokenKind, Value};
 
@@ -20,11 +22,13 @@ pub(super) struct UndoLog {
     encode: EncodeEffect,
     /// The offset of the newest entry.
     last_offset: usize,
+    /// The positions of the `CreateToken` records.
+    tokens: Vec<Range<usize>>,
 }
 
 impl UndoLog {
     pub(super) fn new(bytes_max: usize, encode: EncodeEffect) -> Self {
-        Self { bytes: Some(Vec::new()), bytes_max, encode, last_offset: 0 }
+        Self { bytes: Some(Vec::new()), bytes_max, encode, last_offset: 0, tokens: Vec::new() }
     }
 
     pub(super) fn bytes(&self) -> Option<&[u8]> {
@@ -35,6 +39,9 @@ impl UndoLog {
         let Some(bytes) = &mut self.bytes else { return };
         self.last_offset = bytes.len();
         (self.encode)(inverse, bytes);
+        if matches!(inverse, Effect::CreateToken { .. }) {
+            self.tokens.push(self.last_offset..bytes.len());
+        }
         if bytes.len() > self.bytes_max {
             self.overflow();
         }
@@ -59,7 +66,20 @@ impl UndoLog {
         self.push(inverse);
     }
 
+    pub(super) fn remove_tokens(&mut self) {
+        let tokens = std::mem::take(&mut self.tokens);
+        let (Some(bytes), Some(first)) = (&mut self.bytes, tokens.first()) else { return };
+        let mut length = first.start;
+        for (position, token) in tokens.iter().enumerate() {
+            let end = tokens.get(position + 1).map_or(bytes.len(), |next| next.start);
+            bytes.copy_within(token.end..end, length);
+            length += end - token.end;
+        }
+        bytes.truncate(length);
+    }
+
     pub(super) fn clear(&mut self) {
+        self.tokens.clear();
         let spare = self.bytes.take().filter(|bytes| bytes.capacity() <= SPARE_BYTES_MAX);
         self.bytes.insert(spare.unwrap_or_default()).clear();
     }

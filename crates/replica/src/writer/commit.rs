@@ -89,6 +89,7 @@ impl Core {
             open.answer(Waiter::new(job, Ok(result)));
             return self.end(id);
         }
+        transaction.adopt_tokens(open.head.draft());
         let count = transaction.effects.len();
         let path = match open.plan_merge(&mut job.attempts, transaction, count) {
             Ok(path) => path,
@@ -103,7 +104,7 @@ impl Core {
         let effects: Effects = std::mem::take(&mut transaction.effects).into();
         let answers = transaction.answers.as_slice().into();
         let keyed = (!keys.is_empty()).then(|| open.keys.keyed(keys, answers, &*self.host));
-        match open.merge(path, transaction, &effects, keyed.as_ref()) {
+        match open.merge(&mut job.attempts, path, transaction, &effects, keyed.as_ref()) {
             Ok(number) => open.committed(job, result, number, &effects, keyed),
             Err(error) => refuse(job, Refusal::from_head(&error)),
         }
@@ -140,7 +141,7 @@ impl Core {
             result.builds.clone_from(&transaction.builds);
             let effects: Effects = std::mem::take(&mut result.effects).into();
             let keyed = keyed(&open.keys, statement, &result, &*self.host);
-            match open.merge(path, &transaction, &effects, keyed.as_ref()) {
+            match open.merge(&mut job.attempts, path, &transaction, &effects, keyed.as_ref()) {
                 Ok(number) => open.committed(job, result, number, &effects, keyed),
                 Err(error @ HeadError::TooLarge(_)) => refuse(job, Refusal::from_head(&error)),
                 // A unique key was taken or a new constraint violated meanwhile, which the next run reports.

@@ -9,7 +9,6 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use samyama_base::ticks::TimeSlice;
-use samyama_exec::PlanKind;
 use samyama_graph::{NodeId, RelationshipId, Value};
 
 use super::Bounds;
@@ -247,9 +246,7 @@ impl Core {
             self.give_up(job, Refusal::ReadOnly);
             return false;
         }
-        // Only a commit from the pool passes through the merge queue.
-        let changes_schema = statement.plan().is_some_and(|plan| plan.kind() == PlanKind::Schema);
-        if job.attempts.is_long || changes_schema || has_many_rows(&statement) {
+        if job.attempts.is_long || has_many_rows(&statement) {
             open.keys.note_running(statement.keys.forward, &statement);
             let transaction = open.begin(job.id, None);
             open.history.set_base(transaction.id, transaction.base());

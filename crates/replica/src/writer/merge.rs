@@ -90,7 +90,6 @@ impl OpenEpoch {
         if has_outgrown_estimate(transaction, size_bytes) {
             (transaction.estimated_at_bytes, transaction.needs_memory_check) = (Some(size_bytes), true);
         } else if let Some(draft) = self.merged_draft(transaction, count) {
-            attempts.upcoming = self.head.replica().announce(&draft);
             return Ok(CommitPath::Adopt(Box::new(draft)));
         } else if self.needs_rebase(transaction, count) {
             between = self.smaller_side(transaction, count, usize::MAX);
@@ -108,6 +107,7 @@ impl OpenEpoch {
 
     pub(super) fn merge(
         &mut self,
+        attempts: &mut AttemptState,
         path: CommitPath,
         transaction: &Transaction,
         effects: &Effects,
@@ -115,9 +115,14 @@ impl OpenEpoch {
     ) -> Result<u64, HeadError> {
         match path {
             CommitPath::Adopt(draft) => {
+                attempts.upcoming = self.head.replica().announce(&draft);
                 self.head.adopt(*draft, Arc::clone(effects), keyed, &transaction.origin)
             }
-            CommitPath::Reapply => self.head.apply(Arc::clone(effects), keyed, &transaction.origin),
+            CommitPath::Reapply => {
+                let number = self.head.apply(Arc::clone(effects), keyed, &transaction.origin)?;
+                attempts.upcoming = self.head.replica().announce(self.head.draft());
+                Ok(number)
+            }
         }
     }
 

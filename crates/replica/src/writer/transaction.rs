@@ -202,6 +202,12 @@ impl Transaction {
         head.next_index_id() != self.before.next_index_id() || self.draft.lacks_index_of(head)
     }
 
+    /// Tokens are not transactional: an explicit transaction commits its own after each statement, and sees all others.
+    pub(super) fn adopt_tokens(&mut self, head: &Draft) {
+        self.before.adopt_tokens(head);
+        self.draft.adopt_tokens(head);
+    }
+
     /// Moves its snapshot. The caller has validated it up to there.
     pub(super) fn move_to(&mut self, head: &Draft) {
         self.needs_memory_check |= self.misses_index_of(head);
@@ -261,7 +267,7 @@ impl Transaction {
         let result = engine::run_write(host, statement, &mut self.draft, run_on, context);
         self.run_time += host.now() - began;
         let (mut result, entries_max) = (result?, context.read_set_entries_max);
-        if GraphChange::of(&result.effects).any(|change| change.entity().is_none()) {
+        if result.effects.iter().any(Effect::changes_schema) {
             self.estimated_at_bytes.get_or_insert(self.before.size_bytes());
         }
         // Beyond this, the lock on its keys would soon cover their whole label.

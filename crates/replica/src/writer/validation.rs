@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use samyama_exec::{Conflict, GraphChange, PlanKind, ReadSet, Validator};
-use samyama_graph::{Draft, Effect, Graph, KeyId, LabelId, TokenKind, TypeId};
+use samyama_graph::{Effect, Graph, TokenKind};
 
 use super::epoch::OpenEpoch;
 use super::transaction::{Invalidation, Transaction};
@@ -125,9 +125,9 @@ impl OpenEpoch {
 
     /// Comes before each statement. Tokens and ids are not part of the snapshot.
     fn prepare(&mut self, transaction: &mut Transaction) {
+        transaction.adopt_tokens(self.head.draft());
         let (node, relationship) = self.head.reserved();
         for draft in [&mut transaction.before, &mut transaction.draft] {
-            adopt_tokens(draft, self.head.draft());
             draft.reserve_ids(node, relationship);
         }
         self.history.set_base(transaction.id, transaction.base());
@@ -157,18 +157,5 @@ impl OpenEpoch {
         let tokens = effects.iter().filter_map(renumber).collect();
         // If they exceed a limit, the next run reports that.
         drop(self.commit_tokens(tokens, origin));
-    }
-}
-
-/// Adds the tokens that only the head has. Tokens are not transactional, so those of a draft are always a prefix of the head's.
-fn adopt_tokens(draft: &mut Draft, head: &Graph) {
-    let (own, all) = (draft.token_counts(), head.token_counts());
-    let labels = (own.0..all.0).map(|id| (TokenKind::Label, id, head.label_name(LabelId(id as u16))));
-    let types = (own.1..all.1)
-        .map(|id| (TokenKind::RelationshipType, id, head.relationship_type_name(TypeId(id as u16))));
-    let keys = (own.2..all.2).map(|id| (TokenKind::PropertyKey, id, head.property_key_name(KeyId(id))));
-    for (kind, id, name) in labels.chain(types).chain(keys) {
-        let applied = draft.apply(&Effect::CreateToken { kind, id, name: Arc::clone(name) });
-        assert!(applied.is_ok(), "a draft has a token that the head lacks: {applied:?}");
     }
 }

@@ -231,6 +231,11 @@ impl SharedMemory for TenantMemory {
         false
     }
 
+    fn overdraw(&self, bytes: usize) {
+        self.shares.memory.overdraw(bytes);
+        self.shares.memory_usage.lock().add(&self.tenant, bytes as u64);
+    }
+
     fn give_back(&self, bytes: usize) {
         self.shares.memory.give_back(bytes);
         self.shares.memory_usage.lock().remove(&self.tenant, bytes as u64);

@@ -72,8 +72,9 @@ impl Context<'_> {
         self.adopt_indexes();
         let (growth, size_before) = (growth_of(&effect), self.graph().size_bytes());
         let build = self.graph().build_for(&effect);
+        // Only a commit from the pool passes through the merge queue, which schema changes must not bypass.
         self.move_to_pool_if(|| {
-            self.graph().touched_bytes(&effect) > QUICK_EFFECT_BYTES_MAX || build.is_some()
+            effect.changes_schema() || self.graph().touched_bytes(&effect) > QUICK_EFFECT_BYTES_MAX
         })?;
         self.check_growth(&effect, growth)?;
         build.map_or(Ok(()), |build| self.start_build(build, &effect))?;

@@ -33,12 +33,33 @@ pub struct SchemaBuild {
     unreserved_bytes: AtomicUsize,
 }
 
-/// The memory for entries that no round has allocated yet.
+/// Memory that is set aside for the entries of a build until it is dropped.
+pub trait BuildReservation: Send {
+    /// Releases the memory, because the entries are allocated.
+    fn suspend(&mut self);
+    /// Reserves it again, even above the limit, because the entries are about to be freed and rebuilt.
+    fn renew(&mut self);
+}
+
 #[derive(Default)]
 struct Reservations {
-    /// Reservations for the running round.
-    current: Vec<Box<dyn Send>>,
-    later: Vec<Box<dyn Send>>,
+    /// Suspended, because a round has allocated their entries.
+    allocated: Vec<Box<dyn BuildReservation>>,
+    /// For the entries that the running round allocates.
+    current: Vec<Box<dyn BuildReservation>>,
+    later: Vec<Box<dyn BuildReservation>>,
+}
+
+impl Reservations {
+    fn suspend_current(&mut self) {
+        self.current.iter_mut().for_each(|reservation| reservation.suspend());
+        self.allocated.append(&mut self.current);
+    }
+
+    fn renew_allocated(&mut self) {
+        self.allocated.iter_mut().for_each(|reservation| reservation.renew());
+        self.current.append(&mut self.allocated);
+    }
 }
 
 #[derive(Default)]
@@ -114,7 +135,8 @@ impl SchemaBuild {
             .content()
             .is_some_and(|old| old.source.changed_in(&source).len() * SCANS_PER_UPDATE > source.len())
         {
-            // Free these first so that the new scan can reuse their memory.
+            // The new scan needs the memory of the old content, so no statement may take it.
+            lock(&self.reservations).renew_allocated();
             drop([&self.shared, &self.private].map(|slot| lock(&slot.content).take()));
         }
         self.run_in(&self.shared, graph, proceed)
@@ -141,7 +163,7 @@ impl SchemaBuild {
     ) -> Result<BuildRound, ApplyError> {
         let is_shared = std::ptr::eq(slot, &self.shared);
         if is_shared {
-            let Reservations { current, later } = &mut *lock(&self.reservations);
+            let Reservations { current, later, .. } = &mut *lock(&self.reservations);
             current.append(later);
         }
         let (earlier, is_running) = (self.nearest(graph).map(|(_, content)| content), Cell::new(true));
@@ -156,7 +178,7 @@ impl SchemaBuild {
         slot.set(built?);
         if is_shared {
             self.rounds.fetch_add(1, Ordering::Relaxed);
-            lock(&self.reservations).current.clear();
+            lock(&self.reservations).suspend_current();
         }
         Ok(BuildRound::Done)
     }
@@ -213,9 +235,8 @@ impl SchemaBuild {
         self.is_scheduled.store(is_scheduled, Ordering::Release);
     }
 
-    /// Reserves memory until a round has allocated it or the index is dropped. Small amounts accumulate
-    /// before `take` is called.
-    pub fn reserve<R: Send + 'static, E>(
+    /// Reserves memory until a round has allocated it or the index is dropped. Small amounts add up before `take` is called.
+    pub fn reserve<R: BuildReservation + 'static, E>(
         &self,
         bytes: usize,
         take: impl FnOnce(usize) -> Result<R, E>,
