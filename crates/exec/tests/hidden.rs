@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use samyama_exec::expression::functions::to_text;
-use samyama_exec::procedure::ProcedureRegistry;
+use samyama_exec::procedure::{Procedure, ProcedureSource};
 use samyama_exec::{
     Access, Caller, CancelFlag, Concurrency, ExecError, Execution, IdAllocator, Parameters, Plan, Resources,
 };
@@ -114,12 +114,20 @@ fn queries() -> Vec<(&'static str, Plan)> {
     include_str!("fixtures/hidden.cypher").lines().zip(plans).collect()
 }
 
+struct Library;
+
+impl ProcedureSource for Library {
+    fn find(self: Arc<Self>, name: &str) -> Option<Arc<dyn Procedure>> {
+        let mut all =
+            samyama_procedures::LIBRARY.iter().copied().flatten().map(|native| native.to_procedure());
+        Some(Arc::new(all.find(|procedure| procedure.declaration.name.eq_ignore_ascii_case(name))?))
+    }
+}
+
 fn run(plan: &Plan, access: Access<'_>) -> Result<Vec<String>, ExecError> {
     let parameters = Parameters::default();
     let (limits, cancel) = (common::limits(), CancelFlag::default());
-    let library = samyama_procedures::LIBRARY.iter().copied().flatten().map(|native| native.to_procedure());
-    let procedures = Arc::new(ProcedureRegistry::new(library.collect()).expect("the names differ"));
-    let resources = Resources { procedures, ..Resources::default() };
+    let resources = Resources { procedures: Some(Arc::new(Library)), ..Resources::default() };
     let caller = Caller { resources: &resources, ..common::caller() };
     let ids = &mut IdAllocator::after(access.graph()).lease();
     let concurrency = Concurrency { isolation: Default::default(), read_set_entries_max: usize::MAX, ids };

@@ -1,7 +1,5 @@
 //! Procedures implemented as Rust functions.
 
-use std::sync::Arc;
-
 use samyama_exec::ExecError;
 use samyama_exec::expression::value_bytes;
 use samyama_exec::procedure::{
@@ -15,8 +13,10 @@ pub type Opened = Result<Box<dyn RowCursor>, ExecError>;
 /// See [`Procedure::open`].
 pub type OpenFn = fn(&[Value], &mut dyn ProcedureContext) -> Opened;
 
+pub type Native = NativeDefinition<OpenFn>;
+
 /// A procedure as a constant. [`Declaration`] explains the fields.
-pub struct Native {
+pub struct NativeDefinition<F> {
     /// `name(argument = default :: TYPE, ...) :: (column :: TYPE, ...)`. Without columns it ends after the arguments.
     pub signature: &'static str,
     pub description: &'static str,
@@ -26,11 +26,11 @@ pub struct Native {
     /// Whether it only passes its arguments on to a query.
     pub runs_query: bool,
     pub mode: ProcedureMode,
-    pub open: OpenFn,
+    pub open: F,
 }
 
-impl Native {
-    pub const fn read(open: OpenFn) -> Self {
+impl<F: Copy> NativeDefinition<F> {
+    pub const fn read(open: F) -> Self {
         Self {
             signature: "",
             description: "",
@@ -43,21 +43,21 @@ impl Native {
         }
     }
 
-    pub const fn write(open: OpenFn) -> Self {
+    pub const fn write(open: F) -> Self {
         Self { mode: ProcedureMode::Write, ..Self::read(open) }
     }
 
-    pub const fn dbms(open: OpenFn) -> Self {
+    pub const fn dbms(open: F) -> Self {
         Self { mode: ProcedureMode::Dbms, ..Self::read(open) }
     }
 
-    pub const fn internal(open: OpenFn) -> Self {
+    pub const fn internal(open: F) -> Self {
         Self { is_internal: true, ..Self::dbms(open) }
     }
 
     /// # Panics
-    /// The signature is malformed. This happens at startup, so any test catches it.
-    pub fn to_procedure(&self) -> Arc<dyn Procedure> {
+    /// The signature has another form than the one that is described. No node starts then, so every test fails.
+    pub fn to_procedure(&self) -> NativeProcedure<F> {
         let parsed = self.signature.strip_suffix(')').and_then(|text| text.split_once('(')).and_then(
             |(name, rest)| {
                 let (arguments, columns) = rest.split_once(") :: (").unwrap_or((rest, ""));
@@ -76,11 +76,12 @@ impl Native {
             privileges: self.privileges.to_vec(),
             is_deterministic: self.is_deterministic,
             commits: false,
+            projects_graph: false,
             is_internal: self.is_internal,
             is_built_in_query: false,
             is_function: false,
         };
-        Arc::new(NativeProcedure { declaration, open: self.open, runs_query: self.runs_query })
+        NativeProcedure { declaration, open: self.open, runs_query: self.runs_query }
     }
 }
 
@@ -98,24 +99,30 @@ fn fields(mut text: &str) -> Option<Vec<Field>> {
     Some(found)
 }
 
-struct NativeProcedure {
-    declaration: Declaration,
-    open: OpenFn,
+pub struct NativeProcedure<F> {
+    pub declaration: Declaration,
+    open: F,
     runs_query: bool,
 }
 
-impl Procedure for NativeProcedure {
+impl<F: Copy> NativeProcedure<F> {
+    /// Returns the function, if the statement has enough memory to call it with these arguments.
+    pub fn function_for(&self, arguments: &[Value], context: &dyn ProcedureContext) -> Result<F, ExecError> {
+        // A procedure may traverse its arguments, in which a shared value can occur any number of times.
+        if !self.runs_query {
+            context.ensure_memory(arguments.iter().map(value_bytes).sum())?;
+        }
+        Ok(self.open)
+    }
+}
+
+impl Procedure for NativeProcedure<OpenFn> {
     fn declaration(&self) -> &Declaration {
         &self.declaration
     }
 
     fn open(&self, arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-        // A procedure may traverse its arguments, visiting a shared part once per reference. Queries only
-        // pass them along.
-        if !self.runs_query {
-            context.ensure_memory(arguments.iter().map(value_bytes).sum())?;
-        }
-        (self.open)(arguments, context)
+        self.function_for(arguments, context)?(arguments, context)
     }
 }
 

@@ -77,7 +77,7 @@ fn sees_everything(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 fn if_executable(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     let [Value::String(kind), Value::String(name)] = arguments else { return rows(Vec::new()) };
     let named = |action| Requirement { action, name: name.clone() };
-    let needed = match context.caller().resources.procedures.find(name) {
+    let needed = match context.caller().resources.procedure(name) {
         Some(procedure) if &**kind == "PROCEDURE" => {
             let others = procedure.declaration().privileges.iter();
             let others = others.map(|action| Requirement { action: *action, name: "".into() });

@@ -16,8 +16,8 @@ use samyama_base::allocator::untracked;
 use samyama_exec::ExecError;
 use samyama_exec::procedure::{ProcedureContext, RowCursor};
 use samyama_graph::{NodeId, Value};
+use samyama_session::node::resources::SessionState;
 use samyama_session::procedures::may_terminate;
-use samyama_session::resources::SessionState;
 use samyama_session::run::relay::{is_on_leader, leader_state};
 use samyama_session::shares::memory::Charge;
 
@@ -238,12 +238,13 @@ impl AlgorithmRequest {
     pub fn perform(
         self,
         kept: &[(Arc<str>, Value)],
+        session: &SessionState,
         context: &mut dyn ProcedureContext,
     ) -> Result<Performed, ExecError> {
         Ok(Performed::Reply(match self {
-            Self::Caller(catalog) => caller(catalog, context)?,
-            Self::IsOnLeader => AlgorithmReply::Value(is_on_leader(context)?.into()),
-            Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(context, &user)?.into()),
+            Self::Caller(catalog) => caller(catalog, session, context)?,
+            Self::IsOnLeader => AlgorithmReply::Value(is_on_leader(session, context)?.into()),
+            Self::MayTerminate(user) => AlgorithmReply::Value(may_terminate(session, context, &user)?.into()),
             Self::IsYielded(column) => AlgorithmReply::Value(context.is_yielded(&column).into()),
             Self::HasNewNodes(ids) => {
                 let last_and_first = ids.read::<&[i64]>("ids")?.last().zip(context.first_created_node());
@@ -278,7 +279,7 @@ impl AlgorithmRequest {
                 job.grow_by(memory_bytes)?;
                 let output = (operation.run)(&operands, &mut job)?;
                 drop(job);
-                AlgorithmReply::of(output, SessionState::of(context.caller().resources)?)
+                AlgorithmReply::of(output, session)
             })?,
         }))
     }
@@ -286,20 +287,24 @@ impl AlgorithmRequest {
 
 /// Returns the catalog, the user's read scope, the name of the database, the id and the name of the user, and the memory limit of
 /// the node.
-fn caller(catalog: Py<PyAny>, context: &dyn ProcedureContext) -> Result<AlgorithmReply, ExecError> {
-    let (security, state) = (context.caller().security, SessionState::of(context.caller().resources)?);
-    if security.is_on_system || state.database.is_composite() {
+fn caller(
+    catalog: Py<PyAny>,
+    session: &SessionState,
+    context: &dyn ProcedureContext,
+) -> Result<AlgorithmReply, ExecError> {
+    let security = context.caller().security;
+    if security.is_on_system || session.database.is_composite() {
         let why = "it needs a database with a graph. Choose one, for example with `USE neo4j`";
         return Err(ExecError::call_failed("procedure", &context.declaration().name, why));
     }
     let scope = AlgorithmReply::Scope(ReadScope(security.read_scope()));
     let facts = [
-        Value::String(Arc::clone(&state.database.name)),
+        Value::String(Arc::clone(&session.database.name)),
         Value::String(security.user_id.clone().unwrap_or_default()),
         Value::String(security.user.clone().unwrap_or_default()),
-        Value::Integer(state.node_context.memory.bytes_max.min(i64::MAX as u64).cast_signed()),
+        Value::Integer(session.node_context.memory.bytes_max.min(i64::MAX as u64).cast_signed()),
     ];
-    let catalog = leader_state(context, || Arc::new(OwnedObject(Some(catalog))))?;
+    let catalog = leader_state(session, context, || Arc::new(OwnedObject(Some(catalog))))?;
     Ok(AlgorithmReply::List(
         [AlgorithmReply::Shared(catalog), scope]
             .into_iter()
@@ -309,13 +314,13 @@ fn caller(catalog: Py<PyAny>, context: &dyn ProcedureContext) -> Result<Algorith
 }
 
 impl AlgorithmReply {
-    fn of(operand: Operand, state: &SessionState) -> Result<Self, ExecError> {
+    fn of(operand: Operand, session: &SessionState) -> Result<Self, ExecError> {
         let (count, memory_bytes, type_name) = match operand {
             Operand::Value(value) => return Ok(Self::Value(value)),
             Operand::List(items) => {
                 return items
                     .into_iter()
-                    .map(|item| Self::of(item, state))
+                    .map(|item| Self::of(item, session))
                     .collect::<Result<_, _>>()
                     .map(Self::List);
             }
@@ -324,7 +329,7 @@ impl AlgorithmReply {
                 (adjacency.relationship_count(), adjacency.memory_bytes(), "Adjacency")
             }
         };
-        let _charge = state
+        let _charge = session
             .memory
             .as_ref()
             .map(|memory| memory.charge(memory_bytes + ARRAY_OVERHEAD_BYTES))

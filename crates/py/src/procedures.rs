@@ -11,15 +11,14 @@ use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyCFunction;
 use samyama_api::RecordSink;
-use samyama_exec::procedure::{
-    Declaration, Procedure, ProcedureContext, ProcedureRegistry, ProcedureRows, RowCursor,
-};
+use samyama_exec::procedure::{Declaration, ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{CompiledText, Entity, ExecError, InnerOutcome, Read};
 use samyama_graph::{Map, Value};
 use samyama_procedures::NamedQuery;
 use samyama_replica::entities::GraphEntities;
 use samyama_session::failures::interned;
-use samyama_session::resources::SessionState;
+use samyama_session::node::procedures::{ProcedureRegistry, SessionProcedure, Sessionless};
+use samyama_session::node::resources::SessionState;
 use samyama_session::run::relay::OnLeader;
 
 use crate::algorithms::{AlgorithmReply, AlgorithmRequest, Performed};
@@ -44,15 +43,15 @@ pub fn built_in(py: Python<'_>) -> PyResult<ProcedureRegistry> {
 }
 
 /// Returns the procedures of a user. `definitions` is a `samyama._engine.procedures.defined.Definitions`.
-pub fn defined(definitions: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn Procedure>>> {
+pub fn defined(definitions: &Bound<'_, PyAny>) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
     let mut all = named_queries(&definitions.getattr("queries")?.extract::<Vec<u8>>()?)?;
     all.extend(hosted(&definitions.getattr("hosted")?, false)?);
     Ok(all)
 }
 
 /// Converts a list of `samyama._engine.procedures.host.Entry`.
-fn hosted(entries: &Bound<'_, PyAny>, is_built_in: bool) -> PyResult<Vec<Arc<dyn Procedure>>> {
-    let mut all = Vec::<Arc<dyn Procedure>>::new();
+fn hosted(entries: &Bound<'_, PyAny>, is_built_in: bool) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
+    let mut all = Vec::<Arc<dyn SessionProcedure>>::new();
     for entry in entries.try_iter()? {
         let (declaration, start, is_on_leader, engine_arguments): (Vec<u8>, _, bool, _) = entry?.extract()?;
         let declaration = rmp_serde::from_slice(&declaration).map_err(invalid)?;
@@ -63,9 +62,9 @@ fn hosted(entries: &Bound<'_, PyAny>, is_built_in: bool) -> PyResult<Vec<Arc<dyn
 }
 
 /// Decodes procedures that are defined by queries.
-fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn Procedure>>> {
+fn named_queries(document: &[u8]) -> PyResult<Vec<Arc<dyn SessionProcedure>>> {
     let queries: Vec<NamedQuery> = rmp_serde::from_slice(document).map_err(invalid)?;
-    Ok(queries.into_iter().map(|query| Arc::new(query) as _).collect())
+    Ok(queries.into_iter().map(|query| Arc::new(Sessionless(query)) as _).collect())
 }
 
 fn too_many_calls() -> ExecError {
@@ -90,6 +89,7 @@ struct PythonProcedure {
 /// A `samyama._engine.procedures.host.Call`. Dropping it interrupts the function.
 struct PythonCall {
     call: Py<PyAny>,
+    session: Arc<SessionState>,
     /// The reply that lets the function go on. None after it has returned.
     reply: Option<HostReply>,
     footprint: Footprint,
@@ -153,7 +153,7 @@ fn in_python<T>(
     done.unwrap_or_else(|| Err(failed(context, "the Python interpreter is shutting down")))
 }
 
-impl Procedure for PythonProcedure {
+impl SessionProcedure for PythonProcedure {
     fn declaration(&self) -> &Declaration {
         &self.declaration
     }
@@ -161,6 +161,7 @@ impl Procedure for PythonProcedure {
     fn open(
         &self,
         arguments: &[Value],
+        session: &Arc<SessionState>,
         context: &mut dyn ProcedureContext,
     ) -> Result<Box<dyn RowCursor>, ExecError> {
         let (mut arguments, mut engine_arguments) = (arguments.to_vec(), Vec::new());
@@ -181,7 +182,7 @@ impl Procedure for PythonProcedure {
         let mut footprint = Footprint::new(self.is_built_in);
         let reply = Some(HostReply::table(&[], &[arguments], &mut footprint, context)?);
         let resources = context.caller().resources;
-        let session_id = SessionState::of(resources).map_or(0, |state| state.transaction.client_session());
+        let session_id = session.transaction.client_session();
         let cancel = context.wait_limits().cancel;
         // The call may open a socket to a worker process.
         samyama_base::directory::reserve_standard_streams();
@@ -191,6 +192,7 @@ impl Procedure for PythonProcedure {
         })?;
         Ok(Box::new(PythonCall {
             call,
+            session: Arc::clone(session),
             reply,
             footprint,
             stream: None,
@@ -390,20 +392,22 @@ impl RowCursor for PythonCall {
                 }
                 HostRequest::Commit(query) => query.commit(context)?,
                 HostRequest::Call { name, arguments } => {
-                    let callee = context.caller().resources.procedures.find(&name);
+                    let callee = context.caller().resources.procedure(&name);
                     let callee = callee.ok_or_else(|| ExecError::procedure_not_found(&name))?;
                     let columns: Vec<_> =
                         callee.declaration().columns.iter().map(|column| Arc::clone(&column.name)).collect();
                     let rows = context.call_procedure(&*callee, &arguments)?;
                     HostReply::table(&columns, &rows, &mut self.footprint, context)?
                 }
-                HostRequest::Algorithm(request) => match request.perform(&self.engine_arguments, context)? {
-                    Performed::Reply(reply) => HostReply::Algorithm(reply),
-                    Performed::Rows(cursor) => {
-                        self.emitted = Some(cursor);
-                        HostReply::Nothing
+                HostRequest::Algorithm(request) => {
+                    match request.perform(&self.engine_arguments, &self.session, context)? {
+                        Performed::Reply(reply) => HostReply::Algorithm(reply),
+                        Performed::Rows(cursor) => {
+                            self.emitted = Some(cursor);
+                            HostReply::Nothing
+                        }
                     }
-                },
+                }
                 HostRequest::Refuse(error) => return Err(error),
                 HostRequest::Fail(why) => return Err(failed(context, &why)),
             });

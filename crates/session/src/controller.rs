@@ -13,7 +13,7 @@ use samyama_replica::writer::{JobKind, Reply};
 
 use crate::failures::of_refusal;
 use crate::node::NodeContext;
-use crate::resources::SessionState;
+use crate::node::resources::SessionState;
 
 /// How often the leader compares the members of the cluster with those of the placement.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -86,7 +86,7 @@ pub async fn run_command(
         listing: Default::default(),
         transaction_ns: now_ns(),
         statement_ns: None,
-        resources: Arc::new(state.into_resources()),
+        resources: Arc::new(Arc::new(state).resources()),
         security: SecurityContext::default(),
         keys: TransactionKeys::default(),
         takes_key: false,

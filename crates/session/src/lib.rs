@@ -20,7 +20,6 @@ pub mod limits;
 pub mod memory;
 pub mod node;
 pub mod procedures;
-pub mod resources;
 pub mod run;
 pub mod security;
 pub mod shares;

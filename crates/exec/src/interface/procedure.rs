@@ -1,16 +1,14 @@
-//! The procedure interface and registry.
+//! The interface of all procedures.
 //!
 //! A procedure declares itself, and returns a cursor over batches of rows for each call. The compiler, SHOW PROCEDURES, the
-//! privilege check and the reference page all read the [`Declaration`]s in the [`ProcedureRegistry`]. `samyama-procedures`
+//! privilege check and the reference page all read its [`Declaration`]. `samyama-procedures`
 //! implements the interface for Rust, and `crates/py` for Python.
 
 use std::any::Any;
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::RwLock;
 use samyama_graph::{Action, Copied, CopiedNode, Graph, IndexId, Map, NodeId, RelationshipId, Value};
 use serde::{Deserialize, Serialize};
 
@@ -66,7 +64,9 @@ pub struct Declaration {
     pub is_deterministic: bool,
     /// Whether it writes in its own transactions ([`ProcedureContext::commit`]) instead of the caller's.
     pub commits: bool,
-    /// Whether it is reserved for commands and built-in procedures, and hidden from CALL and SHOW PROCEDURES.
+    /// Whether it builds a graph projection. A call that is relayed to the leader then reads the caller's snapshot.
+    pub projects_graph: bool,
+    /// Whether only the plans of commands and built-in procedures can call it. CALL and SHOW PROCEDURES do not know it.
     pub is_internal: bool,
     /// Whether it is a built-in query, whose nested procedure and function calls need no `execute` privilege.
     pub is_built_in_query: bool,
@@ -227,55 +227,8 @@ pub fn copy_of_node(id: i64, context: &dyn ProcedureContext) -> Copied {
     Copied::Node(copy)
 }
 
-type ByName = BTreeMap<String, Arc<dyn Procedure>>;
-
-/// All procedures of a node. Names are not case-sensitive.
-#[derive(Default)]
-pub struct ProcedureRegistry {
-    built_in: ByName,
-    /// User-defined procedures.
-    defined: RwLock<ByName>,
-}
-
-impl ProcedureRegistry {
-    /// # Errors
-    /// Two procedures have the same name.
-    pub fn new(built_in: Vec<Arc<dyn Procedure>>) -> Result<Self, String> {
-        Ok(Self { built_in: by_name(built_in, &ByName::new())?, defined: RwLock::default() })
-    }
-
-    /// Replaces all procedures that are not built in.
-    ///
-    /// # Errors
-    /// Two procedures have the same name. The registry is left unchanged.
-    pub fn define(&self, procedures: Vec<Arc<dyn Procedure>>) -> Result<(), String> {
-        *self.defined.write() = by_name(procedures, &self.built_in)?;
-        Ok(())
-    }
-
-    pub fn find(&self, name: &str) -> Option<Arc<dyn Procedure>> {
-        let name = name.to_lowercase();
-        self.built_in.get(&name).cloned().or_else(|| self.defined.read().get(&name).cloned())
-    }
-
-    /// Returns all declarations as MessagePack, for the compiler.
-    pub fn encode(&self) -> Arc<[u8]> {
-        let defined = self.defined.read();
-        let all: Vec<_> =
-            self.built_in.values().chain(defined.values()).map(|one| one.declaration()).collect();
-        // Writing strings and lists to a vector cannot fail.
-        rmp_serde::to_vec_named(&all).unwrap_or_default().into()
-    }
-}
-
-fn by_name(procedures: Vec<Arc<dyn Procedure>>, taken: &ByName) -> Result<ByName, String> {
-    let mut found = ByName::new();
-    for procedure in procedures {
-        let name = procedure.declaration().name.clone();
-        if taken.contains_key(&name.to_lowercase()) || found.insert(name.to_lowercase(), procedure).is_some()
-        {
-            return Err(format!("there is already a procedure with the name `{name}`"));
-        }
-    }
-    Ok(found)
+/// The procedures that a statement can call.
+pub trait ProcedureSource: Send + Sync {
+    /// Names are not case-sensitive.
+    fn find(self: Arc<Self>, name: &str) -> Option<Arc<dyn Procedure>>;
 }

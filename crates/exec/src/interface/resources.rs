@@ -8,7 +8,7 @@ use std::time::Duration;
 use samyama_graph::{BuildReservation, Graph, Map, Value};
 
 use super::WaitLimits;
-use super::procedure::ProcedureRegistry;
+use super::procedure::{Procedure, ProcedureSource};
 use super::security::SecurityContext;
 use super::waits::Downloads;
 use crate::{Counters, ExecError, MemoryWaiters, Parameters, Plan};
@@ -18,8 +18,8 @@ use crate::{Counters, ExecError, MemoryWaiters, Parameters, Plan};
 pub struct Resources {
     /// The middle part of every element id.
     pub database_uuid: Arc<str>,
-    pub procedures: Arc<ProcedureRegistry>,
-    /// None if statements have no shared memory limit.
+    pub procedures: Option<Arc<dyn ProcedureSource>>,
+    /// None if statements have no common memory limit.
     pub memory: Option<Arc<dyn SharedMemory>>,
     /// None for single-threaded execution.
     pub cores: Option<&'static dyn SpareCores>,
@@ -35,8 +35,12 @@ pub struct Resources {
     pub constituents: Option<Arc<dyn Constituents>>,
     /// None unless the statement calls a procedure that commits transactions of its own.
     pub transactions: Option<Arc<dyn InnerTransactions>>,
-    /// State for session and node procedures. The crate that defines them downcasts it.
-    pub session: Option<Arc<dyn Any + Send + Sync>>,
+}
+
+impl Resources {
+    pub fn procedure(&self, name: &str) -> Option<Arc<dyn Procedure>> {
+        self.procedures.clone()?.find(name)
+    }
 }
 
 /// Opens files and URLs, for LOAD CSV and procedures.

@@ -40,7 +40,7 @@ impl FunctionCall {
             }
         }
         if !rows.is_empty() {
-            let function = context.caller.resources.procedures.find(&self.name);
+            let function = context.caller.resources.procedure(&self.name);
             let function = function.filter(|found| found.declaration().is_function);
             let function = function.ok_or_else(|| ExecError::procedure_not_found(&self.name))?;
             let mut call = CallContext::new(context, function.declaration());

@@ -62,7 +62,7 @@ impl Drop for CallContext<'_, '_> {
 impl Callee {
     fn find(name: &str, columns: &[Arc<str>], context: &Context<'_>) -> Result<Self, ExecError> {
         let missing = || ExecError::procedure_not_found(name);
-        let procedure = context.caller.resources.procedures.find(name);
+        let procedure = context.caller.resources.procedure(name);
         let procedure = procedure.filter(|found| !found.declaration().is_function).ok_or_else(missing)?;
         let position =
             |wanted| procedure.declaration().columns.iter().position(|column| column.name.eq(wanted));

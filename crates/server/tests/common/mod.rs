@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use samyama_exec::procedure::{ProcedureContext, ProcedureRegistry};
+use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Map, Value};
 use samyama_procedures::native::{Native, Opened, rows};
+use samyama_session::node::procedures::{ProcedureRegistry, Sessionless};
 
 pub const SETTINGS: &str = r#"{
     "node": {"id": 1, "data_directory": "", "poll_us": 500},
@@ -35,7 +36,10 @@ pub const SETTINGS: &str = r#"{
 /// These tests have no Python, so they bring the procedure that initialises `system`.
 pub fn procedures() -> Arc<ProcedureRegistry> {
     let native = Native { signature: "admin.reconcile(seed :: STRING)", ..Native::write(initialise) };
-    Arc::new(ProcedureRegistry::new(vec![native.to_procedure()]).expect("there is one name"))
+    Arc::new(
+        ProcedureRegistry::new(vec![Arc::new(Sessionless(native.to_procedure()))])
+            .expect("there is one name"),
+    )
 }
 
 fn initialise(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {

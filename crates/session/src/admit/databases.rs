@@ -12,8 +12,8 @@ use crate::database::Database;
 use crate::failures;
 use crate::node::NodeContext;
 use crate::node::databases::DatabaseLookup;
+use crate::node::resources::{SessionClient, SessionState};
 use crate::node::sessions::OwnTransaction;
-use crate::resources::{SessionClient, SessionState};
 use crate::shares::memory::{Charge, TenantMemory};
 use crate::shares::processor::TenantScheduler;
 use crate::shares::tenant::Tenant;
@@ -72,6 +72,7 @@ pub struct SessionDatabase {
     /// The name of the database.
     pub name: Arc<str>,
     pub resources: Arc<Resources>,
+    pub session: Arc<SessionState>,
     /// Who pays for the statements.
     pub tenant: Arc<Tenant>,
     pub memory: Arc<TenantMemory>,
@@ -107,21 +108,22 @@ impl SessionDatabase {
             quota: Arc::clone(&shares.spill_bytes),
             tenant: Arc::clone(&tenant),
         });
-        let state = SessionState {
+        let session = Arc::new(SessionState {
             node_context: Arc::clone(node_context),
             database: Arc::clone(database),
             transaction: own,
             memory: Some(Arc::clone(&memory)),
             client: Some(client.clone()),
-        };
+        });
         Arc::new(Self {
             database: Arc::clone(database),
             name: Arc::from(&*database.name),
             resources: Arc::new(Resources {
                 scheduler: Some(Arc::<TenantScheduler>::clone(&scheduler)),
                 spill: spill.map(|space| Arc::new(space) as _),
-                ..state.into_resources()
+                ..session.resources()
             }),
+            session,
             tenant,
             memory,
             scheduler,

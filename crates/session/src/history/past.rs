@@ -15,7 +15,7 @@ use super::request::Moment;
 use super::time_value;
 use crate::database::Database;
 use crate::database::past_graphs::PastGraph;
-use crate::resources::SessionState;
+use crate::node::resources::SessionState;
 use crate::shares::memory::{Charge, TenantMemory};
 
 /// How often a thread that waits for the graph of another reader checks whether its statement has to end.

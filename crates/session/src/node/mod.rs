@@ -6,6 +6,8 @@ pub mod lifecycle;
 pub mod offers;
 pub mod old_views;
 pub(crate) mod own_address;
+pub mod procedures;
+pub mod resources;
 pub(crate) mod sessions;
 pub mod slow_statements;
 
@@ -19,7 +21,6 @@ use parking_lot::Mutex;
 use samyama_base::directory::Directory;
 use samyama_base::histogram::{BOUNDS_US, Histogram};
 use samyama_config::{Config, ReadLevel};
-use samyama_exec::procedure::{Procedure, ProcedureRegistry};
 use samyama_exec::{ExecError, Resources};
 use samyama_graph::Value;
 use samyama_raft::replicas::{ReplicaHost, Replicas, Reports};
@@ -33,6 +34,7 @@ use self::databases::{DatabaseLookup, OpenDatabases, placement};
 use self::lifecycle::Lifecycle;
 use self::offers::ClosedHistories;
 use self::own_address::OwnAddress;
+use self::procedures::{ProcedureRegistry, SessionProcedure};
 use self::sessions::SessionRegistry;
 use self::slow_statements::SlowStatements;
 use crate::compile::planner::Planner;
@@ -77,7 +79,8 @@ pub struct NodeContext {
     replicas: OnceLock<Replicas<Tokio>>,
     databases: OpenDatabases,
     /// The declarations of all procedures, encoded for the front end.
-    procedures: Mutex<Arc<[u8]>>,
+    declarations: Mutex<Arc<[u8]>>,
+    procedures: Arc<ProcedureRegistry>,
 }
 
 /// The part of the configuration that sessions need.
@@ -115,7 +118,6 @@ impl NodeContext {
         let declarations = procedures.encode();
         databases.system.plans.define_procedures(Arc::clone(&declarations));
         let resources = Resources {
-            procedures,
             cores: Some(&*CORES),
             files: Some(Arc::new(Sources::new(&config.load).map_err(io::Error::other)?)),
             ..Resources::default()
@@ -149,7 +151,8 @@ impl NodeContext {
             replicas: OnceLock::new(),
             command_lock: Arc::default(),
             databases,
-            procedures: Mutex::new(declarations),
+            declarations: Mutex::new(declarations),
+            procedures,
         }))
     }
 
@@ -239,7 +242,7 @@ impl NodeContext {
 
     /// Adds a database that was opened.
     pub fn add(&self, database: &Arc<Database>) {
-        let procedures = self.procedures.lock();
+        let procedures = self.declarations.lock();
         database.plans.define_procedures(Arc::clone(&procedures));
         self.databases.add(database);
     }
@@ -262,10 +265,10 @@ impl NodeContext {
     ///
     /// # Errors
     /// Two procedures have the same name.
-    pub fn define_procedures(&self, defined: Vec<Arc<dyn Procedure>>) -> Result<(), String> {
-        let mut declarations = self.procedures.lock();
-        self.resources.procedures.define(defined)?;
-        *declarations = self.resources.procedures.encode();
+    pub fn define_procedures(&self, defined: Vec<Arc<dyn SessionProcedure>>) -> Result<(), String> {
+        let mut declarations = self.declarations.lock();
+        self.procedures.define(defined)?;
+        *declarations = self.procedures.encode();
         for database in self.databases() {
             database.plans.define_procedures(Arc::clone(&declarations));
         }

@@ -5,37 +5,39 @@ use std::sync::Arc;
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Map, Value};
-use samyama_procedures::native::{Native, Opened, rows};
+use samyama_procedures::native::{Opened, rows};
 use samyama_replica::history::History;
 use samyama_replica::history::changes::{self, CaptureMode};
 use samyama_replica::history::record::Record;
 use samyama_replica::history::segment::HistorySegment;
 
 use super::history::{BATCH_ROWS, damaged, demand_whole_history, last_number};
-use super::{number, session};
+use super::number;
+use crate::database::Database;
 use crate::history::cursor::{Cursor, Source, invalid_identifier};
 use crate::history::events::{self, Names};
 use crate::history::selectors::Selectors;
-use crate::resources::SessionState;
+use crate::node::procedures::SessionNative;
+use crate::node::resources::SessionState;
 
-pub const PROCEDURES: &[Native] = &[
-    Native {
+pub const PROCEDURES: &[SessionNative] = &[
+    SessionNative {
         signature: "db.cdc.earliest() :: (id :: STRING)",
         description: "The change identifier before the oldest retained change.",
-        ..Native::read(earliest)
+        ..SessionNative::read(earliest)
     },
-    Native {
+    SessionNative {
         signature: "db.cdc.current() :: (id :: STRING)",
         description: "The change identifier after the last transaction. In a read transaction it matches the \
              transaction's snapshot.",
-        ..Native::read(current)
+        ..SessionNative::read(current)
     },
-    Native {
+    SessionNative {
         signature: "db.cdc.query(from = '' :: STRING, selectors = [] :: LIST<MAP>) :: (id :: STRING, txId :: INTEGER, \
             seq :: INTEGER, metadata :: MAP, event :: MAP)",
         description: "The changes after an identifier. The user must be allowed to read the whole graph, and needs EXECUTE ADMIN \
             PROCEDURES or EXECUTE BOOSTED PROCEDURE.",
-        ..Native::read(query)
+        ..SessionNative::read(query)
     },
 ];
 
@@ -65,23 +67,23 @@ fn scan_failure(history: &History) -> ExecError {
     ExecError::database_error("Neo.DatabaseError.ChangeDataCapture.ScanFailure", "52N29", message)
 }
 
-fn earliest(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let source = source(session(context)?)?;
-    let history = session(context)?.database.replica.history.lock();
+fn earliest(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+    let source = source(session)?;
+    let history = session.database.replica.history.lock();
     let position = history.position(history.feed_base()).ok_or_else(|| scan_failure(&history))?;
     rows(vec![vec![Cursor::after(source, position).to_value()]])
 }
 
-fn current(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let (source, last) = (source(session(context)?)?, last_number(context)?);
-    let history = session(context)?.database.replica.history.lock();
+fn current(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+    let (source, last) = (source(session)?, last_number(session, context)?);
+    let history = session.database.replica.history.lock();
     let position = history.position(last).ok_or_else(|| scan_failure(&history))?;
     rows(vec![vec![Cursor::after(source, position).to_value()]])
 }
 
-fn query(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn query(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
     demand_whole_history(context)?;
-    let (source, last) = (source(session(context)?)?, last_number(context)?);
+    let (source, last) = (source(session)?, last_number(session, context)?);
     let [Value::String(from), Value::List(selectors)] = arguments else {
         return Err(ExecError::argument_error(
             "InvalidArgumentValue",
@@ -92,7 +94,7 @@ fn query(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     if from.is_empty() {
         return rows(Vec::new());
     }
-    let (from, database) = (Cursor::parse(from)?, &session(context)?.database);
+    let (from, database) = (Cursor::parse(from)?, &session.database);
     let history = database.replica.history.lock();
     if from.source != source {
         return Err(invalid_identifier("belongs to another database, or to this one before it was restored"));
@@ -109,6 +111,7 @@ fn query(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
         database.raft.status().members.into_iter().map(|member| (member.id, member.address.bolt.into()));
     let (servers, seen) = (servers.collect(), if from.next_number() == from.number { from.seen } else { 0 });
     Ok(Box::new(Feed {
+        database: Arc::clone(database),
         source,
         selectors,
         servers,
@@ -123,6 +126,7 @@ fn query(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
 
 /// The rows of one call. It keeps one segment of the history, and fails if the next one is gone when it is needed.
 struct Feed {
+    database: Arc<Database>,
     source: Source,
     selectors: Selectors,
     /// The Bolt address of each member.
@@ -146,7 +150,7 @@ impl RowCursor for Feed {
             let segment = match self.segment.take().filter(|segment| segment.last.number >= self.next) {
                 Some(segment) => segment,
                 None => {
-                    let history = session(context)?.database.replica.history.lock();
+                    let history = self.database.replica.history.lock();
                     history.segment_with(self.next).ok_or_else(|| scan_failure(&history))?
                 }
             };
@@ -172,7 +176,7 @@ impl Feed {
         found: &mut ProcedureRows,
         context: &mut dyn ProcedureContext,
     ) -> Result<bool, ExecError> {
-        let database = Arc::clone(&session(context)?.database);
+        let database = Arc::clone(&self.database);
         let all = record.changes.ok_or_else(|| scan_failure(&database.replica.history.lock()))?;
         let origin = record.origin().map_err(damaged)?;
         let server =

@@ -7,49 +7,51 @@ use samyama_bytes::FormatError;
 use samyama_exec::procedure::{ProcedureContext, ProcedureRows, RowCursor};
 use samyama_exec::{ExecError, Read};
 use samyama_graph::{Action, Requirement, Value, View, write_snapshot};
-use samyama_procedures::native::{Native, Opened, rows};
+use samyama_procedures::native::{Opened, rows};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::engine::require_loaded;
 use samyama_replica::history::changes::{self, CaptureMode};
 use samyama_replica::history::record::Record;
 
-use super::{number, session};
+use super::number;
 use crate::admit::databases;
+use crate::database::Database;
 use crate::failures::{as_error, of_read};
 use crate::history::events::Names;
 use crate::history::past::{self, gone, not_kept};
 use crate::history::request::Moment;
 use crate::history::time_value;
 use crate::node::databases::{DatabaseLookup, seeds};
-use crate::resources::SessionState;
+use crate::node::procedures::SessionNative;
+use crate::node::resources::SessionState;
 
 pub(super) const BATCH_ROWS: usize = 256;
 
-pub const PROCEDURES: &[Native] = &[
-    Native {
+pub const PROCEDURES: &[SessionNative] = &[
+    SessionNative {
         signature: "samyama.history.range() :: (earliest :: INTEGER, earliestTime :: ZONED DATETIME, latest :: INTEGER, \
             latestTime :: ZONED DATETIME)",
         description: "The transaction before the oldest retained one, and the last one that this transaction sees.",
-        ..Native::read(range)
+        ..SessionNative::read(range)
     },
-    Native {
+    SessionNative {
         signature: "samyama.history.transactions(after = 0 :: INTEGER) :: (txId :: INTEGER, commitTime :: ZONED DATETIME, \
             executingUser :: STRING, authenticatedUser :: STRING, txMetadata :: MAP, nodesCreated :: INTEGER, \
             nodesDeleted :: INTEGER, relationshipsCreated :: INTEGER, relationshipsDeleted :: INTEGER, \
             propertiesSet :: INTEGER, labelsChanged :: INTEGER, schemaChanges :: INTEGER)",
         description: "The retained transactions after the given number, oldest first. Requires the same privileges \
              as db.cdc.query.",
-        ..Native::read(transactions)
+        ..SessionNative::read(transactions)
     },
-    Native {
+    SessionNative {
         signature: "samyama.history.changes(txId :: INTEGER) :: (seq :: INTEGER, event :: MAP)",
         description: "The changes of a retained transaction as db.cdc.query events, even if change data capture is \
              off. Requires the same privileges.",
-        ..Native::read(changes_of)
+        ..SessionNative::read(changes_of)
     },
-    Native {
+    SessionNative {
         signature: "engine.seedFrom(database :: STRING, asOf :: ANY) :: (seed :: STRING)",
-        ..Native::internal(seed_from)
+        ..SessionNative::internal(seed_from)
     },
 ];
 
@@ -70,8 +72,8 @@ pub(super) fn demand_whole_history(context: &dyn ProcedureContext) -> Result<(),
 
 /// Returns the last transaction that the caller sees. The graph of a transaction that may write is ahead of the committed one, and
 /// moves. It gets the same answer for all its calls, or a client that goes on from `db.cdc.current()` would miss changes.
-pub(super) fn last_number(context: &dyn ProcedureContext) -> Result<u64, ExecError> {
-    let SessionState { database, transaction, .. } = session(context)?;
+pub(super) fn last_number(session: &SessionState, context: &dyn ProcedureContext) -> Result<u64, ExecError> {
+    let SessionState { database, transaction, .. } = session;
     if *database.name == *SYSTEM || database.is_composite() {
         let message =
             format!("`{}` has no history that can be read. Choose a standard database.", database.name);
@@ -82,9 +84,9 @@ pub(super) fn last_number(context: &dyn ProcedureContext) -> Result<u64, ExecErr
     Ok(transaction.fix_history_end(seen, seen.min(committed)))
 }
 
-fn range(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let last = last_number(context)?;
-    let history = session(context)?.database.replica.history.lock();
+fn range(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+    let last = last_number(session, context)?;
+    let history = session.database.replica.history.lock();
     let (base, last_us) = (history.base(), history.position(last).map_or(0, |position| position.commit_us));
     rows(vec![vec![number(base.number), time_value(base.commit_us), number(last), time_value(last_us)]])
 }
@@ -99,14 +101,23 @@ fn transaction_number(arguments: &[Value]) -> Result<u64, ExecError> {
     }
 }
 
-fn transactions(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let last = last_number(context)?;
+fn transactions(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> Opened {
+    let last = last_number(session, context)?;
     demand_whole_history(context)?;
-    let base = session(context)?.database.replica.history.lock().base();
-    Ok(Box::new(Transactions { after: transaction_number(arguments)?.max(base.number), last }))
+    let base = session.database.replica.history.lock().base();
+    Ok(Box::new(Transactions {
+        database: Arc::clone(&session.database),
+        after: transaction_number(arguments)?.max(base.number),
+        last,
+    }))
 }
 
 struct Transactions {
+    database: Arc<Database>,
     after: u64,
     last: u64,
 }
@@ -116,7 +127,7 @@ impl RowCursor for Transactions {
         if self.after >= self.last {
             return Ok(None);
         }
-        let history = session(context)?.database.replica.history.lock();
+        let history = self.database.replica.history.lock();
         let segment = history.segment_with(self.after + 1).ok_or_else(|| not_kept(&history))?;
         drop(history);
         let row = |record: Record<'_>| {
@@ -136,10 +147,14 @@ impl RowCursor for Transactions {
     }
 }
 
-fn changes_of(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let (last, wanted) = (last_number(context)?, transaction_number(arguments)?);
+fn changes_of(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> Opened {
+    let (last, wanted) = (last_number(session, context)?, transaction_number(arguments)?);
     demand_whole_history(context)?;
-    let (state, limits) = (session(context)?, context.wait_limits());
+    let (state, limits) = (session, context.wait_limits());
     if wanted == 0 || wanted > last {
         let message = format!(
             "There is no transaction {wanted}: they are numbered from 1, and the last one is {last}."
@@ -194,8 +209,8 @@ impl RowCursor for Changes {
 }
 
 /// Keeps a copy of a database as a seed, and returns its id. Only Python calls this, so the thread may wait.
-fn seed_from(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let SessionState { node_context, transaction, memory, .. } = session(context)?;
+fn seed_from(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+    let SessionState { node_context, transaction, memory, .. } = &**session;
     let [Value::String(name), as_of] = arguments else {
         return Err(ExecError::internal("a copy has no source"));
     };

@@ -12,43 +12,47 @@ mod system;
 use std::sync::Arc;
 
 use samyama_exec::ExecError;
-use samyama_exec::procedure::{Procedure, ProcedureContext};
+use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::Value;
 use samyama_procedures::LIBRARY;
-use samyama_procedures::native::{Native, Opened, rows};
+use samyama_procedures::native::{Opened, rows};
 
 use crate::node::Row;
-use crate::resources::SessionState;
+use crate::node::procedures::{SessionProcedure, Sessionless};
+use crate::node::resources::SessionState;
 
 /// The version of Neo4j that this server names, by which tools choose the Cypher that they send.
 pub const NEO4J_VERSION: &str = "5.26.0";
 
 /// Returns all procedures that are written in Rust.
-pub fn native() -> Vec<Arc<dyn Procedure>> {
+pub fn native() -> Vec<Arc<dyn SessionProcedure>> {
     let own =
         [system::PROCEDURES, node::PROCEDURES, sessions::PROCEDURES, history::PROCEDURES, feed::PROCEDURES];
-    LIBRARY.iter().copied().chain(own).flatten().map(Native::to_procedure).collect()
+    let own =
+        own.into_iter().flatten().map(|native| Arc::new(native.to_procedure()) as Arc<dyn SessionProcedure>);
+    let library = LIBRARY.iter().copied().flatten();
+    own.chain(library.map(|native| Arc::new(Sessionless(native.to_procedure())) as _)).collect()
 }
 
 /// Returns whether the caller may end the transactions of a user on this database.
 ///
 /// # Errors
 /// The caller has been dropped or suspended.
-pub fn may_terminate(context: &dyn ProcedureContext, user: &str) -> Result<bool, ExecError> {
-    let database = &session(context)?.database.name;
-    Ok(privileges::CallerPrivileges::of(context)?.allow(
+pub fn may_terminate(
+    session: &SessionState,
+    context: &dyn ProcedureContext,
+    user: &str,
+) -> Result<bool, ExecError> {
+    let database = &session.database.name;
+    Ok(privileges::CallerPrivileges::of(session, context)?.allow(
         samyama_graph::Action::TerminateTransaction,
         Some(database),
         user,
     ))
 }
 
-fn session(context: &dyn ProcedureContext) -> Result<&SessionState, ExecError> {
-    SessionState::of(context.caller().resources)
-}
-
-/// Returns the rows that `list` makes, with their values in the order of the declared columns.
-fn listed(context: &dyn ProcedureContext, list: impl FnOnce(&SessionState) -> Vec<Row>) -> Opened {
+/// Returns the rows with their values in the order of the declared columns.
+fn listed(context: &dyn ProcedureContext, list: Vec<Row>) -> Opened {
     let ordered = |row: Row| -> Result<Vec<Value>, ExecError> {
         let value = |column: &str| match row.iter().find(|(name, _)| *name == column) {
             Some((_, value)) => Ok(value.clone()),
@@ -56,7 +60,7 @@ fn listed(context: &dyn ProcedureContext, list: impl FnOnce(&SessionState) -> Ve
         };
         context.declaration().columns.iter().map(|column| value(&column.name)).collect()
     };
-    rows(list(session(context)?).into_iter().map(ordered).collect::<Result<_, _>>()?)
+    rows(list.into_iter().map(ordered).collect::<Result<_, _>>()?)
 }
 
 fn number(number: impl Into<Option<u64>>) -> Value {

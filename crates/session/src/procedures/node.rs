@@ -10,114 +10,115 @@ use samyama_base::histogram::BOUNDS_US;
 use samyama_base::os_usage;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
-use samyama_procedures::native::{Native, Opened, rows};
+use samyama_procedures::native::{Opened, rows};
 use samyama_raft::{MembershipState, Reason};
 use samyama_replica::catalog::SYSTEM;
 use samyama_replica::consensus::role_name;
 
 use super::privileges::CallerPrivileges;
-use super::{listed, number, session};
+use super::{listed, number};
 use crate::database::Database;
+use crate::node::procedures::SessionNative;
+use crate::node::resources::SessionState;
 use crate::node::{NodeContext, Row};
-use crate::resources::SessionState;
 
-pub const PROCEDURES: &[Native] = &[
-    Native {
+pub const PROCEDURES: &[SessionNative] = &[
+    SessionNative {
         signature: "samyama.node() :: (id :: INTEGER, version :: STRING, startedMillis :: INTEGER, status :: STRING, \
             problem :: STRING, change :: STRING, memoryUsed :: INTEGER, memoryLimit :: INTEGER, \
             residentMemory :: INTEGER, diskFree :: INTEGER, diskTotal :: INTEGER, logBytes :: INTEGER, \
             connections :: INTEGER, connectionsLimit :: INTEGER)",
         description: "The status and resource usage of this node.",
         privileges: &[Action::ShowServer],
-        ..Native::dbms(|_, context| listed(context, |session| vec![node(&session.node_context)]))
+        ..SessionNative::dbms(|_, session, context| listed(context, vec![node(&session.node_context)]))
     },
-    Native {
+    SessionNative {
         signature: "samyama.cluster() :: (id :: INTEGER, bolt :: STRING, http :: STRING, role :: STRING, \
             voter :: BOOLEAN)",
         description: "The members of this database. Those of `system` are the members of the cluster.",
-        ..Native::dbms(|_, context| listed(context, |session| members(&session.database)))
+        ..SessionNative::dbms(|_, session, context| listed(context, members(&session.database)))
     },
-    Native {
+    SessionNative {
         signature: "samyama.elections() :: (database :: STRING, term :: INTEGER, atMillis :: INTEGER, \
             leader :: INTEGER, reason :: STRING)",
         description: "Recent leader changes seen by this node, oldest first. Only the election winner knows the \
              reason.",
         privileges: &[Action::ShowServer],
-        ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, elections)))
+        ..SessionNative::dbms(|_, session, context| listed(context, of_each_database(session, elections)))
     },
-    Native {
+    SessionNative {
         signature: "samyama.replication() :: (database :: STRING, serverId :: INTEGER, voter :: BOOLEAN, \
             lagEntries :: INTEGER, lagMillis :: INTEGER, answeredMillis :: INTEGER)",
         description: "Replication lag and time since last contact for each member of the databases that this node \
              leads.",
         privileges: &[Action::ShowServer],
-        ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, replication)))
+        ..SessionNative::dbms(|_, session, context| listed(context, of_each_database(session, replication)))
     },
-    Native {
+    SessionNative {
         signature: "samyama.archive() :: (database :: STRING, archivedTxId :: INTEGER, lagMillis :: INTEGER)",
         description: "Archiving progress for each database on this node, and the age of the oldest unarchived \
              transaction.",
         privileges: &[Action::ShowServer],
-        ..Native::dbms(|_, context| listed(context, |session| of_each_database(session, archive)))
+        ..SessionNative::dbms(|_, session, context| listed(context, of_each_database(session, archive)))
     },
-    Native {
+    SessionNative {
         signature: "samyama.flushTimes() :: (upToMicros :: INTEGER, count :: INTEGER)",
         description: "A histogram of log flush latency over the last five minutes. The last row is the overflow \
              bucket.",
         privileges: &[Action::ShowServer],
-        ..Native::dbms(|_, context| listed(context, |session| flush_times(&session.node_context)))
+        ..SessionNative::dbms(|_, session, context| listed(context, flush_times(&session.node_context)))
     },
-    Native {
+    SessionNative {
         signature: "samyama.slowStatements() :: (atMillis :: INTEGER, elapsedMillis :: INTEGER, \
             planMillis :: INTEGER, rows :: INTEGER, database :: STRING, username :: STRING, query :: STRING, \
             error :: STRING)",
         description: "Recent statements on this node that took log.slow_query_ms or longer, newest first. Each needs \
              SHOW TRANSACTION for its database and its user.",
-        ..Native::dbms(slow_statements)
+        ..SessionNative::dbms(slow_statements)
     },
-    Native {
+    SessionNative {
         signature: "samyama.settings() :: (name :: STRING, value :: STRING)",
         description: "The settings of this node for which the user has SHOW SETTING.",
-        ..Native::dbms(settings)
+        ..SessionNative::dbms(settings)
     },
-    Native {
+    SessionNative {
         signature: "samyama.version() :: (version :: STRING)",
         description: "The version of this server.",
-        ..Native::dbms(|_, _| rows(vec![vec![env!("CARGO_PKG_VERSION").into()]]))
+        ..SessionNative::dbms(|_, _, _| rows(vec![vec![env!("CARGO_PKG_VERSION").into()]]))
     },
-    Native {
+    SessionNative {
         signature: "dbms.components() :: (name :: STRING, versions :: LIST<STRING>, edition :: STRING)",
         description: "The Neo4j version that this server is compatible with. See samyama.version() for its own \
              version.",
-        ..Native::dbms(components)
+        ..SessionNative::dbms(components)
     },
-    Native {
+    SessionNative {
         signature: "db.info() :: (id :: STRING, name :: STRING, creationDate :: STRING)",
         description: "Information about the database.",
-        ..Native::read(info)
+        ..SessionNative::read(info)
     },
 ];
 
-fn info(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let database = &session(context)?.database;
+fn info(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+    let database = &session.database;
     rows(vec![[&database.uuid, &database.name, ""].map(Value::from).into()])
 }
 
 /// Tools choose their syntax by this version, so it is Neo4j's.
-fn components(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let edition = session(context)?.node_context.settings.edition.as_str();
+fn components(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+    let edition = session.node_context.settings.edition.as_str();
     rows(vec![vec!["Neo4j Kernel".into(), vec![Value::from(super::NEO4J_VERSION)].into(), edition.into()]])
 }
 
-fn settings(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let mut privileges = CallerPrivileges::of(context)?;
-    let settings = session(context)?.node_context.settings.listed.iter();
+fn settings(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+    let mut privileges = CallerPrivileges::of(session, context)?;
+    let settings = session.node_context.settings.listed.iter();
     let settings = settings.filter(|(name, _)| privileges.allow(Action::ShowSetting, Some(SYSTEM), name));
     rows(settings.map(|(name, value)| vec![name.as_str().into(), value.as_str().into()]).collect())
 }
 
-fn slow_statements(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let (mut privileges, node_context) = (CallerPrivileges::of(context)?, &session(context)?.node_context);
+fn slow_statements(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+    let (mut privileges, node_context) = (CallerPrivileges::of(session, context)?, &session.node_context);
     let catalog = node_context.catalog();
     let found = node_context.slow.rows(|statement| {
         let still_exists = |name: &&str| {
@@ -127,7 +128,7 @@ fn slow_statements(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
         let database = statement.database.as_deref().filter(still_exists);
         privileges.allow(Action::ShowTransaction, database, &statement.user)
     });
-    listed(context, |_| found)
+    listed(context, found)
 }
 
 fn of_each_database(session: &SessionState, list: fn(&Arc<Database>) -> Vec<Row>) -> Vec<Row> {

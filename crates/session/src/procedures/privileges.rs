@@ -9,8 +9,6 @@ use samyama_exec::{ExecError, SecurityContext};
 use samyama_graph::{Action, Requirement};
 use samyama_replica::catalog::{SYSTEM, SystemCatalog};
 
-use super::session;
-
 /// What the caller of a procedure may do in each database.
 pub(super) struct CallerPrivileges {
     catalog: Arc<SystemCatalog>,
@@ -19,8 +17,8 @@ pub(super) struct CallerPrivileges {
 }
 
 impl CallerPrivileges {
-    pub fn of(context: &dyn ProcedureContext) -> Result<Self, ExecError> {
-        let catalog = Arc::clone(&session(context)?.node_context.catalog());
+    pub fn of(session: &SessionState, context: &dyn ProcedureContext) -> Result<Self, ExecError> {
+        let catalog = Arc::clone(&session.node_context.catalog());
         // The name of the caller may stand for another user by now.
         context.caller().security.check_current()?;
         Ok(Self { catalog, caller: context.caller().security.clone(), by_database: BTreeMap::new() })

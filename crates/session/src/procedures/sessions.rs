@@ -5,43 +5,45 @@ use std::collections::HashSet;
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
-use samyama_procedures::native::{Native, Opened, rows};
+use samyama_procedures::native::{Opened, rows};
 
+use super::listed;
 use super::privileges::CallerPrivileges;
-use super::{listed, session};
 use crate::failures::as_error;
 use crate::limits::TRANSACTION_IDS_MAX;
 use crate::node::Row;
+use crate::node::procedures::SessionNative;
+use crate::node::resources::SessionState;
 
-pub const PROCEDURES: &[Native] = &[
-    Native {
+pub const PROCEDURES: &[SessionNative] = &[
+    SessionNative {
         signature: "samyama.connections() :: (connectionId :: STRING, connectMillis :: INTEGER, connector :: STRING, \
             username :: STRING, userAgent :: STRING, clientAddress :: STRING)",
         description: "The user's connections to this node, and those of the users for whom the user has TRANSACTION \
             MANAGEMENT on all databases.",
-        ..Native::dbms(connections)
+        ..SessionNative::dbms(connections)
     },
-    Native {
+    SessionNative {
         signature: "show.transactions(names :: LIST<ANY>, kinds :: LIST<STRING>) :: (database :: STRING, \
                     transactionId :: STRING, currentQueryId :: STRING, connectionId :: STRING, clientAddress :: STRING, \
                     username :: STRING, currentQuery :: STRING, startTime :: STRING, status :: STRING, \
                     elapsedTime :: DURATION, metaData :: MAP, outerTransactionId :: STRING, parameters :: MAP)",
-        ..Native::internal(transactions)
+        ..SessionNative::internal(transactions)
     },
-    Native {
+    SessionNative {
         signature: "show.terminate(names :: LIST<ANY>, kinds :: LIST<STRING>) :: (transactionId :: STRING, \
                     username :: STRING, message :: STRING)",
-        ..Native::internal(terminate)
+        ..SessionNative::internal(terminate)
     },
-    Native {
+    SessionNative {
         signature: "tx.getMetaData() :: (metadata :: MAP)",
         description: "The metadata that the client attached to this transaction.",
-        ..Native::dbms(|_, context| rows(vec![vec![Value::Map(session(context)?.transaction.metadata())]]))
+        ..SessionNative::dbms(|_, session, _| rows(vec![vec![Value::Map(session.transaction.metadata())]]))
     },
-    Native {
+    SessionNative {
         signature: "tx.setMetaData(data :: MAP)",
         description: "Add to the metadata of this transaction; SHOW TRANSACTIONS displays it.",
-        ..Native::dbms(set_metadata)
+        ..SessionNative::dbms(set_metadata)
     },
 ];
 
@@ -54,11 +56,12 @@ fn text<'a>(row: &'a Row, column: &str) -> Option<&'a str> {
 
 /// Keeps the caller's own transactions or connections, and those for whose database and user the caller has the privilege.
 fn permitted(
+    session: &SessionState,
     context: &dyn ProcedureContext,
     action: Action,
     mut found: Vec<Row>,
 ) -> Result<Vec<Row>, ExecError> {
-    let mut privileges = CallerPrivileges::of(context)?;
+    let mut privileges = CallerPrivileges::of(session, context)?;
     found.retain(|row| {
         let user = text(row, "username").unwrap_or_default();
         privileges.is_user(user) || privileges.allow(action, text(row, "database"), user)
@@ -66,10 +69,10 @@ fn permitted(
     Ok(found)
 }
 
-fn connections(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let registry = &session(context)?.node_context.registry;
-    let found = permitted(context, Action::ShowConnection, registry.connections())?;
-    listed(context, |_| found)
+fn connections(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+    let registry = &session.node_context.registry;
+    let found = permitted(session, context, Action::ShowConnection, registry.connections())?;
+    listed(context, found)
 }
 
 fn check_id_count(ids: &[Value]) -> Result<(), ExecError> {
@@ -81,21 +84,25 @@ fn check_id_count(ids: &[Value]) -> Result<(), ExecError> {
     Ok(())
 }
 
-fn transactions(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn transactions(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> Opened {
     let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
     check_id_count(ids)?;
-    let registry = &session(context)?.node_context.registry;
-    let found = permitted(context, Action::ShowTransaction, registry.transactions(ids))?;
-    listed(context, |_| found)
+    let registry = &session.node_context.registry;
+    let found = permitted(session, context, Action::ShowTransaction, registry.transactions(ids))?;
+    listed(context, found)
 }
 
-fn terminate(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn terminate(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
     let [Value::List(ids), _] = arguments else { return rows(Vec::new()) };
     check_id_count(ids)?;
-    let registry = &session(context)?.node_context.registry;
-    let found = permitted(context, Action::TerminateTransaction, registry.transactions(ids))?;
+    let registry = &session.node_context.registry;
+    let found = permitted(session, context, Action::TerminateTransaction, registry.transactions(ids))?;
     let permitted_ids: HashSet<_> = found.iter().filter_map(|row| text(row, "transactionId")).collect();
-    listed(context, |_| registry.terminate(ids, |id| permitted_ids.contains(id)))
+    listed(context, registry.terminate(ids, |id| permitted_ids.contains(id)))
 }
 
 fn has_entity(value: &Value) -> bool {
@@ -109,7 +116,11 @@ fn has_entity(value: &Value) -> bool {
     }
 }
 
-fn set_metadata(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn set_metadata(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> Opened {
     let [Value::Map(more)] = arguments else {
         return Err(ExecError::type_error("InvalidArgumentValue", "tx.setMetaData takes a Map"));
     };
@@ -120,7 +131,7 @@ fn set_metadata(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
             "Metadata cannot contain nodes, relationships or paths. Use elementId().",
         ));
     }
-    session(context)?.transaction.add_metadata(more).map_err(as_error)?;
+    session.transaction.add_metadata(more).map_err(as_error)?;
     context.add_metadata(more);
     rows(Vec::new())
 }

@@ -5,49 +5,53 @@ use std::sync::Arc;
 use samyama_exec::ExecError;
 use samyama_exec::procedure::ProcedureContext;
 use samyama_graph::{Action, Value};
-use samyama_procedures::native::{Native, Opened, rows};
+use samyama_procedures::native::{Opened, rows};
 use samyama_raft::replicas::{ReplicaStatus, Reports};
 use samyama_raft::{MemberStatus, RaftStatus};
 use samyama_replica::catalog::{self, DatabaseRecord, SYSTEM, SystemCatalog, SystemNode};
 use samyama_replica::engine::require_loaded;
 
+use super::number;
 use super::privileges::CallerPrivileges;
-use super::{number, session};
 use crate::node::NodeContext;
 use crate::node::databases::{DatabaseLookup, placement};
-use crate::resources::SessionState;
+use crate::node::procedures::SessionNative;
+use crate::node::resources::SessionState;
 use crate::security::may_access;
 
-pub const PROCEDURES: &[Native] = &[
-    Native {
+pub const PROCEDURES: &[SessionNative] = &[
+    SessionNative {
         signature: "engine.systemNodes(label :: STRING) :: (properties :: MAP, roles :: LIST<STRING>)",
-        ..Native::internal(system_nodes)
+        ..SessionNative::internal(system_nodes)
     },
-    Native { signature: "engine.demand(action :: STRING)", ..Native::internal(demand) },
-    Native {
+    SessionNative { signature: "engine.demand(action :: STRING)", ..SessionNative::internal(demand) },
+    SessionNative {
         signature: "engine.noteChange(json :: STRING, isPermanent :: BOOLEAN)",
-        ..Native::internal(note_change)
+        ..SessionNative::internal(note_change)
     },
-    Native { signature: "engine.hasManager() :: (value :: BOOLEAN)", ..Native::internal(has_manager) },
-    Native {
+    SessionNative {
+        signature: "engine.hasManager() :: (value :: BOOLEAN)",
+        ..SessionNative::internal(has_manager)
+    },
+    SessionNative {
         signature: "engine.currentUser() :: (name :: STRING, roles :: LIST<STRING>, passwordChangeRequired :: BOOLEAN, home :: STRING, \
                     hasToken :: BOOLEAN)",
-        ..Native::internal(current_user)
+        ..SessionNative::internal(current_user)
     },
-    Native {
+    SessionNative {
         signature: "engine.accessibleDatabases() :: (name :: STRING)",
-        ..Native::internal(accessible_databases)
+        ..SessionNative::internal(accessible_databases)
     },
-    Native {
+    SessionNative {
         signature: "engine.members() :: (id :: INTEGER, voter :: BOOLEAN, leader :: BOOLEAN, peer :: STRING, bolt :: STRING, \
                     http :: STRING, lag :: INTEGER)",
-        ..Native::internal(members)
+        ..SessionNative::internal(members)
     },
-    Native {
+    SessionNative {
         signature: "engine.replicas() :: (id :: INTEGER, voter :: BOOLEAN, leader :: BOOLEAN, peer :: STRING, bolt :: STRING, \
                     http :: STRING, lag :: INTEGER, database :: STRING, uuid :: STRING, state :: STRING, problem :: STRING, \
                     lastTransaction :: INTEGER)",
-        ..Native::internal(replicas)
+        ..SessionNative::internal(replicas)
     },
 ];
 
@@ -56,8 +60,12 @@ fn strings(names: Vec<Arc<str>>) -> Value {
 }
 
 /// A transaction on `system` sees its own changes. Any other sees what this node has applied.
-fn system_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let SessionState { node_context, database, .. } = session(context)?;
+fn system_nodes(
+    arguments: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> Opened {
+    let SessionState { node_context, database, .. } = &**session;
     let published = node_context.system().published();
     let graph = if Arc::ptr_eq(database, node_context.system()) { context.graph() } else { &published.view };
     require_loaded(graph)?;
@@ -67,32 +75,32 @@ fn system_nodes(arguments: &[Value], context: &mut dyn ProcedureContext) -> Open
 }
 
 /// Notes a change for the audit log, which gets it when the transaction commits.
-fn note_change(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn note_change(arguments: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
     let [Value::String(json), Value::Boolean(is_permanent)] = arguments else {
         return Err(ExecError::internal("a change has no description"));
     };
     let fields = serde_json::from_str(json).map_err(|error| ExecError::internal(error.to_string()))?;
-    session(context)?.transaction.note_change(fields, *is_permanent);
+    session.transaction.note_change(fields, *is_permanent);
     rows(Vec::new())
 }
 
 /// Fails unless the caller has the privilege for an action on the DBMS.
-fn demand(arguments: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn demand(arguments: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
     let action = if let [Value::String(name)] = arguments { Action::from_name(name) } else { None };
     let action = action.ok_or_else(|| ExecError::internal("there is no such action"))?;
-    CallerPrivileges::of(context)?.on(SYSTEM).demand(&action.into())?;
+    CallerPrivileges::of(session, context)?.on(SYSTEM).demand(&action.into())?;
     rows(Vec::new())
 }
 
 /// Returns whether an active user may create users and give them roles, with the changes of the transaction.
-fn has_manager(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
+fn has_manager(_: &[Value], _: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
     let catalog = SystemCatalog::of(context.graph());
     rows(vec![vec![catalog.allows_anybody(&[Action::CreateUser, Action::AssignRole]).into()]])
 }
 
 /// Returns no row if nobody has to log on.
-fn current_user(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let (catalog, security) = (session(context)?.node_context.catalog(), context.caller().security);
+fn current_user(_: &[Value], session: &Arc<SessionState>, context: &mut dyn ProcedureContext) -> Opened {
+    let (catalog, security) = (session.node_context.catalog(), context.caller().security);
     let Some(name) = &security.user else { return rows(Vec::new()) };
     let user = catalog.users.get(name);
     rows(vec![vec![
@@ -104,8 +112,12 @@ fn current_user(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
     ]])
 }
 
-fn accessible_databases(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let catalog = session(context)?.node_context.catalog();
+fn accessible_databases(
+    _: &[Value],
+    session: &Arc<SessionState>,
+    context: &mut dyn ProcedureContext,
+) -> Opened {
+    let catalog = session.node_context.catalog();
     let names = catalog.databases.keys().filter(|name| may_access(&catalog, context.caller().security, name));
     rows(names.map(|name| vec![Value::String(Arc::clone(name))]).collect())
 }
@@ -120,14 +132,14 @@ fn member_row(member: &MemberStatus, status: &RaftStatus) -> Vec<Value> {
     row
 }
 
-fn members(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let status = session(context)?.node_context.system().raft.status();
+fn members(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+    let status = session.node_context.system().raft.status();
     rows(status.members.iter().map(|member| member_row(member, &status)).collect())
 }
 
 /// Asks all nodes about their replicas, which takes a second at most. Only Python calls this, so the thread may wait.
-fn replicas(_: &[Value], context: &mut dyn ProcedureContext) -> Opened {
-    let node_context = &session(context)?.node_context;
+fn replicas(_: &[Value], session: &Arc<SessionState>, _: &mut dyn ProcedureContext) -> Opened {
+    let node_context = &session.node_context;
     let reports =
         node_context.replicas().map(|all| node_context.block_on(all.ask_for_reports())).transpose()?;
     let (system, catalog, mut found) = (node_context.system(), node_context.catalog(), Vec::new());

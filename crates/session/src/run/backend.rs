@@ -10,7 +10,7 @@ use super::results::Results;
 use crate::admit::client::ClientContext;
 use crate::forward::Forwarder;
 use crate::node::NodeContext;
-use crate::resources::SessionClient;
+use crate::node::resources::SessionClient;
 use crate::security::principal::Principal;
 use crate::shares::connections::ClientConnection;
 

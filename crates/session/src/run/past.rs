@@ -17,7 +17,6 @@ use crate::database::past_graphs::PastGraph;
 use crate::failures::of_execution;
 use crate::history::past;
 use crate::history::request::{HistoryRequest, Moment};
-use crate::resources::SessionState;
 
 impl ClientSession {
     pub(super) async fn requested_view(
@@ -51,7 +50,8 @@ impl ClientSession {
         present: View,
     ) -> Result<Arc<PastGraph>, ExecError> {
         let (database, resources) = (&settings.database, Arc::clone(&settings.database.resources));
-        let number = past::number_of(SessionState::of(&resources)?, moment, &present)?;
+        let session = Arc::clone(&database.session);
+        let number = past::number_of(&session, moment, &present)?;
         if let Some(found) = database.past.find(number) {
             return Ok(found);
         }
@@ -62,9 +62,7 @@ impl ClientSession {
             let _place = place;
             resources.scheduler.iter().for_each(|scheduler| scheduler.begin_run());
             // A panic can be contained here, because only a draft is changed.
-            let built = panics::contained(|| {
-                past::graph_at(SessionState::of(&resources)?, number, &present, &limits)
-            });
+            let built = panics::contained(|| past::graph_at(&session, number, &present, &limits));
             resources.scheduler.iter().for_each(|scheduler| scheduler.end_run());
             built.unwrap_or_else(|id| Err(error_unchanged(id)))
         };

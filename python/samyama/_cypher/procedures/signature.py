@@ -50,6 +50,8 @@ class Procedure(msgspec.Struct, frozen=True):
     commits: bool = False
     is_internal: bool = False
     is_built_in_query: bool = False
+    #: Whether it builds a graph projection.
+    projects_graph: bool = False
     is_function: bool = False
 
     @property

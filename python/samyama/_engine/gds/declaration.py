@@ -50,25 +50,41 @@ def declare(
     body: Body,
     *,
     writes: bool = False,
+    projects_graph: bool = False,
     engine_arguments: tuple[str, ...] = (),
 ) -> GdsProcedure:
     """A procedure that ``writes`` commits transactions of its own."""
     name, arguments, columns = parse_signature(signature)
     declaration = Procedure(
-        name, arguments, columns, description, "WRITE" if writes else "READ", commits=writes
+        name,
+        arguments,
+        columns,
+        description,
+        "WRITE" if writes else "READ",
+        commits=writes,
+        projects_graph=projects_graph,
     )
     return GdsProcedure(declaration, body, engine_arguments)
 
 
 def gds(
-    signature: str, *, writes: bool = False, engine_arguments: tuple[str, ...] = ()
+    signature: str,
+    *,
+    writes: bool = False,
+    projects_graph: bool = False,
+    engine_arguments: tuple[str, ...] = (),
 ) -> Callable[[Body], GdsProcedure]:
     """The decorator form of :func:`declare`. The docstring becomes the description."""
 
     def decorate(body: Body) -> GdsProcedure:
         description = " ".join(inspect.cleandoc(body.__doc__ or "").split())
         return declare(
-            signature, description, body, writes=writes, engine_arguments=engine_arguments
+            signature,
+            description,
+            body,
+            writes=writes,
+            projects_graph=projects_graph,
+            engine_arguments=engine_arguments,
         )
 
     return decorate

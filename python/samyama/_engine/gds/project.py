@@ -47,7 +47,8 @@ def _added(
 
 @gds(
     "gds.graph.project(graphName :: STRING, nodeProjection :: ANY, relationshipProjection :: ANY,"
-    f" configuration = {{}} :: MAP) :: (nodeProjection :: MAP, relationshipProjection :: MAP, {_PROJECTED})"
+    f" configuration = {{}} :: MAP) :: (nodeProjection :: MAP, relationshipProjection :: MAP, {_PROJECTED})",
+    projects_graph=True,
 )
 def project(
     caller: Caller, name: str, nodes: object, relationships: object, given: Map
@@ -62,7 +63,8 @@ def project(
 
 @gds(
     "gds.graph.project.estimate(nodeProjection :: ANY, relationshipProjection :: ANY, configuration = {} :: MAP)"
-    f" :: ({ESTIMATE})"
+    f" :: ({ESTIMATE})",
+    projects_graph=True,
 )
 def estimate(caller: Caller, nodes: object, relationships: object, given: Map) -> Iterator[Map]:
     """The memory that gds.graph.project would reserve."""
@@ -104,6 +106,7 @@ class _RowKeys(Keys, kw_only=True):
     "gds.graph.project.rows(graphName :: STRING, rows :: LIST<ANY>, areStored :: BOOLEAN, configuration = {} :: MAP)"
     " :: (value :: MAP)",
     engine_arguments=("rows",),
+    projects_graph=True,
 )
 def project_rows(caller: Caller, name: str, _: None, are_stored: bool, given: Map) -> Iterator[Map]:
     """Implements the aggregating function gds.graph.project. A row is a list of two ids and a `dataConfig`."""
@@ -130,7 +133,8 @@ class _QueryKeys(Keys, kw_only=True):
 
 @gds(
     "gds.graph.project.cypher(graphName :: STRING, nodeQuery :: STRING, relationshipQuery :: STRING,"
-    f" configuration = {{}} :: MAP) :: (nodeQuery :: STRING, relationshipQuery :: STRING, {_PROJECTED})"
+    f" configuration = {{}} :: MAP) :: (nodeQuery :: STRING, relationshipQuery :: STRING, {_PROJECTED})",
+    projects_graph=True,
 )
 def project_cypher(
     caller: Caller, name: str, nodes: str, relationships: str, given: Map

@@ -8,9 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use samyama_api::TransactionOptions;
-use samyama_exec::procedure::{
-    Declaration, Procedure, ProcedureContext, ProcedureRows, RowCursor, copy_of_node,
-};
+use samyama_exec::procedure::{Declaration, ProcedureContext, ProcedureRows, RowCursor, copy_of_node};
 use samyama_exec::{ExecError, GraphRows, Read};
 use samyama_graph::{Copied, Map, Value};
 use samyama_raft::{Leadership, MemberId};
@@ -22,14 +20,15 @@ use super::part::{Part, PartQuery};
 use super::place::{PartLocation, Remote};
 use crate::failures::{as_error, no_leader};
 use crate::history::request::{AS_OF_KEY, CHANGES_AFTER_KEY, WAIT_KEY};
-use crate::resources::SessionState;
+use crate::node::procedures::SessionProcedure;
+use crate::node::resources::SessionState;
 
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// A procedure that runs on the leader. Its arguments have the ids of nodes in place of the nodes.
-pub struct OnLeader(pub Arc<dyn Procedure>);
+pub struct OnLeader(pub Arc<dyn SessionProcedure>);
 
-impl Procedure for OnLeader {
+impl SessionProcedure for OnLeader {
     fn declaration(&self) -> &Declaration {
         self.0.declaration()
     }
@@ -37,6 +36,7 @@ impl Procedure for OnLeader {
     fn open(
         &self,
         arguments: &[Value],
+        session: &Arc<SessionState>,
         context: &mut dyn ProcedureContext,
     ) -> Result<Box<dyn RowCursor>, ExecError> {
         if !context.wait_limits().may_wait {
@@ -45,9 +45,9 @@ impl Procedure for OnLeader {
         let with_ids =
             |argument: &Value| Ok(nodes_as_ids(argument, context)?.unwrap_or_else(|| argument.clone()));
         let arguments = arguments.iter().map(with_ids).collect::<Result<Vec<_>, ExecError>>()?;
-        match find_leader(context)? {
-            LeaderPlace::Here(_) => self.0.open(&arguments, context),
-            LeaderPlace::There(leader) => relay(leader, arguments, context),
+        match find_leader(session, context)? {
+            LeaderPlace::Here(_) => self.0.open(&arguments, session, context),
+            LeaderPlace::There(leader) => relay(leader, arguments, session, context),
         }
     }
 }
@@ -96,8 +96,8 @@ enum LeaderPlace {
 }
 
 /// Waits for the end of an election as long as a read would.
-fn find_leader(context: &dyn ProcedureContext) -> Result<LeaderPlace, ExecError> {
-    let SessionState { database, node_context, .. } = SessionState::of(context.caller().resources)?;
+fn find_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result<LeaderPlace, ExecError> {
+    let SessionState { database, node_context, .. } = session;
     let until = Instant::now() + node_context.settings.read_timeout;
     while Instant::now() < until {
         let ready = database.raft.ready().borrow().map(|(leadership, _)| leadership);
@@ -116,8 +116,8 @@ fn find_leader(context: &dyn ProcedureContext) -> Result<LeaderPlace, ExecError>
 ///
 /// # Errors
 /// No node leads.
-pub fn is_on_leader(context: &dyn ProcedureContext) -> Result<bool, ExecError> {
-    Ok(matches!(find_leader(context)?, LeaderPlace::Here(_)))
+pub fn is_on_leader(session: &SessionState, context: &dyn ProcedureContext) -> Result<bool, ExecError> {
+    Ok(matches!(find_leader(session, context)?, LeaderPlace::Here(_)))
 }
 
 /// Returns what this node keeps for the database as long as its present leadership lasts. The first call makes it.
@@ -125,11 +125,14 @@ pub fn is_on_leader(context: &dyn ProcedureContext) -> Result<bool, ExecError> {
 /// # Errors
 /// This node does not lead any more.
 pub fn leader_state(
+    session: &SessionState,
     context: &dyn ProcedureContext,
     new: impl FnOnce() -> Arc<dyn Any + Send + Sync>,
 ) -> Result<Arc<dyn Any + Send + Sync>, ExecError> {
-    let LeaderPlace::Here(leadership) = find_leader(context)? else { return Err(as_error(no_leader())) };
-    let database = &SessionState::of(context.caller().resources)?.database;
+    let LeaderPlace::Here(leadership) = find_leader(session, context)? else {
+        return Err(as_error(no_leader()));
+    };
+    let database = &session.database;
     let mut kept = database.leader_state.lock();
     if let Some(state) =
         kept.as_ref().filter(|(of, _)| *of == leadership).and_then(|(_, state)| state.upgrade())
@@ -153,26 +156,27 @@ pub fn leader_state(
 fn relay(
     leader: MemberId,
     arguments: Vec<Value>,
+    session: &SessionState,
     context: &dyn ProcedureContext,
 ) -> Result<Box<dyn RowCursor>, ExecError> {
-    let (state, declaration) = (SessionState::of(context.caller().resources)?, context.declaration());
+    let declaration = context.declaration();
     // The member that has forwarded a call looks for the leader itself, so no call goes in a circle.
     let client =
-        state.client.as_ref().filter(|client| client.info.forwarded_by.is_none() && !declaration.commits);
-    let (Some(client), Some(memory)) = (client, &state.memory) else { return Err(as_error(no_leader())) };
+        session.client.as_ref().filter(|client| client.info.forwarded_by.is_none() && !declaration.commits);
+    let (Some(client), Some(memory)) = (client, &session.memory) else { return Err(as_error(no_leader())) };
     let remote = Remote {
         forwarder: Arc::clone(&client.forwarder),
         info: complete_values(&client.info),
         principal: client.principal.clone(),
         memory: Arc::clone(memory),
         members: vec![leader],
-        bookmark_prefix: Arc::clone(&state.database.bookmark_prefix),
+        bookmark_prefix: Arc::clone(&session.database.bookmark_prefix),
         open: None,
     };
     let left_ms = |until: Instant| until.saturating_duration_since(Instant::now()).as_millis() as u64;
     let options = TransactionOptions {
         read_only: true,
-        metadata: metadata_of(state, &arguments, context),
+        metadata: metadata_of(session, &arguments, context),
         impersonated_user: context
             .caller()
             .security
@@ -193,16 +197,15 @@ fn relay(
 
 /// Returns the metadata of the statement's transaction. A call that projects gets the statement's graph as its moment, because
 /// the statement could not find the nodes that the leader has created since. That needs a history.
-fn metadata_of(state: &SessionState, arguments: &[Value], context: &dyn ProcedureContext) -> Arc<Map> {
-    let metadata = state.transaction.metadata();
+fn metadata_of(session: &SessionState, arguments: &[Value], context: &dyn ProcedureContext) -> Arc<Map> {
+    let metadata = session.transaction.metadata();
     // A map in place of the name of a projection describes one for this call.
-    let projects = context.declaration().name.starts_with("gds.graph.project")
-        || matches!(arguments.first(), Some(Value::Map(_)));
+    let projects = context.declaration().projects_graph || matches!(arguments.first(), Some(Value::Map(_)));
     if !projects {
         return metadata;
     }
     let seen = context.graph_for(Read::Names).transaction_number();
-    let history = state.database.replica.history.lock();
+    let history = session.database.replica.history.lock();
     if history.part_bytes_max() == 0 {
         return metadata;
     }

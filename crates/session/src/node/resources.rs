@@ -42,21 +42,14 @@ pub struct SessionClient {
 }
 
 impl SessionState {
-    /// Returns the state from which resources were made.
-    pub fn of(resources: &Resources) -> Result<&Self, ExecError> {
-        let state = resources.session.as_deref().and_then(|state| state.downcast_ref());
-        state.ok_or_else(|| ExecError::internal("the statement has no session"))
-    }
-
-    pub fn into_resources(self) -> Resources {
-        let state = Arc::new(self);
+    pub fn resources(self: &Arc<Self>) -> Resources {
         Resources {
-            database_uuid: Arc::clone(&state.database.uuid),
-            compiler: Some(Arc::<Self>::clone(&state)),
-            database_names: Some(Arc::<Self>::clone(&state)),
-            memory: state.memory.clone().map(|memory| memory as _),
-            session: Some(Arc::<Self>::clone(&state)),
-            ..state.node_context.resources.clone()
+            database_uuid: Arc::clone(&self.database.uuid),
+            procedures: Some(Arc::<Self>::clone(self)),
+            compiler: Some(Arc::<Self>::clone(self)),
+            database_names: Some(Arc::<Self>::clone(self)),
+            memory: self.memory.clone().map(|memory| memory as _),
+            ..self.node_context.resources.clone()
         }
     }
 
