@@ -9,9 +9,9 @@ use samyama_exec::{CancelFlag, CompletedWaits, Parameters, Plan, SecurityContext
 use samyama_graph::Value;
 use samyama_replica::engine::{Program, Statement};
 use samyama_replica::keys::TransactionKeys;
-use samyama_replica::writer::{JobKind, Reply};
+use samyama_replica::submit::{Completion, interpret};
+use samyama_replica::writer::JobKind;
 
-use crate::failures::of_refusal;
 use crate::node::NodeContext;
 use crate::node::resources::SessionState;
 
@@ -94,9 +94,9 @@ pub async fn run_command(
         waits: CompletedWaits::default(),
         origin: None,
     });
-    match system.writer.run(JobKind::Write { statement }).await {
-        Reply::Answer(answer) => answer.outcome.map(drop).map_err(|error| error.message),
-        Reply::Refused(refusal) => Err(of_refusal(&refusal).message),
-        Reply::Repeated(_) => Ok(()),
+    match interpret(system.writer.run(JobKind::Write { statement }).await) {
+        Ok(Completion::Executed(answer)) => answer.outcome.map(drop).map_err(|error| error.message),
+        Ok(Completion::Duplicate(_)) => Ok(()),
+        Err(error) => Err(error.into_failure().message),
     }
 }

@@ -9,8 +9,8 @@ use samyama_graph::Value;
 use samyama_raft::LogIndex;
 use samyama_replica::engine::{RunOn, Statement, run_read};
 use samyama_replica::keys::{AppliedTransaction, ForwardKey};
-use samyama_replica::submit::{AttemptError, SubmitError};
-use samyama_replica::writer::{HeldTransaction, JobKind, Refusal, Reply};
+use samyama_replica::submit::{AttemptError, Completion, SubmitError, interpret};
+use samyama_replica::writer::{HeldTransaction, JobKind};
 
 use crate::cluster::Running;
 use crate::history::ClientOutcome;
@@ -43,10 +43,9 @@ fn check_leads(running: &Running) -> Result<(), AttemptError<ClientOutcome>> {
 /// Runs an auto-commit write in the writer of this node, as a session does.
 pub async fn write_here(running: Running, statement: Arc<Statement>) -> Attempt {
     check_leads(&running)?;
-    match running.writer.run(JobKind::Write { statement }).await {
-        Reply::Refused(refusal) => Err(refused(&refusal)),
-        Reply::Repeated(applied) => repeated(&running, &applied),
-        Reply::Answer(answer) => {
+    match run_job(&running, JobKind::Write { statement }).await? {
+        Completion::Duplicate(applied) => repeated(&running, &applied),
+        Completion::Executed(answer) => {
             let mut index = answer.index;
             if !answer.proven {
                 // Nothing was written. The result or the error is valid if this node still leads.
@@ -64,13 +63,13 @@ pub async fn write_here(running: Running, statement: Arc<Statement>) -> Attempt 
     }
 }
 
-fn refused(refusal: &Refusal) -> AttemptError<ClientOutcome> {
-    match refusal {
-        Refusal::NotLeader => AttemptError::NotDone,
-        Refusal::Unknown => AttemptError::Unknown,
-        Refusal::KeyStale => AttemptError::KeyStale,
-        _ => AttemptError::Failed(ClientOutcome::Never),
-    }
+async fn run_job(running: &Running, job: JobKind) -> Result<Completion, AttemptError<ClientOutcome>> {
+    interpret(running.writer.run(job).await).map_err(|error| match error {
+        AttemptError::NotDone => AttemptError::NotDone,
+        AttemptError::Unknown => AttemptError::Unknown,
+        AttemptError::KeyStale => AttemptError::KeyStale,
+        AttemptError::Failed(_) | AttemptError::Final(_) => AttemptError::Failed(ClientOutcome::Never),
+    })
 }
 
 /// Returns the first response to a write that was done before under the same key.
@@ -102,11 +101,11 @@ pub async fn pay_here(
     let world = Arc::clone(&running.process.world);
     let mut held = HeldTransaction::new(None, running.writer.clone());
     for (number, statement) in steps.into_iter().enumerate() {
-        match running.writer.run(JobKind::Step { statement, transaction: held.take() }).await {
-            Reply::Answer(answer) if answer.outcome.is_ok() => {
+        match run_job(&running, JobKind::Step { statement, transaction: held.take() }).await {
+            Ok(Completion::Executed(answer)) if answer.outcome.is_ok() => {
                 held = HeldTransaction::new(answer.transaction, running.writer.clone());
             }
-            Reply::Refused(Refusal::NotLeader) if number == 0 => return Err(AttemptError::NotDone),
+            Err(AttemptError::NotDone) if number == 0 => return Err(AttemptError::NotDone),
             _ => return Err(AttemptError::Failed(ClientOutcome::Never)),
         }
         sleep(world.delay(Duration::from_millis(3))).await;
@@ -119,10 +118,9 @@ pub async fn pay_here(
         drop(HeldTransaction::new(Some(transaction), running.writer.clone()));
         return Err(AttemptError::Failed(ClientOutcome::Never));
     }
-    match running.writer.run(JobKind::Commit { transaction, forward }).await {
-        Reply::Answer(answer) => Ok(Done { rows: Vec::new(), index: answer.index }),
-        Reply::Repeated(applied) => repeated(&running, &applied),
-        Reply::Refused(refusal) => Err(refused(&refusal)),
+    match run_job(&running, JobKind::Commit { transaction, forward }).await? {
+        Completion::Executed(answer) => Ok(Done { rows: Vec::new(), index: answer.index }),
+        Completion::Duplicate(applied) => repeated(&running, &applied),
     }
 }
 

@@ -23,6 +23,7 @@
 //! [`Leader`].
 
 pub mod key_allocator;
+mod reply;
 mod transaction;
 
 use std::future::Future;
@@ -37,6 +38,7 @@ use crate::limits::{LEADER_WAIT, RESOLVE_TIMEOUT};
 use crate::state::ReplicaState;
 use crate::writer::{JobKind, Refusal, Reply, WriterHandle};
 
+pub use self::reply::{Completion, interpret};
 pub use self::transaction::{Transaction, commit, resume};
 
 /// Why an attempt has no answer. `F` is the failure that a client can be told.

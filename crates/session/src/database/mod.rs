@@ -19,7 +19,7 @@ use samyama_replica::host::Boxed;
 use samyama_replica::read_index::ReadIndexBatcher;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::KeyAllocator;
-use samyama_replica::writer::{Bounds, LockSettings, ProposalLog, WriterHandle};
+use samyama_replica::writer::{Answer, Bounds, LockSettings, ProposalLog, WriterHandle};
 
 use self::archived::Archived;
 use self::past_graphs::PastGraphs;
@@ -175,9 +175,14 @@ impl Database {
         }
     }
 
-    /// Confirms that the result of a write which has changed nothing was computed on the newest graph, and returns the log
-    /// index on which it rests. Returns None if another leadership has begun, so that the write has to run again.
-    pub async fn confirm(&self, leader: Leadership) -> Result<Option<LogIndex>, ReadError> {
+    /// Returns the log index at which the writer's result is valid, or None if this node may have been deposed before the job ran.
+    pub async fn confirm(
+        &self,
+        &Answer { proven, index, leader, .. }: &Answer,
+    ) -> Result<Option<LogIndex>, ReadError> {
+        if proven {
+            return Ok(Some(index));
+        }
         let index = self.read_index().await?;
         Ok(self.replica.is_led_by(leader).then_some(index))
     }

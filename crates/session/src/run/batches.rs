@@ -26,8 +26,8 @@ use samyama_exec::{
 use samyama_graph::{Map, Value, View};
 use samyama_raft::{Leadership, LogIndex, MemberId};
 use samyama_replica::engine::{Program, Statement, WriteResult};
-use samyama_replica::submit::AttemptError;
-use samyama_replica::writer::{Answer, JobKind, Refusal, Reply};
+use samyama_replica::submit::{AttemptError, Completion, interpret};
+use samyama_replica::writer::{Answer, JobKind};
 use tokio::sync::{mpsc, oneshot};
 
 use super::ClientSession;
@@ -38,7 +38,7 @@ use super::stream::{Next, Stream};
 use crate::admit::Admitted;
 use crate::admit::client::ClientContext;
 use crate::admit::options::from_now;
-use crate::failures::{self, of_execution, of_read, of_refusal};
+use crate::failures::{self, of_execution, of_read};
 use crate::forward::ForwardConnection;
 use crate::limits::BATCH_RETRY_PAUSES;
 use crate::node::sessions::transaction_id;
@@ -149,9 +149,7 @@ impl ClientSession {
         let running = self.run_parts(pending, published.view.clone(), &mut done).await;
         running.map_err(|attempt_error| match attempt_error {
             _ if !done.has_begun => attempt_error,
-            AttemptError::Final(failure) | AttemptError::Failed(failure) => after_some(failure).into(),
-            AttemptError::Unknown => after_some(failures::unknown()).into(),
-            AttemptError::NotDone | AttemptError::KeyStale => after_some(failures::no_leader()).into(),
+            error => after_some(error.into_failure()).into(),
         })
     }
 
@@ -336,20 +334,18 @@ impl ClientSession {
         statement.security.check_current().map_err(|error| of_execution(&error, false))?;
         self.client.wait_for_turn(&pending.admitted.settings.database).await?;
         let reply = pending.admitted.settings.database.writer.run(JobKind::Write { statement }).await;
-        let outcome = match reply {
-            Reply::Answer(answer) => match self.outcome(pending, *answer).await? {
-                Some(outcome) => outcome,
-                None => return Err(AttemptError::NotDone),
-            },
-            // This node would refuse the later batches as well.
-            Reply::Refused(Refusal::NotLeader) => return Err(AttemptError::NotDone),
-            Reply::Repeated(_) => {
+        let outcome = match interpret(reply) {
+            Ok(Completion::Executed(answer)) => {
+                self.outcome(pending, *answer).await?.ok_or(AttemptError::NotDone)?
+            }
+            Ok(Completion::Duplicate(_)) => {
                 return Err(failures::invalid("A batch has no key; this is a bug.").into());
             }
-            // It is not known whether the batch was committed. REPORT STATUS has no value for that, and no
-            // later batch may rest on it.
-            Reply::Refused(Refusal::Unknown) => return Err(failures::unknown().into()),
-            Reply::Refused(refusal) => BatchOutcome::Failed(of_refusal(&refusal)),
+            Err(AttemptError::Failed(failure)) => BatchOutcome::Failed(failure),
+            // This node would reject the later batches too.
+            Err(AttemptError::NotDone) => return Err(AttemptError::NotDone),
+            // REPORT STATUS cannot express an unknown outcome, and no later batch may depend on one.
+            Err(error) => return Err(error.into_failure().into()),
         };
         if let BatchOutcome::Committed(result, index, leader) = &outcome {
             done.has_begun |= result.counters != Counters::default();
@@ -416,13 +412,12 @@ impl ClientSession {
 
     /// Returns how a batch has ended. Returns None if it has changed nothing, and this node may no longer have led when it ran.
     async fn outcome(&self, pending: &Pending, answer: Answer) -> Result<Option<BatchOutcome>, Failure> {
-        let Answer { outcome, mut index, leader, proven, .. } = answer;
-        if !proven {
-            let confirmed =
-                self.client.interrupt.guard(pending.admitted.settings.database.confirm(leader)).await?;
-            let Some(confirmed) = confirmed.map_err(|error| of_read(&error))? else { return Ok(None) };
-            index = confirmed;
-        }
+        let confirming = pending.admitted.settings.database.confirm(&answer);
+        // An interrupt must not hide a batch that has committed.
+        let confirmed =
+            if answer.proven { confirming.await } else { self.client.interrupt.guard(confirming).await? };
+        let Some(index) = confirmed.map_err(|error| of_read(&error))? else { return Ok(None) };
+        let Answer { outcome, leader, .. } = answer;
         Ok(Some(match outcome {
             Ok(result) => BatchOutcome::Committed(Box::new(result), index, leader),
             Err(error) => {

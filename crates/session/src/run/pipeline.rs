@@ -63,6 +63,17 @@ impl Pipeline {
         self.submitted.len()
     }
 
+    /// Returns the failure for an unknown outcome. Submitted statements may have committed too, although Bolt ignores their requests.
+    pub fn unknown_outcome(&self) -> Failure {
+        let mut failure = crate::failures::unknown();
+        if let count @ 1.. = self.submitted() {
+            failure
+                .message
+                .push_str(&format!(" The same holds for the next {count} statements on this connection."));
+        }
+        failure
+    }
+
     /// Removes the statement whose RUN has come. Returns it if it is in the writer already.
     pub fn take(&mut self, query: &Arc<str>, parameters: &Arc<Map>) -> Option<Submitted> {
         let is_it =
@@ -156,19 +167,6 @@ fn is_refused_as_behind(receiver: &mut oneshot::Receiver<Reply>) -> bool {
     drop(sender.send(reply));
     *receiver = again;
     is_behind
-}
-
-/// Adds to a failure that it also concerns the next `behind` statements, which are in the writer already.
-///
-/// That is only so if the outcome of the failed statement is unknown. Then those behind it may have been
-/// committed as well, although Bolt ignores their requests. After any other refusal they have certainly not.
-pub(super) fn with_those_behind(mut failure: Failure, refusal: &Refusal, behind: usize) -> Failure {
-    if *refusal == Refusal::Unknown && behind > 0 {
-        failure
-            .message
-            .push_str(&format!(" The same applies to the next {behind} statements on this connection."));
-    }
-    failure
 }
 
 #[cfg(test)]

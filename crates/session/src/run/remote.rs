@@ -16,8 +16,8 @@ use samyama_exec::expression::value_bytes;
 use samyama_graph::entity_records::Entities;
 use samyama_graph::{Digest, Map, Value};
 use samyama_raft::MemberId;
-use samyama_replica::submit::{self, AttemptError};
-use samyama_replica::writer::{HeldTransaction, JobKind, Refusal, Reply};
+use samyama_replica::submit::{self, AttemptError, Completion, interpret};
+use samyama_replica::writer::{HeldTransaction, JobKind};
 
 use super::leader::WritePlace;
 use super::statement::{Pending, ResultState, Running};
@@ -282,11 +282,13 @@ impl ClientSession {
         for told in transcript.statements.values() {
             let statement = self.statement_of(&told.admitted, self.new_cancel_flag(), open.began_ns);
             let (statement, transaction) = (Arc::new(statement), held.take());
-            let answer = match writer.run(JobKind::Step { statement, transaction }).await {
-                Reply::Answer(answer) => *answer,
-                Reply::Refused(Refusal::NotLeader) => return Err(AttemptError::NotDone),
-                Reply::Refused(Refusal::TimedOut) => {
-                    return Err(failures::timed_out_waiting().into());
+            let answer = match interpret(writer.run(JobKind::Step { statement, transaction }).await) {
+                Ok(Completion::Executed(answer)) => *answer,
+                Err(AttemptError::NotDone) => return Err(AttemptError::NotDone),
+                Err(AttemptError::Failed(failure))
+                    if failure.code == "Neo.ClientError.Transaction.LockClientStopped" =>
+                {
+                    return Err(failure.into());
                 }
                 _ => return Err(failures::another_answer().into()),
             };

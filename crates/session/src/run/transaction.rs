@@ -11,8 +11,10 @@ use samyama_replica::keys::ForwardKey;
 use samyama_replica::limits::ENTRY_BYTES_TARGET;
 use samyama_replica::state::{Published, ReplicaState};
 use samyama_replica::submit::key_allocator::{ForwardNote, KeyAllocator};
-use samyama_replica::submit::{self, AttemptError, Leader, Resolution, Submission, SubmitError};
-use samyama_replica::writer::{Answer, HeldTransaction, JobKind, Refusal, Reply};
+use samyama_replica::submit::{
+    self, AttemptError, Completion, Leader, Resolution, Submission, SubmitError, interpret,
+};
+use samyama_replica::writer::{Answer, HeldTransaction, JobKind, Refusal};
 
 use super::composite::CompositeTransaction;
 use super::leader::{LeaderLocator, WritePlace};
@@ -312,17 +314,17 @@ impl ClientSession {
         let is_first = matches!(writing, Writing::Nowhere);
         let statement = Arc::new(self.statement(pending, open.began_ns));
         let reply = database.writer.run(JobKind::Step { statement, transaction });
-        match self.client.interrupt.guard(reply).await? {
-            Reply::Answer(answer) => Ok(stepped(open, pending, *answer)?),
-            Reply::Repeated(applied) => {
+        match interpret(self.client.interrupt.guard(reply).await?) {
+            Ok(Completion::Executed(answer)) => Ok(stepped(open, pending, *answer)?),
+            Ok(Completion::Duplicate(applied)) => {
                 let key = open.settings.client_key.as_deref().unwrap_or_default();
                 let mut repeat = RepeatedTransaction::new(key, &applied)?;
                 let running = repeat.run(pending)?;
                 open.mode = Mode::Writing(Writing::Repeated(repeat));
                 Ok(ResultState::Running(Box::new(running)))
             }
-            Reply::Refused(Refusal::NotLeader) if is_first => Err(AttemptError::NotDone),
-            Reply::Refused(refusal) => Err(of_refusal(&refusal).into()),
+            Err(AttemptError::NotDone) if is_first => Err(AttemptError::NotDone),
+            Err(error) => Err(error.into_failure().into()),
         }
     }
 
@@ -350,15 +352,14 @@ async fn commit_here(
     let reserved = (bytes > ENTRY_BYTES_TARGET).then(|| database.memory.reserve(bytes)).transpose();
     let _reserved = reserved.map_err(|error| of_execution(&error, false))?;
     let Some(transaction) = held.take() else { return Ok(database.published().index) };
-    match database.writer.run(JobKind::Commit { transaction, forward }).await {
-        Reply::Answer(answer) if answer.proven => Ok(answer.index),
-        // The transaction has changed nothing. What it has read was true if this node still leads.
-        Reply::Answer(answer) => {
-            let confirmed = database.confirm(answer.leader).await.map_err(|error| of_read(&error))?;
-            confirmed.ok_or_else(failures::leader_lost)
-        }
-        Reply::Repeated(applied) => Ok(applied.index),
-        Reply::Refused(refusal) => Err(of_refusal(&refusal)),
+    let reply = database.writer.run(JobKind::Commit { transaction, forward }).await;
+    match interpret(reply).map_err(AttemptError::into_failure)? {
+        Completion::Executed(answer) => database
+            .confirm(&answer)
+            .await
+            .map_err(|error| of_read(&error))?
+            .ok_or_else(failures::leader_lost),
+        Completion::Duplicate(applied) => Ok(applied.index),
     }
 }
 

@@ -5,16 +5,15 @@ use samyama_api::Failure;
 use samyama_exec::Counters;
 use samyama_raft::MemberId;
 use samyama_replica::keys::AppliedTransaction;
-use samyama_replica::submit::{self, AttemptError, SubmitError};
+use samyama_replica::submit::{self, AttemptError, Completion, SubmitError, interpret};
 use samyama_replica::writer::{Answer, Refusal, Reply};
 
 use super::ClientSession;
 use super::forwarded::Forwarded;
 use super::leader::{LeaderLocator, WritePlace};
-use super::pipeline::with_those_behind;
 use super::statement::{Pending, ResultState, Running};
 use super::timeline::with_timeline;
-use crate::failures::{self, of_execution, of_read, of_refusal};
+use crate::failures::{self, of_execution, of_read};
 use crate::forward::ForwardConnection;
 
 /// Where a write runs.
@@ -80,30 +79,18 @@ impl ClientSession {
 
     /// Handles the reply of this node's writer.
     async fn replied(&self, pending: &Pending, reply: Reply) -> Result<Started, AttemptError<Failure>> {
-        let mut running = match reply {
-            Reply::Answer(answer) => self.answered(pending, *answer).await?,
-            Reply::Repeated(applied) => self.repeated(pending, &applied)?,
-            Reply::Refused(Refusal::NotLeader) => return Err(AttemptError::NotDone),
-            // The key is that of the member that forwards. Only that member can draw another one.
-            Reply::Refused(Refusal::KeyStale) if pending.admitted.settings.forward.is_some() => {
-                return Err(AttemptError::Final(of_refusal(&Refusal::KeyStale)));
+        let mut running = match interpret(reply) {
+            Ok(Completion::Executed(answer)) => self.answered(pending, *answer).await?,
+            Ok(Completion::Duplicate(applied)) => self.repeated(pending, &applied)?,
+            // Only the forwarding member can allocate another key.
+            Err(error @ AttemptError::KeyStale) if pending.admitted.settings.forward.is_some() => {
+                return Err(AttemptError::Final(error.into_failure()));
             }
-            Reply::Refused(Refusal::KeyStale) => return Err(AttemptError::KeyStale),
-            // The write has a key, and the log applies one transaction for each key. So it can be tried
-            // again.
-            Reply::Refused(Refusal::Unknown) if pending.submission.earlier_note().is_some() => {
-                return Err(AttemptError::Unknown);
+            // Without a key, a retry could apply the write twice.
+            Err(AttemptError::Unknown) if pending.submission.earlier_note().is_none() => {
+                return Err(AttemptError::Final(self.pipeline.unknown_outcome()));
             }
-            Reply::Refused(refusal) => {
-                let failure = of_refusal(&refusal);
-                let failure = with_those_behind(failure, &refusal, self.pipeline.submitted());
-                let is_certain = refusal != Refusal::Unknown;
-                return Err(if is_certain {
-                    AttemptError::Failed(failure)
-                } else {
-                    AttemptError::Final(failure)
-                });
-            }
+            Err(error) => return Err(error),
         };
         // Rows that the client has received from a leader that is lost are not sent again.
         if pending.seen.count > 0
@@ -134,18 +121,14 @@ impl ClientSession {
     /// ran.
     async fn answered(&self, pending: &Pending, answer: Answer) -> Result<Running, AttemptError<Failure>> {
         let database = &pending.admitted.settings.database;
-        let Answer { outcome, mut index, leader, proven, .. } = answer;
-        if !proven {
-            index = match (database.confirm(leader).await, self.pipeline.submitted()) {
-                (Ok(Some(index)), _) => index,
-                (Ok(None), 0) => return Err(AttemptError::NotDone),
-                (Err(error), 0) => return Err(of_read(&error).into()),
-                // The statements behind this one may have been committed, so it must not run again after them.
-                (_, behind) => {
-                    return Err(with_those_behind(failures::unknown(), &Refusal::Unknown, behind).into());
-                }
-            };
-        }
+        let index = match (database.confirm(&answer).await, self.pipeline.submitted()) {
+            (Ok(Some(index)), _) => index,
+            (Ok(None), 0) => return Err(AttemptError::NotDone),
+            (Err(error), 0) => return Err(of_read(&error).into()),
+            // Later statements may have committed, so this one must not run again after them.
+            _ => return Err(self.pipeline.unknown_outcome().into()),
+        };
+        let Answer { outcome, leader, proven, .. } = answer;
         let mut result = outcome.map_err(|error| {
             AttemptError::Failed(of_execution(&error, pending.admitted.settings.client_timeout))
         })?;
