@@ -18,6 +18,7 @@ mod load;
 mod node;
 mod panics;
 mod procedures;
+mod salvage;
 mod session;
 mod signals;
 
@@ -104,6 +105,10 @@ fn reserve_standard_streams() {
 
 #[pymodule]
 mod _core {
+    /// The minimum time for which a server retains an idempotency key.
+    #[pymodule_export]
+    const KEY_RETENTION_S: f64 = samyama_replica::limits::CLIENT_KEY_AGE_MS_MIN as f64 / 1_000.0;
+
     #[pymodule_export]
     use super::algorithms::{EngineArray, ProgressGauge, ReadScope, algorithm_operations};
     #[pymodule_export]
@@ -138,6 +143,8 @@ mod _core {
     use super::node::Node;
     #[pymodule_export]
     use super::reserve_standard_streams;
+    #[pymodule_export]
+    use super::salvage::{copy_snapshot, encode_catalog_repair, encode_sole_voter, write_data_directory};
     #[pymodule_export]
     use super::session::Session;
     #[pymodule_export]

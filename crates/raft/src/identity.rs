@@ -105,7 +105,7 @@ impl Identity {
                 } else {
                     Identity { incarnation, ..identity }
                 };
-                return write_atomically(disk, "IDENTITY", &blank.encode()).map(|()| blank);
+                return blank.write(disk).map(|()| blank);
             }
             if config.joins.is_some_and(|joins| joins != identity.cluster) {
                 return Err(reject(format!(
@@ -128,7 +128,7 @@ impl Identity {
             )));
         }
         let identity = Identity::first(config, incarnation);
-        write_atomically(disk, "IDENTITY", &identity.encode())?;
+        identity.write(disk)?;
         Ok(identity)
     }
 
@@ -138,6 +138,10 @@ impl Identity {
     /// When it is corrupt.
     pub(crate) fn read(content: &[u8]) -> io::Result<Identity> {
         Self::decode(content).map_err(|what| reject(format!("IDENTITY: {what}")))
+    }
+
+    pub(crate) fn write(&self, disk: &dyn Disk) -> io::Result<()> {
+        write_atomically(disk, "IDENTITY", &self.encode())
     }
 
     fn encode(&self) -> Vec<u8> {

@@ -39,6 +39,7 @@ mod process;
 mod replica_records;
 pub mod replicas;
 mod runtime;
+pub mod salvage;
 mod starting;
 mod state_machine;
 mod threads;

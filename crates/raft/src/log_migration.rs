@@ -5,15 +5,16 @@ use std::path::Path;
 
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 
-use crate::LogStore;
 use crate::disk::{Disk, RealDisk, read_whole};
 use crate::identity::{DirectoryLock, Identity};
 use crate::log::{LogOptions, LogRecord, RaftLogBackend, Recovered, WriteError};
 use crate::member::environment::open_backend;
+use crate::{GroupId, LogStore};
 
 /// How many bytes of entries are written at a time.
 const BATCH_BYTES: u64 = 8 << 20;
-const SEGMENT_BYTES: u64 = 64 << 20;
+pub(crate) const OFFLINE_OPTIONS: LogOptions =
+    LogOptions { segment_bytes: 64 << 20, sync: true, memory_bytes_max: 0 };
 
 /// Migrates the log in a data directory to this backend. The new log is written next to the old one and
 /// swapped in atomically. Returns the number of entries, or None if the log already uses this backend.
@@ -34,9 +35,8 @@ pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
         // It is left over from a move that was interrupted.
         std::fs::remove_dir_all(&new)?;
     }
-    let options = LogOptions { segment_bytes: SEGMENT_BYTES, sync: true, memory_bytes_max: 0 };
-    let (recovered, source) = open_backend(from, &old, owner, options)?;
-    let (_, mut target) = open_backend(to, &new, owner, options)?;
+    let (recovered, source) = open_backend(from, &old, owner, OFFLINE_OPTIONS)?;
+    let (_, mut target) = open_backend(to, &new, owner, OFFLINE_OPTIONS)?;
     target.begin();
     let copied = copy(&recovered, &*source, &mut *target);
     target.end();
@@ -50,21 +50,38 @@ pub fn move_log(data: &Path, to: LogStore) -> io::Result<Option<u64>> {
     Ok(Some(entries))
 }
 
+/// Writes records of one group, in batches of about [`BATCH_BYTES`].
+pub(crate) fn write_group(
+    log: &mut dyn RaftLogBackend,
+    group: GroupId,
+    records: impl Iterator<Item = LogRecord>,
+) -> io::Result<()> {
+    let mut records = records.peekable();
+    while records.peek().is_some() {
+        let (mut batch, mut batch_bytes) = (Vec::new(), 0);
+        while let Some(record) = records.next_if(|_| batch_bytes < BATCH_BYTES) {
+            if let LogRecord::Entry(entry) = &record {
+                batch_bytes += entry.payload.len() as u64;
+            }
+            batch.push((group, record));
+        }
+        log.write(&batch)
+            .map_err(|(WriteError::NoSpace(why) | WriteError::Failed(why))| io::Error::other(why))?;
+    }
+    Ok(())
+}
+
 fn copy(
     recovered: &Recovered,
     source: &dyn RaftLogBackend,
     target: &mut dyn RaftLogBackend,
 ) -> io::Result<u64> {
     let reader = source.reader();
-    let mut write = |records: Vec<_>| match target.write(&records) {
-        Ok(()) => Ok(()),
-        Err(WriteError::NoSpace(why) | WriteError::Failed(why)) => Err(io::Error::other(why)),
-    };
     let mut entries = 0;
     for (group, found) in &recovered.groups {
         let state = found.vote.map(LogRecord::Vote).into_iter();
         let state = state.chain(found.ledger.purged().map(LogRecord::PurgeUpTo));
-        write(state.map(|record| (*group, record)).collect())?;
+        write_group(target, *group, state)?;
         let (mut next, end) = (found.ledger.first_index(), found.ledger.last().map_or(0, |id| id.index + 1));
         while next < end {
             let part = reader.read(*group, found.ledger.find(&(next..end), BATCH_BYTES as usize))?;
@@ -73,11 +90,11 @@ fn copy(
             };
             next = last.id.index + 1;
             entries += part.len() as u64;
-            write(part.into_iter().map(|entry| (*group, LogRecord::Entry(entry))).collect())?;
+            write_group(target, *group, part.into_iter().map(LogRecord::Entry))?;
         }
         // The last record is synced with those before it.
         let mark = found.committed.map(LogRecord::Committed).into_iter();
-        write(mark.chain(found.vote.map(LogRecord::Vote)).map(|record| (*group, record)).collect())?;
+        write_group(target, *group, mark.chain(found.vote.map(LogRecord::Vote)))?;
     }
     Ok(entries)
 }

@@ -47,6 +47,12 @@ pub(super) struct ReplicaRecords {
     pub(super) groups: BTreeMap<GroupId, ReplicaRecord>,
 }
 
+impl ReplicaRecords {
+    pub(super) fn write(&self, disk: &dyn Disk) -> io::Result<()> {
+        write_atomically(disk, NAME, &encode(self))
+    }
+}
+
 /// The file, with its content at startup.
 #[derive(Clone)]
 pub(crate) struct RecordFile {
@@ -90,7 +96,7 @@ impl RecordFile {
 
     /// Replaces the content of the file durably. This blocks the thread.
     pub(super) fn write(&self, records: &ReplicaRecords) -> io::Result<()> {
-        self.disk.as_ref().map_or(Ok(()), |disk| write_atomically(&**disk, NAME, &encode(records)))
+        self.disk.as_ref().map_or(Ok(()), |disk| records.write(&**disk))
     }
 }
 

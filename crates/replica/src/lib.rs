@@ -25,6 +25,7 @@ pub mod host;
 pub mod keys;
 pub mod limits;
 pub mod read_index;
+pub mod salvage;
 pub mod state;
 pub mod state_machine;
 pub mod submit;

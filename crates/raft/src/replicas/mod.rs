@@ -53,7 +53,7 @@ use crate::types::InitialMembers;
 use crate::{GroupId, MemberId, RaftStatus, StateMachine};
 
 pub use self::reports::Reports;
-pub use self::stopped::{StoppedCopy, replay};
+pub use self::stopped::{StoppedCopy, replay, replay_entries};
 pub use crate::messages::reports::{NodeReport, ReplicaReport, ReplicaStatus};
 
 /// The pause between two rounds of each task while nothing changes.

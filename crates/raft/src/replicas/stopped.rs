@@ -110,8 +110,17 @@ pub fn replay(input: &mut dyn Read, machine: &mut dyn StateMachine) -> io::Resul
     };
     let entries = (0..count).map(|_| read_block(input, "an entry", BLOCK_BYTES_MAX));
     let entries: Vec<LogEntry> = entries.collect::<io::Result<_>>()?;
+    replay_entries(has_snapshot.then_some(input), &entries, machine)
+}
+
+/// Like [`replay`], from a snapshot file and the entries after it.
+pub fn replay_entries(
+    snapshot: Option<&mut dyn Read>,
+    entries: &[LogEntry],
+    machine: &mut dyn StateMachine,
+) -> io::Result<()> {
     machine.set_recovering(true);
-    if has_snapshot {
+    if let Some(input) = snapshot {
         let (_, head) = read_head(input)?;
         machine.install(machine.decode_snapshot()(input)?, head.last.map(|id| id.index));
     }

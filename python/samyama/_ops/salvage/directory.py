@@ -9,12 +9,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
-from itertools import chain
 from pathlib import Path
 
 import msgspec
 
-from samyama._base.directory import make_private_directory, sync_directory
+from samyama import _core
+from samyama._base.directory import create_private, make_private_directory, sync_directory
+from samyama._client.database import Database
+from samyama._engine.admin.cluster import DatabaseNode
 from samyama._ops.inspect import (
     Damage,
     Entry,
@@ -35,9 +37,7 @@ from samyama._ops.inspect.entry import Member, read_membership
 from samyama._ops.inspect.identity import read_replicas
 from samyama._ops.inspect.log import segment_files
 from samyama._ops.inspect.records import SYSTEM
-from samyama._ops.salvage import write
 from samyama._ops.salvage.scan import GroupRecords, scan_log
-from samyama._ops.salvage.system import description, initial_entries, listing_effects
 
 __all__ = ["Refused", "Salvage", "SalvagedDatabase", "salvage"]
 
@@ -213,12 +213,12 @@ def _repair(
     """Append the entries that let the node open the recovered data. Return the report and the highest group id ever
     used.
     """
-    sole_voter = write.sole_voter(_own_member(kept, node))
+    sole_voter = _sole_voter(kept, node)
     system = kept[SYSTEM]
     graph = _graph(system, source)
     if is_system_lost := not graph.labelled("Cluster"):
         kept[SYSTEM] = _Kept(system.records, None, None, [], system.index_max)
-        system = _Kept(system.records, None, None, initial_entries(), -1)
+        system = _Kept(system.records, None, None, _initial_entries(), -1)
         graph = _graph(system, source)
     databases = list(_report(kept, graph))
     kept[SYSTEM] = system
@@ -229,11 +229,24 @@ def _repair(
             )
     (cluster,) = graph.labelled("Cluster").values()
     last_group = max(cluster["lastGroup"], *kept)
-    names = {db.group: db.name for db in databases if db.name and db.is_renamed}
-    id, effects = system.next_id(node), listing_effects(graph, names, last_group, node)
-    payload = write.proposal(id, graph.transaction_number + 1, effects, description(graph, effects))
+    unlisted = [
+        DatabaseNode(db.name, db.group, primaries=[node], initial_members=[])
+        for db in databases
+        if db.name and db.is_renamed
+    ]
+    id = system.next_id(node)
+    payload = _core.encode_catalog_repair(
+        system.snapshot, system.entries, id, msgspec.to_builtins(unlisted), last_group
+    )
     system.entries.append(Entry(id, EntryKind.proposal, payload))
     return databases, last_group
+
+
+def _initial_entries() -> list[Entry]:
+    """Return the log of a new ``system``, which has the built-in roles, no users, and ``neo4j`` as group 1."""
+    with tempfile.TemporaryDirectory() as directory:
+        Database(directory).close()
+        return read_log(Path(directory, "log")).groups[SYSTEM].entries
 
 
 def _graph(kept: _Kept, source: Path) -> Graph:
@@ -283,27 +296,30 @@ def _members(kept: dict[int, _Kept]) -> list[Member]:
     return [member for membership in known for member in membership.members]
 
 
-def _own_member(kept: dict[int, _Kept], node: int) -> Member:
-    """Return the node as the only member of a new cluster, with its last known addresses."""
+def _sole_voter(kept: dict[int, _Kept], node: int) -> bytes:
+    """Encode a membership of this node alone, with its last known addresses."""
     own = [member for member in _members(kept) if member.id == node]
-    return msgspec.structs.replace(own[-1], incarnation=0) if own else Member(node, 0, "", "", "")
+    addresses = (own[-1].peer, own[-1].bolt, own[-1].http) if own else ("", "", "")
+    return _core.encode_sole_voter(node, *addresses)
 
 
 def _build(target: Path, identity: Identity, groups: dict[int, _Kept], last_group: int) -> None:
-    records = []
+    logs = {}
     saved = {group: kept for group, kept in groups.items() if kept.last is not None}
     target.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=f".{target.name}-", dir=target.parent) as parent:
         directory = Path(parent, "data")
         make_private_directory(directory)
         for group, kept in saved.items():
-            vote = kept.next_id(identity.node).leader
-            records.append(write.group_records(group, vote, kept.base, kept.entries))
+            logs[group] = (kept.next_id(identity.node).leader, kept.base, kept.entries)
             if kept.snapshot is not None:
-                write.copy_snapshot(kept.snapshot, snapshots_of(directory, group), identity.cluster)
-        write.write_log(directory / "log", identity.owner, chain.from_iterable(records))
-        write.write_replicas(directory, last_group, saved.keys() - {SYSTEM})
-        write.write_identity(directory, identity)
+                copy = snapshots_of(directory, group) / kept.snapshot.name
+                make_private_directory(copy.parent)
+                create_private(copy).close()
+                _core.copy_snapshot(kept.snapshot, copy, identity.cluster)
+        _core.write_data_directory(
+            directory, identity.cluster, identity.node, identity.incarnation, last_group, logs
+        )
         for path in (*directory.rglob("*"), directory):
             if path.is_dir():
                 sync_directory(path)
